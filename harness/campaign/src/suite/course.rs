@@ -9,7 +9,7 @@ mod waits;
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::{Call, Doubt, Examination, Point, Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Point, Purpose, SuiteEvent};
 use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{FaultStep, Plan};
 
@@ -161,9 +161,11 @@ impl<S: Stack> Course<'_, S> {
         let ran = self.stack.repeat(self.repetitions, script, usual.as_deref()).await?;
         let mut outcome = Outcome::of(self.repetitions, purpose, ran);
         match usual {
-            _ if outcome.ran.has_lost_service => outcome.record.inconclusive = Some(Doubt::ServiceExited),
+            _ if outcome.ran.has_lost_service => {
+                outcome.record.inconclusive = Some(InconclusiveReason::ServiceExited)
+            }
             _ if has_strikes && outcome.ran.struck.is_empty() => {
-                _ = outcome.record.inconclusive.get_or_insert(Doubt::NoFault);
+                _ = outcome.record.inconclusive.get_or_insert(InconclusiveReason::NoFault);
             }
             Some(usual) if self.sees_answers => outcome.judge_answers(usual, &self.services.idle),
             Some(usual) => outcome.judge_connections(usual),

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::{Call, Difference, Doubt};
+use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
 
 use super::failure::has_failed_assertion;
 use super::ran::Ran;
@@ -23,7 +23,7 @@ const ATTEMPTS_MAX: u32 = 10;
 /// What a failure means.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
-    Excused(Doubt),
+    Excused(InconclusiveReason),
     /// A request was refused after the healing. That is excused if it ends with the recovery.
     Refused(Difference),
     Suspect(Suspicion),
@@ -50,7 +50,7 @@ pub(super) fn first_difference(usual: &Usual, ran: &Ran) -> Cause {
     let of_requests = refusals(usual, ran).into_iter().chain(delays(usual, ran, &all)).min_by_key(|it| it.at);
     let of_connections = ran.connections.iter().filter_map(|connection| {
         let at = connection.trouble(&usual.habits, ran.struck_ms)?;
-        Some(Excuse { at, cause: Cause::Excused(Doubt::Connection { port: connection.port }) })
+        Some(Excuse { at, cause: Cause::Excused(InconclusiveReason::Connection { port: connection.port }) })
     });
     let has_all_answers = of_requests.is_none() && ran.requests_left_out == 0 && ran.exit_code.is_some();
     // While the suite waits for an answer of HTTP, other exchanges are heartbeats and subscriptions.
@@ -83,7 +83,7 @@ pub(super) fn first_difference(usual: &Usual, ran: &Ran) -> Cause {
     // A client may take the end of an idle connection for an error, but no assertion fails over that.
     let dropped = ran.connections.iter().find(|it| it.is_dropped(&usual.habits) && !is_asserted);
     if let (Some(connection), None) = (dropped, &excuse) {
-        return Cause::Excused(Doubt::Connection { port: connection.port });
+        return Cause::Excused(InconclusiveReason::Connection { port: connection.port });
     }
     let has_failed_before =
         dropped.is_none() && all.get(on_course).is_some_and(|next| is_first(next.requests[0].end()));
@@ -131,7 +131,7 @@ fn refusals(usual: &Usual, ran: &Ran) -> Vec<Excuse> {
         {
             excuses.push(Excuse {
                 at: request.start(),
-                cause: Cause::Excused(Doubt::RetryRefused { call, status }),
+                cause: Cause::Excused(InconclusiveReason::RetryRefused { call, status }),
             });
         }
     }
@@ -148,7 +148,7 @@ fn refusals(usual: &Usual, ran: &Ran) -> Vec<Excuse> {
             {
                 Cause::Suspect(Suspicion::default())
             }
-            None => Cause::Excused(Doubt::Unanswered { call, status }),
+            None => Cause::Excused(InconclusiveReason::Unanswered { call, status }),
         };
         excuses.push(Excuse { at: request.start(), cause });
     }
@@ -172,7 +172,7 @@ fn delays(usual: &Usual, ran: &Ran, all: &[Series<'_>]) -> Vec<Excuse> {
         .filter(|(series, _)| series.last().end().ms >= ran.struck_ms)
         .map(|(series, at)| Excuse {
             at,
-            cause: Cause::Excused(Doubt::Polling { call: series.call.clone() }),
+            cause: Cause::Excused(InconclusiveReason::Polling { call: series.call.clone() }),
         })
         .collect()
 }

@@ -1,6 +1,6 @@
 //! What a repetition has shown.
 
-use ordeal_core::internal::suite::{Doubt, Purpose, Reconnection, Repetition, Struck};
+use ordeal_core::internal::suite::{InconclusiveReason, Purpose, Reconnection, Repetition, Struck};
 
 use super::difference::{Cause, first_difference, unanswered};
 use super::failure::excerpt;
@@ -20,7 +20,7 @@ pub(super) struct Outcome {
 /// Whether this failure without faults may come from what an earlier test has left behind, such as a name that is taken.
 pub(super) fn may_be_leftovers(failed: &Repetition) -> bool {
     match failed.inconclusive {
-        Some(Doubt::Unanswered { status: Some(status), .. }) => !asks_to_retry(status),
+        Some(InconclusiveReason::Unanswered { status: Some(status), .. }) => !asks_to_retry(status),
         Some(_) => false,
         None => true,
     }
@@ -47,7 +47,7 @@ impl Outcome {
             waited_ms: ran.aftermath.waited_ms,
             sequence: None,
             failure: if ran.exit_code == Some(0) { Vec::new() } else { excerpt(&ran.output) },
-            inconclusive: ran.exit_code.is_none().then_some(Doubt::TimedOut),
+            inconclusive: ran.exit_code.is_none().then_some(InconclusiveReason::TimedOut),
             output: ran.file.clone(),
         };
         Outcome { record, ran, cause: None }
@@ -61,7 +61,7 @@ impl Outcome {
         }
         match ran.exit_code {
             Some(0) if 2 * ran.requests.len() < usual.sites.len() => {
-                record.inconclusive = Some(Doubt::Skipped);
+                record.inconclusive = Some(InconclusiveReason::Skipped);
             }
             // A test may overlook that a write was done twice.
             Some(0) if !ran.aftermath.errors.is_empty() => {}
@@ -69,12 +69,14 @@ impl Outcome {
             _ => match cause.insert(first_difference(usual, ran)).clone() {
                 Cause::Excused(doubt) => record.inconclusive = Some(doubt),
                 Cause::Refused(it) => {
-                    record.inconclusive =
-                        Some(Doubt::Unanswered { call: it.call.clone(), status: Some(it.got.status) });
+                    record.inconclusive = Some(InconclusiveReason::Unanswered {
+                        call: it.call.clone(),
+                        status: Some(it.got.status),
+                    });
                     record.difference = Some(Box::new(it));
                 }
                 Cause::Suspect(_) if ran.requests_left_out > 0 && ran.struck.is_empty() => {
-                    record.inconclusive = Some(Doubt::TooManyRequests);
+                    record.inconclusive = Some(InconclusiveReason::TooManyRequests);
                 }
                 Cause::Suspect(suspicion) => record.difference = suspicion.difference.map(Box::new),
             },
@@ -85,14 +87,14 @@ impl Outcome {
         let Outcome { record, ran, .. } = self;
         record.met = record.met.map(|_| reconnect::has_met(ran).into());
         if ran.exit_code == Some(0) && ran.connections.iter().all(|it| it.answers == 0) {
-            record.inconclusive = Some(Doubt::Skipped);
+            record.inconclusive = Some(InconclusiveReason::Skipped);
         } else if ran.connections.iter().any(|it| it.is_struck) {
             let judged = reconnect::judge(usual, ran);
             record.reconnection = judged.clone().unwrap_or_default();
             record.inconclusive = judged.err();
         } else if ran.exit_code.is_some_and(|code| code != 0) {
             let failed = ran.connections.iter().find(|it| it.answers == 0 || it.is_dropped(&usual.habits));
-            record.inconclusive = failed.map(|it| Doubt::Connection { port: it.port });
+            record.inconclusive = failed.map(|it| InconclusiveReason::Connection { port: it.port });
         }
     }
 
@@ -102,7 +104,7 @@ impl Outcome {
         let unsettled =
             ran.aftermath.unsettled.as_ref().and_then(|(call, last)| usual.difference(call, last));
         let awaited = || {
-            let Some(Doubt::Polling { call }) =
+            let Some(InconclusiveReason::Polling { call }) =
                 record.inconclusive.as_ref().filter(|_| record.waited_ms.is_some())
             else {
                 return None;
@@ -128,7 +130,7 @@ impl Outcome {
 
     /// Whether it has failed for lack of answers, and only while a fault was active.
     pub(super) fn is_expected(&self, usual: &Usual) -> bool {
-        matches!(self.cause, Some(Cause::Excused(Doubt::Unanswered { .. })))
+        matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))
             && unanswered(usual, &self.ran.requests).iter().all(|(_, it)| it.has_met_fault)
     }
 }

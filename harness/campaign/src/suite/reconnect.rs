@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Call, Doubt, Placement, Purpose, Reconnection, TURNS};
+use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Purpose, Reconnection, TURNS};
 use ordeal_core::{FaultStep, Rng};
 
 use super::connection::Connection;
@@ -129,15 +129,17 @@ pub(super) fn has_met(ran: &Ran) -> bool {
 }
 
 /// What the process did whose turn was struck; `Ok(None)` if the suite passed without a need to reconnect.
-pub(super) fn judge(usual: &Usual, ran: &Ran) -> Result<Option<Reconnection>, Doubt> {
+pub(super) fn judge(usual: &Usual, ran: &Ran) -> Result<Option<Reconnection>, InconclusiveReason> {
     let has_passed = ran.exit_code == Some(0);
     let unknown = |doubt| if has_passed { Ok(None) } else { Err(doubt) };
-    let Some(struck) = ran.connections.iter().find(|it| it.is_struck) else { return unknown(Doubt::NoFault) };
+    let Some(struck) = ran.connections.iter().find(|it| it.is_struck) else {
+        return unknown(InconclusiveReason::NoFault);
+    };
     if ran.exit_code.is_none() {
         return Ok(Some(Reconnection::Hung));
     }
     if !has_met(ran) || !ran.injections.iter().any(|it| it.stops) || struck.pid.is_none() {
-        return unknown(Doubt::Connection { port: struck.port });
+        return unknown(InconclusiveReason::Connection { port: struck.port });
     }
     let to_node = ran.connections.iter().filter(|it| it.node == struck.node);
     let (later, earlier): (Vec<&Connection>, Vec<_>) = to_node.partition(|it| it.began_ms > ran.struck_ms);
@@ -157,7 +159,7 @@ pub(super) fn judge(usual: &Usual, ran: &Ran) -> Result<Option<Reconnection>, Do
     if has_reconnected && has_gone_on {
         Ok(Some(Reconnection::Reconnected))
     } else {
-        unknown(Doubt::EndedEarly)
+        unknown(InconclusiveReason::EndedEarly)
     }
 }
 
@@ -175,9 +177,9 @@ mod tests {
             ("TCP; TCP; TCP", Some(1), 1, Ok(Some(Reconnection::Reconnected))),
             ("TCP", Some(0), 0, Ok(Some(Reconnection::Reconnected))),
             ("TCP forked; TCP forked", Some(0), 0, Ok(None)),
-            ("TCP forked; TCP forked", Some(1), 1, Err(Doubt::EndedEarly)),
-            ("TCP", Some(1), 1, Err(Doubt::EndedEarly)),
-            ("", Some(1), 1, Err(Doubt::EndedEarly)),
+            ("TCP forked; TCP forked", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
+            ("TCP", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
+            ("", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
             ("", Some(1), 3, Ok(Some(Reconnection::Never))),
             ("TCP; TCP; TCP", Some(1), 3, Ok(Some(Reconnection::KeptFailing))),
             ("", None, 0, Ok(Some(Reconnection::Hung))),

@@ -205,7 +205,7 @@ pub struct Repetition {
     pub sequence: Option<Box<Sequence>>,
     /// Why it says nothing about the stack.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub inconclusive: Option<Doubt>,
+    pub inconclusive: Option<InconclusiveReason>,
     /// The file with its output, relative to the run directory.
     pub output: String,
 }
@@ -213,7 +213,7 @@ pub struct Repetition {
 impl Repetition {
     /// Whether the suite succeeded.
     pub fn has_passed(&self) -> bool {
-        self.exit_code == Some(0) && self.inconclusive != Some(Doubt::Skipped)
+        self.exit_code == Some(0) && self.inconclusive != Some(InconclusiveReason::Skipped)
     }
 
     /// The same as [`Repetition::fault_words`], with what Ordeal did for the suite.
@@ -341,7 +341,7 @@ pub enum Purpose {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "why", rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "the fields are explained by the text of each variant")]
-pub enum Doubt {
+pub enum InconclusiveReason {
     /// It used another protocol than plain HTTP.
     Opaque { port: u16 },
     /// An exchange of another protocol failed, or was late.
@@ -366,26 +366,38 @@ pub enum Doubt {
     NoFault,
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for InconclusiveReason {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Doubt::Opaque { port } => write!(out, "the traffic at port {port} is not plain HTTP"),
-            Doubt::Connection { port } => {
+            InconclusiveReason::Opaque { port } => {
+                write!(out, "the traffic at port {port} is not plain HTTP")
+            }
+            InconclusiveReason::Connection { port } => {
                 write!(out, "the suite's own connection to port {port} failed or was late")
             }
-            Doubt::EndedEarly => write!(out, "the tests' process ended too soon to show whether it recovers"),
-            Doubt::ServiceExited => write!(out, "the service in which the suite runs has exited"),
-            Doubt::Unanswered { call, status: Some(status @ ..400) } => {
+            InconclusiveReason::EndedEarly => {
+                write!(out, "the tests' process ended too soon to show whether it recovers")
+            }
+            InconclusiveReason::ServiceExited => {
+                write!(out, "the service in which the suite runs has exited")
+            }
+            InconclusiveReason::Unanswered { call, status: Some(status @ ..400) } => {
                 write!(out, "{call} got an error with the status {status}")
             }
-            Doubt::Unanswered { call, status: None } => write!(out, "{call} got no answer"),
-            Doubt::Unanswered { call, status: Some(status) } => write!(out, "{call} got the error {status}"),
-            Doubt::RetryRefused { call, status } => write!(out, "{call} was sent again and got {status}"),
-            Doubt::Polling { call } => write!(out, "the suite was waiting for a change at {call}"),
-            Doubt::TimedOut => write!(out, "the suite did not end"),
-            Doubt::TooManyRequests => write!(out, "the suite sent too many requests to follow"),
-            Doubt::Skipped => write!(out, "the suite skipped most of its requests"),
-            Doubt::NoFault => write!(out, "no fault struck"),
+            InconclusiveReason::Unanswered { call, status: None } => write!(out, "{call} got no answer"),
+            InconclusiveReason::Unanswered { call, status: Some(status) } => {
+                write!(out, "{call} got the error {status}")
+            }
+            InconclusiveReason::RetryRefused { call, status } => {
+                write!(out, "{call} was sent again and got {status}")
+            }
+            InconclusiveReason::Polling { call } => {
+                write!(out, "the suite was waiting for a change at {call}")
+            }
+            InconclusiveReason::TimedOut => write!(out, "the suite did not end"),
+            InconclusiveReason::TooManyRequests => write!(out, "the suite sent too many requests to follow"),
+            InconclusiveReason::Skipped => write!(out, "the suite skipped most of its requests"),
+            InconclusiveReason::NoFault => write!(out, "no fault struck"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The lines that tell a user how a suite is doing.
 
-use ordeal_core::internal::suite::{Doubt, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Repetition, SuiteEvent};
 
 pub(crate) fn line(event: &SuiteEvent) -> Option<String> {
     match event {
@@ -30,10 +30,10 @@ fn of_repetition(repetition: &Repetition) -> String {
     };
     let is_still_wrong = repetition.waited_ms.is_some() && repetition.difference.is_some();
     let result = match (repetition.has_passed(), &repetition.inconclusive) {
-        (true, Some(Doubt::NoFault)) => "passed, but its fault was not reached".to_owned(),
+        (true, Some(InconclusiveReason::NoFault)) => "passed, but its fault was not reached".to_owned(),
         (true, _) => "passed".to_owned(),
         (false, _) if is_still_wrong => "failed".to_owned(),
-        (false, Some(doubt @ Doubt::Unanswered { .. })) if repetition.difference.is_some() => {
+        (false, Some(doubt @ InconclusiveReason::Unanswered { .. })) if repetition.difference.is_some() => {
             format!("failed; {doubt} after the healing")
         }
         (false, Some(doubt)) => format!("inconclusive, because {doubt}"),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ordeal_core::internal::suite::{Call, Doubt, OnError};
+use ordeal_core::internal::suite::{Call, InconclusiveReason, OnError};
 
 use crate::suite::difference::Cause;
 use crate::suite::failure::{has_failed_assertion, has_timeout, is_same_failure};
@@ -14,7 +14,7 @@ use crate::suite::usual::Usual;
 /// Why a failure shows nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum NotJudged {
-    Inconclusive(Doubt),
+    Inconclusive(InconclusiveReason),
     FreshAnswer(String),
     SeveralErrors,
     NotReachedAgain,
@@ -112,7 +112,7 @@ impl Evidence {
                     && !(record.on_error == Some(OnError::Resend) && ran.aftermath.errors.contains(call))
             })
         {
-            return Err(NotJudged::Inconclusive(Doubt::Unanswered {
+            return Err(NotJudged::Inconclusive(InconclusiveReason::Unanswered {
                 call: call.clone(),
                 status: request.status,
             }));
@@ -147,7 +147,11 @@ fn first_wrong(Outcome { record, ran, cause }: &Outcome) -> Result<Option<&Call>
         }
         (
             _,
-            Some(Doubt::Polling { call } | Doubt::RetryRefused { call, .. } | Doubt::Unanswered { call, .. }),
+            Some(
+                InconclusiveReason::Polling { call }
+                | InconclusiveReason::RetryRefused { call, .. }
+                | InconclusiveReason::Unanswered { call, .. },
+            ),
         ) => Ok(Some(call)),
         (_, Some(doubt)) => Err(NotJudged::Inconclusive(doubt.clone())),
         (_, None) if ran.has_crash => Err(NotJudged::Crash),

@@ -2,7 +2,7 @@
 
 use ordeal_core::Rng;
 use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Call, Doubt, Examination, Placement, Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placement, Purpose, SuiteEvent};
 
 use super::{Course, RECURRENCES_MIN, Stack, WRONG_IN_A_ROW};
 use crate::suite::difference::Cause;
@@ -195,7 +195,7 @@ impl<S: Stack> Course<'_, S> {
             let strikes = moved.map_or_else(|| stuck.ran.struck.clone(), |strike| vec![strike]);
             let again = self.repeat(Script::new(Purpose::Recurrence, &strikes)).await?;
             // After a later moment, too few tests may be left to tell.
-            let is_cut_short = is_moved && again.record.inconclusive == Some(Doubt::EndedEarly);
+            let is_cut_short = is_moved && again.record.inconclusive == Some(InconclusiveReason::EndedEarly);
             let is_same = again.is_stuck() && again.ran.exit_code.is_some() == stuck.ran.exit_code.is_some();
             if !is_same && !is_cut_short {
                 return Ok(if recurred == 0 { Examination::NotRecurring } else { Examination::Unproven });
@@ -222,7 +222,7 @@ impl<S: Stack> Course<'_, S> {
         let was_cut_short = (record.inconclusive.is_some() || (is_at_call && !record.has_passed()))
             && (has_written || !ran.connections.is_empty());
         if (was_cut_short && may_be_leftovers(&last.record))
-            || last.record.inconclusive == Some(Doubt::Skipped)
+            || last.record.inconclusive == Some(InconclusiveReason::Skipped)
         {
             return Ok(None);
         }

@@ -1,7 +1,7 @@
 //! Puts a confirmed failure into words.
 
 use ordeal_core::Anomaly;
-use ordeal_core::internal::suite::{CAUSE, Doubt, Examination, Purpose, Repetition, Sequence};
+use ordeal_core::internal::suite::{CAUSE, Examination, InconclusiveReason, Purpose, Repetition, Sequence};
 use serde_json::json;
 
 use super::{Course, headline};
@@ -145,7 +145,9 @@ impl Course {
             (Some(_), _) if last.waited_ms.is_some() => {
                 "Ordeal let the test wait for the stack's work before that answer."
             }
-            (Some(_), Some(Doubt::Unanswered { .. })) => "That refusal outlasted the time for the recovery.",
+            (Some(_), Some(InconclusiveReason::Unanswered { .. })) => {
+                "That refusal outlasted the time for the recovery."
+            }
             (Some(_), _) => {
                 "That is the first difference from the runs without faults; if it is an honest error, name it with `--refusal`."
             }

@@ -1,7 +1,7 @@
 use super::*;
-use ordeal_core::internal::suite::{Call, Doubt, Placement, Struck};
+use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Struck};
 
-fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<Doubt>) -> SuiteEvent {
+fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<InconclusiveReason>) -> SuiteEvent {
     let placement = Placement::After { call: Call { route: "PUT /a".to_owned(), nth: 1 } };
     let struck = Struck { fault: "kill db".to_owned(), placement };
     SuiteEvent::Repetition(Repetition {
@@ -58,9 +58,12 @@ fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
     let healed = repetition(Purpose::Healed, 0, None);
     let failed = |doubt| repetition(Purpose::Faults, 1, Some(doubt));
     assert_eq!(judged(&[]).verdict, Verdict::Unknown);
-    assert_eq!(judged(&[failed(Doubt::TimedOut), healed.clone()]).verdict, Verdict::Unknown);
-    assert_eq!(judged(&[failed(Doubt::Opaque { port: 443 }), healed.clone()]).verdict, Verdict::Unknown);
-    let found = judged(&[failed(Doubt::TimedOut), healed, repetition(Purpose::Faults, 0, None)]);
+    assert_eq!(judged(&[failed(InconclusiveReason::TimedOut), healed.clone()]).verdict, Verdict::Unknown);
+    assert_eq!(
+        judged(&[failed(InconclusiveReason::Opaque { port: 443 }), healed.clone()]).verdict,
+        Verdict::Unknown
+    );
+    let found = judged(&[failed(InconclusiveReason::TimedOut), healed, repetition(Purpose::Faults, 0, None)]);
     assert_eq!(found.verdict, Verdict::Valid);
     assert!(
         found.summary.starts_with("1 of 2 ")
@@ -71,7 +74,7 @@ fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
 
 #[test]
 fn a_suite_that_hangs_is_not_quoted() {
-    let mut hung = repetition(Purpose::Healed, 1, Some(Doubt::TimedOut));
+    let mut hung = repetition(Purpose::Healed, 1, Some(InconclusiveReason::TimedOut));
     if let SuiteEvent::Repetition(it) = &mut hung {
         it.exit_code = None;
         it.failure = vec!["collected 4 items".to_owned(); 2];
@@ -104,7 +107,7 @@ fn a_reconnection_is_valid_with_its_limits() {
 
 #[test]
 fn a_stack_that_stayed_down_once_is_undecided() {
-    let down = Some(Doubt::TimedOut);
+    let down = Some(InconclusiveReason::TimedOut);
     let events = [
         repetition(Purpose::Faults, 0, None),
         repetition(Purpose::Faults, 1, down.clone()),
