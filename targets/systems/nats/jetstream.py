@@ -49,11 +49,15 @@ class Connection:
             raise ConnectionError("the connection was closed")
         return data[:-2].decode(errors="replace")
 
-    def ask(self, subject, text):
+    def ask(self, subject, text, header=""):
         """Sends a message, and yields the status, the headers and the text of each answer."""
         self.asked += 1
         inbox = f"{self.inbox}.{self.asked}"
-        self.send(f"PUB {subject} {inbox} {len(text)}", text)
+        if header:
+            head = f"NATS/1.0\r\n{header}\r\n\r\n"
+            self.send(f"HPUB {subject} {inbox} {len(head)} {len(head) + len(text)}", head + text)
+        else:
+            self.send(f"PUB {subject} {inbox} {len(text)}", text)
         while True:
             verb, *words = self.receive().split()
             if verb == "PING":
@@ -70,8 +74,8 @@ class Connection:
                     raise Refused(f"there is no listener for {subject}")
                 yield status, dict(line.split(": ", 1) for line in headers), answer[head:]
 
-    def ask_json(self, subject, text):
-        answer = json.loads(next(self.ask(subject, text))[2])
+    def ask_json(self, subject, text, header=""):
+        answer = json.loads(next(self.ask(subject, text, header))[2])
         if "error" in answer:
             raise Unsure(answer["error"]["description"])
         return answer
@@ -88,7 +92,11 @@ class Connection:
 
     def publish(self, subject, text):
         """Appends a message to the stream, and returns its sequence number."""
-        return self.ask_json(subject, text)["seq"]
+        # Without an id, NATS only promises to store it at least once, and a deposed leader can pass on a second copy.
+        answer = self.ask_json(subject, text, f"Nats-Msg-Id: {uuid.uuid4().hex}")
+        if answer.get("duplicate"):
+            raise Unsure("another copy of the message came first")
+        return answer["seq"]
 
     def messages(self, subject, start=1, most=None):
         """The sequence numbers and texts of the stream's messages, from `start` on. Any replica may answer."""
