@@ -2,7 +2,7 @@
 //!
 //! Writes and syncs are so frequent that they are only counted during a recording.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,6 +24,8 @@ pub(super) struct Census {
     rare: Mutex<Counts>,
     is_recording: AtomicBool,
     recorded: Mutex<Counts>,
+    /// The patterns of the targets of its renames.
+    targets: Mutex<BTreeSet<String>>,
 }
 
 impl Census {
@@ -41,6 +43,17 @@ impl Census {
         }
     }
 
+    /// Counts a rename. A trap matches both its paths, so if an earlier rename has led to its source, only its target
+    /// tells the two apart.
+    pub(super) fn count_rename(&self, from: PathBuf, to: PathBuf) {
+        let mut targets = lock(&self.targets);
+        let is_chained = targets.contains(&pattern(&from));
+        if targets.len() < PATTERNS_MAX {
+            targets.insert(pattern(&to));
+        }
+        self.count(Call::Rename, || Some(if is_chained { to } else { from }));
+    }
+
     /// Adds the counts of its rare calls to these.
     pub(super) fn add_to(&self, all: &mut FileCalls) {
         add(&lock(&self.rare), all);
@@ -52,6 +65,7 @@ impl Census {
 
     pub(super) fn begin_recording(&self) {
         lock(&self.recorded).clear();
+        lock(&self.targets).clear();
         self.is_recording.store(true, Ordering::Relaxed);
     }
 
@@ -94,6 +108,15 @@ mod tests {
             assert_eq!(first, second);
             assert!(paths.iter().all(|path| matches(first.as_bytes(), path.as_bytes())), "{first}");
         }
+    }
+
+    #[test]
+    fn each_rename_of_a_chain_has_a_pattern_that_matches_no_earlier_one() {
+        let census = Census::default();
+        census.begin_recording();
+        census.count_rename("tmp41".into(), "7.part".into());
+        census.count_rename("7.part".into(), "db".into());
+        assert_eq!(json!(census.end_recording()), json!({ "rename": { "tmp*": 1, "db": 1 } }));
     }
 
     #[test]

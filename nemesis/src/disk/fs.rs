@@ -181,7 +181,12 @@ impl Served {
         note_caller(about.pid);
         let is_own = LazyCell::new(|| self.is_own(about.pid));
         let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
-        self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name)));
+        match about.to {
+            Some((directory, to)) if !*is_own => {
+                self.hazards.census.count_rename(name(about.ino, about.name), name(directory, Some(to)));
+            }
+            _ => self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name))),
+        }
         let unreported = about.syncs.and_then(|_| lock(&self.hazards.write_back_errors).remove(&about.ino.0));
         if unreported.is_some() {
             return self.carry_out(about, Strike { error: unreported, ..Strike::default() }, reply, act);
