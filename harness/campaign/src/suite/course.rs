@@ -162,7 +162,7 @@ impl<S: Stack> Course<'_, S> {
         let mut outcome = Outcome::of(self.repetitions, purpose, ran);
         match usual {
             _ if outcome.ran.has_lost_service => {
-                outcome.record.inconclusive = Some(InconclusiveReason::ServiceExited)
+                outcome.record.inconclusive = Some(InconclusiveReason::ServiceExited);
             }
             _ if has_strikes && outcome.ran.struck.is_empty() => {
                 _ = outcome.record.inconclusive.get_or_insert(InconclusiveReason::NoFault);

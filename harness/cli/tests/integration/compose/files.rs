@@ -83,13 +83,19 @@ fn campaigns_read_all_files_and_mask_their_secrets() {
     user.expect("ordeal repeat run --runs 1 --out again", 1, &["1 of 1"]);
     user.expect("grep -r TOKEN= run again; ! grep -r hunter-2222 run again", 0, &["TOKEN=***********"]);
     let campaigns = [
-        "ordeal shrink run --budget 1s --jobs 1 --out shrink",
-        "ordeal search --target app --target app/ci.yaml --without proxy --faults kill --budget 1s --jobs 1 --no-shrink \
-         --out search -- --load true",
+        ("ordeal shrink run --budget $budget --jobs 1 --out shrink", "shrink/shrink"),
+        (
+            "ordeal search --target app --target app/ci.yaml --without proxy --faults kill --budget $budget --jobs 1 \
+             --no-shrink --out search -- --load true",
+            "search",
+        ),
     ];
-    for (number, campaign) in campaigns.into_iter().enumerate() {
-        let script =
-            format!("{campaign} || [ $? = 3 ]; printf '\\nNEW={number}' >>app/parts/web.env; {campaign}");
+    for (number, (campaign, folder)) in campaigns.into_iter().enumerate() {
+        // Only a campaign with a stored run refuses a change. On a busy machine, a second may be too short for one.
+        let script = format!(
+            "for budget in 1s 8s 40s; do [ -s {folder}/runs.jsonl ] || {campaign} || [ $? = 3 ]; done
+             printf '\\nNEW={number}' >>app/parts/web.env; {campaign}"
+        );
         user.expect(&script, 2, &["the Compose file", "another --out"]);
     }
 }
