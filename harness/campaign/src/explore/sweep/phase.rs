@@ -116,10 +116,9 @@ impl Injection {
 }
 
 impl Case {
-    /// Whether it damages files. Damage persists, so it must stay on one node.
-    pub(super) fn damages(&self) -> bool {
-        matches!(self.phase.recipe, Recipe::Return(Absence::Wiped, _) | Recipe::StaleQuorum(_))
-            || matches!(self.fault, Some((_, Injection::Damage(_))))
+    /// Whether its strike damages a file.
+    pub(super) fn damages_a_file(&self) -> bool {
+        matches!(self.fault, Some((_, Injection::Damage(_))))
     }
 
     /// The kind of fault that restarts its node in the end. What survives one power loss must survive the next.

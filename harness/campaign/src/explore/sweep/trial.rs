@@ -55,7 +55,8 @@ impl Batch {
         for case in &self.cases {
             let role = roles.iter().find(|role| case.phase.subject == Subject::Member(role.name.clone()));
             let nodes = role.map(|role| role.nodes.clone()).unwrap_or_default();
-            let is_fixed = nodes.len() < 2 || case.phase.needs_own_cluster() || case.damages();
+            // Damage must stay on one node.
+            let is_fixed = nodes.len() < 2 || case.phase.needs_own_cluster() || case.damages_a_file();
             let node = if is_fixed { nodes.last().copied() } else { Some(*layout.rng.pick(&nodes)) };
             layout.next_scenario();
             let mut trial = Trial { layout, space, case, nodes, node, is_fixed, is_named: false };
@@ -91,7 +92,7 @@ struct Trial<'a, 'b> {
 impl Trial<'_, '_> {
     fn phase(&mut self) -> Option<()> {
         let space = self.space;
-        if matches!(self.case.fault, Some((_, Injection::Damage(_)))) {
+        if self.case.damages_a_file() {
             return self.damage();
         }
         match &self.case.phase.recipe {
