@@ -4,6 +4,7 @@
 //! at which faults can strike, and calls are named so that another run finds them again. Here the services are not
 //! instrumented, so their calls are read from the network, and the tests need not allow for faults.
 
+mod baseline;
 mod call_queue;
 mod connection;
 mod course;
@@ -25,9 +26,9 @@ mod template;
 #[cfg(test)]
 mod testing;
 mod trace;
-mod usual;
 pub mod verdict;
 
+pub use baseline::Baseline;
 pub use connection::Connection;
 pub use course::{Stack, conduct};
 pub use failure::{excerpt, names_a_test};
@@ -38,6 +39,5 @@ pub use reconnect::turns_at;
 pub use request::{
     Calls, Form, Moment, Reply, Request, Work, asks_to_retry, is_idempotency_key, is_read_method,
 };
-pub use script::{Echo, Probe, Script, Strike, Wait};
+pub use script::{Echo, PlacedFault, Probe, Script, Wait};
 pub use service_call::{Access, CallAnswer, Label, ServiceCall};
-pub use usual::Usual;

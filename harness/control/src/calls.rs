@@ -41,12 +41,12 @@ pub(crate) enum Caller {
 
 impl Context {
     pub(crate) async fn call(&self, request: Request, caller: Caller) -> Reply {
-        self.carry_out(request, caller)
+        self.execute(request, caller)
             .await
             .map_err(|refusal| refusal.named(&NodeNames::of(self.cluster.topology())))
     }
 
-    async fn carry_out(&self, request: Request, caller: Caller) -> Reply {
+    async fn execute(&self, request: Request, caller: Caller) -> Reply {
         let cluster = &self.cluster;
         match request {
             Request::Status {} => Ok(self.status(caller)),

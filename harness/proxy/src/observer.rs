@@ -26,7 +26,7 @@ use self::turns::Turns;
 use crate::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
 use crate::reply::Refusal;
 use crate::striker::{Injector, Striker};
-use ordeal_campaign::suite::{Ran, Script, Usual, is_read_method};
+use ordeal_campaign::suite::{Baseline, Ran, Script, is_read_method};
 
 /// How long the proxy gets to notice that the suite has closed its connections.
 const CLOSE_PAUSE: Duration = Duration::from_millis(10);
@@ -63,7 +63,7 @@ impl Observer {
     pub async fn begin(
         &self,
         script: Script,
-        usual: Option<&Usual>,
+        usual: Option<&Baseline>,
         injector: Arc<dyn Injector>,
     ) -> Observed {
         let striker = Striker::new(injector, script.budget_ms);
@@ -73,8 +73,8 @@ impl Observer {
                 striker.end(None).await;
             }
         }
-        let mut seen = Seen { calls: usual.map(Usual::calls).unwrap_or_default(), ..Seen::default() };
-        seen.trace.points = usual.map(Usual::points).unwrap_or_default();
+        let mut seen = Seen { calls: usual.map(Baseline::calls).unwrap_or_default(), ..Seen::default() };
+        seen.trace.points = usual.map(Baseline::points).unwrap_or_default();
         let shared = Arc::new(Shared {
             script,
             usual: usual.cloned(),

@@ -6,7 +6,7 @@ use ordeal_core::{BoxFuture, FaultStep};
 use ordeal_os::mutex::lock;
 use tokio::time::Instant;
 
-use ordeal_campaign::suite::{Injection, Strike};
+use ordeal_campaign::suite::{Injection, PlacedFault};
 use ordeal_core::internal::suite::{CallFault, Placement};
 
 /// The faults of a cluster. Its futures are never cancelled.
@@ -27,7 +27,7 @@ pub trait Injector: Send + Sync {
 /// What the faults of a repetition have done.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
-    pub(crate) struck: Vec<Strike>,
+    pub(crate) struck: Vec<PlacedFault>,
     pub(crate) injections: Vec<Injection>,
     /// How many injections have begun.
     begun: usize,
@@ -70,12 +70,12 @@ impl Striker {
     }
 
     /// Injects the fault, unless one is active or the budget is used up. Returns its id.
-    pub(crate) async fn begin(&self, strike: &Strike) -> Option<usize> {
+    pub(crate) async fn begin(&self, strike: &PlacedFault) -> Option<usize> {
         self.inject(&mut *self.state.lock().await, strike).await
     }
 
     /// The same, but a fault that stops a node is healed before anything can meet it.
-    pub(crate) async fn begin_or_restart(&self, strike: &Strike) -> Option<usize> {
+    pub(crate) async fn begin_or_restart(&self, strike: &PlacedFault) -> Option<usize> {
         let mut state = self.state.lock().await;
         let id = self.inject(&mut state, strike).await?;
         if lock(&self.log).injections[id].stops {
@@ -88,7 +88,7 @@ impl Striker {
     /// only wait for a restart.
     pub(crate) async fn at_call(
         &self,
-        strike: &Strike,
+        strike: &PlacedFault,
         link: (usize, usize),
         since: Instant,
         lasted: impl Future<Output = ()>,
@@ -126,7 +126,7 @@ impl Striker {
         lock(&self.log).begun
     }
 
-    async fn inject(&self, state: &mut State, strike: &Strike) -> Option<usize> {
+    async fn inject(&self, state: &mut State, strike: &PlacedFault) -> Option<usize> {
         if !matches!(*state, State::Idle) || lock(&self.log).held_ms >= self.budget_ms {
             return None;
         }
@@ -147,7 +147,7 @@ impl Striker {
     }
 
     /// Injects the fault and heals it at once. Returns whether it has struck.
-    pub(crate) async fn come_and_go(&self, strike: &Strike) -> bool {
+    pub(crate) async fn come_and_go(&self, strike: &PlacedFault) -> bool {
         let Some(id) = self.begin(strike).await else { return false };
         self.end(Some(id)).await;
         true
@@ -156,7 +156,7 @@ impl Striker {
     /// Waits until no fault is being injected or healed, and counts a request that meets the active one.
     pub(crate) async fn meet(&self) -> Option<Met> {
         let State::Active { id, left, .. } = &mut *self.state.lock().await else { return None };
-        let Strike { step, placement } = &mut lock(&self.log).struck[*id];
+        let PlacedFault { step, placement } = &mut lock(&self.log).struck[*id];
         if let (Placement::During { requests, .. }, 1..) = (placement, *left) {
             *requests += 1;
             *left -= 1;

@@ -51,7 +51,7 @@ struct Outcome {
 }
 
 /// The rule for the system's connections.
-struct Strike {
+struct SystemRule {
     rule: ConnectionRule,
     added: Added,
     since: Instant,
@@ -59,7 +59,7 @@ struct Strike {
     outcome: OnceLock<Outcome>,
 }
 
-impl Strike {
+impl SystemRule {
     /// Examines what it has hit, and removes it, unless that was done before.
     fn end(&self, is_triggered: bool) -> &Outcome {
         self.outcome.get_or_init(|| {
@@ -135,7 +135,7 @@ impl Strike {
 #[derive(Default)]
 pub(crate) struct HitConnections {
     /// It stays until its healing is proved.
-    strike: Option<Arc<Strike>>,
+    strike: Option<Arc<SystemRule>>,
     is_reported: bool,
     /// The trigger that ends it, and the task that waits for that.
     release: Option<(Trigger, JoinSet<()>)>,
@@ -154,8 +154,13 @@ impl HitConnections {
         let added = Added::to(&site.cluster.fabric().switch().ok_or("this network has no switch")?, &rule);
         let since = Instant::now();
         let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
-        let strike =
-            self.strike.insert(Arc::new(Strike { rule, added, since, sockets, outcome: OnceLock::new() }));
+        let strike = self.strike.insert(Arc::new(SystemRule {
+            rule,
+            added,
+            since,
+            sockets,
+            outcome: OnceLock::new(),
+        }));
         self.release = release.map(|trigger| {
             let task = Arc::clone(strike).end_at(site.cluster.occurs(trigger.clone()));
             (trigger, JoinSet::from_iter([task]))
@@ -164,7 +169,7 @@ impl HitConnections {
     }
 
     /// Ends the strike, and says what it has hit.
-    fn report(&mut self, strike: &Strike, cluster: &dyn Cluster) -> Value {
+    fn report(&mut self, strike: &SystemRule, cluster: &dyn Cluster) -> Value {
         let outcome = strike.end(false);
         let mut seen = json!({ "connections_hit": outcome.count });
         let mut reach = Reach { missed: strike.missed(outcome, cluster), ..Reach::default() };

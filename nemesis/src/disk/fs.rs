@@ -31,7 +31,7 @@ use super::core::Core;
 use super::layer::is_init;
 use super::probe::Arrival;
 use super::recording::note_caller;
-use super::rules::{Asked, Rules, Strike};
+use super::rules::{Asked, CallEffect, Rules};
 use super::traps::{Traps, is_doomed};
 use ordeal_os::mutex::lock;
 
@@ -173,10 +173,10 @@ impl Served {
         &self,
         about: About<'_>,
         reply: R,
-        act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
+        act: impl FnOnce(&Core, &CallEffect, R) + Send + 'static,
     ) {
         if let Some(strike) = self.hazards.rules.strike_witness(about.pid) {
-            return self.carry_out(about, strike, reply, act);
+            return self.execute(about, strike, reply, act);
         }
         note_caller(about.pid);
         let is_own = LazyCell::new(|| self.is_own(about.pid));
@@ -189,16 +189,21 @@ impl Served {
         }
         let unreported = about.syncs.and_then(|_| lock(&self.hazards.write_back_errors).remove(&about.ino.0));
         if unreported.is_some() {
-            return self.carry_out(about, Strike { error: unreported, ..Strike::default() }, reply, act);
+            return self.execute(
+                about,
+                CallEffect { error: unreported, ..CallEffect::default() },
+                reply,
+                act,
+            );
         }
         if !self.is_watched(about.call) || *is_own {
-            return act(&self.core, &Strike::default(), reply);
+            return act(&self.core, &CallEffect::default(), reply);
         }
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];
         names.extend(about.to.map(|(directory, to)| name(directory, Some(to))));
         if self.hazards.traps.step_on(about.call, &names, about.pid) {
             return match about.is_mapped {
-                true => act(&self.core, &Strike::default(), reply),
+                true => act(&self.core, &CallEffect::default(), reply),
                 false => reply.refuse(Errno::EIO),
             };
         }
@@ -217,24 +222,24 @@ impl Served {
                 needs_space: needs_space(),
                 thread: about.pid,
             });
-            return self.carry_out(about, strike, reply, act);
+            return self.execute(about, strike, reply, act);
         }
         let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
-        self.carry_out(about, self.hazards.rules.strike(&asked), reply, act);
+        self.execute(about, self.hazards.rules.strike(&asked), reply, act);
     }
 
-    fn carry_out<R: Refuse>(
+    fn execute<R: Refuse>(
         &self,
         about: About<'_>,
-        mut strike: Strike,
+        mut strike: CallEffect,
         reply: R,
-        act: impl FnOnce(&Core, &Strike, R) + Send + 'static,
+        act: impl FnOnce(&Core, &CallEffect, R) + Send + 'static,
     ) {
         let About { call, syncs, pid, ino, is_mapped, .. } = about;
         if let Some(errno) = strike.error.take_if(|_| is_mapped) {
             lock(&self.hazards.write_back_errors).insert(ino.0, errno);
         }
-        let act = move |core: &Core, strike: &Strike| match strike.error {
+        let act = move |core: &Core, strike: &CallEffect| match strike.error {
             Some(errno) => {
                 if let Some(handle) = syncs {
                     core.fail_sync(handle, pid);
@@ -250,7 +255,7 @@ impl Served {
         if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(pid, strike, act) }
     }
 
-    fn later(&self, pid: u32, strike: Strike, act: impl FnOnce(&Core, &Strike) + Send + 'static) {
+    fn later(&self, pid: u32, strike: CallEffect, act: impl FnOnce(&Core, &CallEffect) + Send + 'static) {
         let (core, hazards) = (Arc::clone(&self.core), Arc::clone(&self.hazards));
         let late = move || {
             hazards.rules.wait(&strike.waits, pid);

@@ -14,7 +14,7 @@ use super::durability::PAGE;
 use super::pattern::{Call, masked};
 use super::point::{CallFailure, CallFault, Hit, Point};
 use super::recording::{SystemCall, process_name};
-use super::rules::Strike;
+use super::rules::CallEffect;
 use super::traps::await_doom;
 
 /// Later calls are not listed.
@@ -111,18 +111,18 @@ impl Probe {
         self.fault.as_ref().is_some_and(fills) && state.hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed)
     }
 
-    pub(super) fn meet(&self, arrival: Arrival) -> Strike {
+    pub(super) fn meet(&self, arrival: Arrival) -> CallEffect {
         let mut state = lock(&self.state);
         let point = state.count(&arrival, (self.mark)());
         let Some(fault) = &self.fault else {
             let has_room = state.points.len() < POINTS_MAX;
             state.points.extend(has_room.then_some(point));
-            return Strike::default();
+            return CallEffect::default();
         };
         if state.hit.is_some() {
-            return Strike {
+            return CallEffect {
                 error: state.fails_too(fault, &arrival).then(|| errno(fault)),
-                ..Strike::default()
+                ..CallEffect::default()
             };
         }
         let earlier_bytes = state.earlier_bytes(&arrival);
@@ -130,7 +130,7 @@ impl Probe {
         let is_possible =
             (point.can_be_short || !is_short) && (point.needs_space || errno(fault) == Errno::EIO);
         if !(is_possible && fault.point.is(&point)) {
-            return Strike::default();
+            return CallEffect::default();
         }
         let stored_bytes = arrival.fitting_bytes().filter(|_| is_short);
         let hit = Hit {
@@ -153,7 +153,7 @@ impl Probe {
         if fault.failure == CallFailure::Kill {
             await_doom(arrival.thread, KILL_TIMEOUT);
         }
-        Strike { error: (!is_short).then(|| errno(fault)), stored_bytes, ..Strike::default() }
+        CallEffect { error: (!is_short).then(|| errno(fault)), stored_bytes, ..CallEffect::default() }
     }
 }
 

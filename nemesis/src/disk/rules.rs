@@ -81,7 +81,7 @@ pub(super) struct Asked<'a> {
 
 /// The effect of all rules on one call.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Strike {
+pub(super) struct CallEffect {
     /// First, it is delayed.
     pub(super) waits: Vec<Wait>,
     /// Then it fails.
@@ -100,7 +100,7 @@ pub(super) struct Wait {
     time: Duration,
 }
 
-impl Strike {
+impl CallEffect {
     fn add(&mut self, action: Action, owner: &'static str, generation: u64, bit: impl FnOnce() -> u64) {
         match action {
             Action::Error(_) | Action::Full => self.error = action.error(),
@@ -111,7 +111,7 @@ impl Strike {
         }
     }
 
-    /// Applies [`Strike::flips`].
+    /// Applies [`CallEffect::flips`].
     pub(super) fn flip(&self, data: &mut [u8]) {
         let bits = data.len() as u64 * 8;
         for flip in self.flips.iter().filter(|_| bits > 0) {
@@ -183,8 +183,8 @@ impl Rules {
     }
 
     /// Applies all rules to a call, and counts it.
-    pub(super) fn strike(&self, asked: &Asked<'_>) -> Strike {
-        let mut strike = Strike::default();
+    pub(super) fn strike(&self, asked: &Asked<'_>) -> CallEffect {
+        let mut strike = CallEffect::default();
         if self.none() {
             return strike;
         }
@@ -225,10 +225,10 @@ impl Rules {
     }
 
     /// What a call of this thread meets, if it is a witness.
-    pub(super) fn strike_witness(&self, thread: u32) -> Option<Strike> {
+    pub(super) fn strike_witness(&self, thread: u32) -> Option<CallEffect> {
         let sets = (!self.none()).then(|| lock(&self.sets))?;
         let (owner, set) = sets.iter().find(|(_, set)| set.witness == Some(thread))?;
-        let mut strike = Strike::default();
+        let mut strike = CallEffect::default();
         set.rules.iter().for_each(|rule| strike.add(rule.action, owner, set.generation, || 0));
         strike.waits.iter_mut().for_each(|wait| wait.time = wait.time.min(WITNESS_DELAY_MAX));
         Some(strike)
@@ -291,14 +291,14 @@ mod tests {
         Rule { calls: calls.to_vec(), path: path.map(str::to_owned), spared: 0, chance, action }
     }
 
-    fn ask(rules: &Rules, call: Call, name: &str, needs_space: bool) -> Strike {
+    fn ask(rules: &Rules, call: Call, name: &str, needs_space: bool) -> CallEffect {
         rules.strike(&Asked { call, names: &[name.into()], needs_space: &|| needs_space })
     }
 
     #[test]
     fn rules_affect_and_count_only_matching_calls() {
         let rules = Rules::default();
-        assert!(rules.none() && ask(&rules, Call::Fsync, "a", true) == Strike::default());
+        assert!(rules.none() && ask(&rules, Call::Fsync, "a", true) == CallEffect::default());
         let errors = rule(&[Call::Fsync], Some("*.wal"), 1.0, Action::Error(Errno::EIO));
         rules.set("a", vec![errors], 1);
         rules.set("b", vec![rule(&[], None, 1.0, Action::Full)], 1);
@@ -330,7 +330,7 @@ mod tests {
 
     #[test]
     fn exactly_one_bit_is_flipped() {
-        let strike = Strike { flips: vec![1_234_567], ..Strike::default() };
+        let strike = CallEffect { flips: vec![1_234_567], ..CallEffect::default() };
         let mut data = vec![0; 4096];
         strike.flip(&mut data);
         assert_eq!(data.iter().map(|byte| byte.count_ones()).sum::<u32>(), 1);

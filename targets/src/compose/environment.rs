@@ -43,7 +43,7 @@ impl Project<'_> {
             let path =
                 self.folder.join(self.at_home(&file.text("path")?.ok_or("`env_file` needs a `path`")?)?);
             let format = match file.text("format")?.as_deref() {
-                None => Format::Usual,
+                None => Format::Default,
                 Some("raw") => Format::Raw,
                 Some(other) => return Err(format!("`env_file` has no format `{other}`; there is `raw`")),
             };

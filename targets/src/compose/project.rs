@@ -68,7 +68,7 @@ impl<'a> Project<'a> {
     pub(super) fn add_defaults(&mut self, files: &[PathBuf]) -> Result<Scope, String> {
         let mut scope = Scope::new();
         for file in files {
-            self.read_variables(file, Format::Usual, &mut scope)?;
+            self.read_variables(file, Format::Default, &mut scope)?;
         }
         Ok(scope)
     }

@@ -21,7 +21,7 @@ pub(super) type Scope = BTreeSet<String>;
 /// The syntax of a file of variables.
 #[derive(Clone, Copy)]
 pub(super) enum Format {
-    Usual,
+    Default,
     /// A value is the rest of its line, as it is.
     Raw,
 }
@@ -272,7 +272,7 @@ mod tests {
     #[test]
     fn files_are_read_as_people_write_them() {
         let text = "# A comment\nA=1 # one\nexport\tB = \"$A\\n\\$A\" # two\nC='$A\nc'\n\nSET\nNONE\nD: a#b\nE=\nSET=y\nF=$SET";
-        let read_file = |text| variables().read_file(text, Format::Usual, &mut Scope::new());
+        let read_file = |text| variables().read_file(text, Format::Default, &mut Scope::new());
         let read = read_file(text).unwrap();
         let read: Vec<String> = read.iter().map(|(name, value)| format!("{name}={value}")).collect();
         assert_eq!(read, ["A=1", "B=1\n$A", "C=$A\nc", "SET=x", "D=a#b", "E=", "SET=y", "F=x"]);

@@ -10,11 +10,11 @@ use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::{FaultStep, Rng};
 
+use super::baseline::Baseline;
 use super::request::{is_diagnostic, is_read_route};
-use super::script::Strike;
+use super::script::PlacedFault;
 use super::service_call::Access;
 use super::trace::{Task, Trace, Traced};
-use super::usual::Usual;
 
 /// For how long a call is held: beyond common timeouts and leases, and then beyond the longest common timeout.
 const HOLD_MS: u64 = 6_000;
@@ -26,7 +26,7 @@ const SILENCE_RANK: u32 = 12;
 const RANKS_PER_REPEAT: u32 = 3;
 
 struct Trial {
-    strike: Strike,
+    strike: PlacedFault,
     /// See [`Trace::subject`].
     subject: String,
 }
@@ -40,14 +40,14 @@ fn id(parts: impl serde::Serialize) -> u64 {
 }
 
 /// Those of a strike's call, and of the strike.
-pub(super) fn ids(strike: &Strike) -> (u64, u64) {
+pub(super) fn ids(strike: &PlacedFault) -> (u64, u64) {
     (id(strike.placement.at_call().map(|(point, _)| point)), id((&strike.placement, &strike.step.fault)))
 }
 
 impl CallQueue {
     /// Also returns what it has. `steps`: the ways in which this run may inject a fault at a call.
     pub(super) fn new(
-        usual: &Usual,
+        usual: &Baseline,
         [first, trace]: &[Trace; 2],
         settings: &Settings,
         seed: u64,
@@ -69,7 +69,7 @@ impl CallQueue {
             for step in steps(&call.point, fault) {
                 let placement = Placement::AtCall { point: Box::new(call.point.clone()), fault };
                 trials.push_back(Trial {
-                    strike: Strike { step: FaultStep { for_ms, ..step }, placement },
+                    strike: PlacedFault { step: FaultStep { for_ms, ..step }, placement },
                     subject: subject.clone(),
                 });
             }
@@ -85,7 +85,7 @@ impl CallQueue {
     }
 
     /// The next that is not far longer than the time that is left.
-    pub(super) fn next(&mut self, left_ms: u64) -> Option<Strike> {
+    pub(super) fn next(&mut self, left_ms: u64) -> Option<PlacedFault> {
         let place = self.0.iter().position(|it| it.strike.step.for_ms <= left_ms.max(HOLD_MS))?;
         self.0.remove(place).map(|trial| trial.strike)
     }
@@ -97,7 +97,7 @@ impl CallQueue {
 }
 
 /// The calls of each request and job, first those at whose effect a test is likely to look.
-fn tasks<'a>(usual: &Usual, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a Traced>> {
+fn tasks<'a>(usual: &Baseline, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a Traced>> {
     let mut tasks = BTreeMap::<Task, Vec<&Traced>>::new();
     for call in &trace.calls {
         // What reports on the stack itself rightly changes with a fault.
@@ -135,7 +135,7 @@ fn count<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K) -> u32 {
 
 /// Each fault at each call that is also among the `regular` ones, in order, with its subject.
 fn ranked<'a>(
-    usual: &Usual,
+    usual: &Baseline,
     trace: &'a Trace,
     regular: &BTreeSet<&Point>,
     seed: u64,

@@ -13,13 +13,13 @@ use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Point,
 use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{FaultStep, Plan};
 
+use super::baseline::Baseline;
 use super::faults::Services;
 use super::outcome::Outcome;
 use super::ran::Ran;
-use super::script::{Script, Strike};
+use super::script::{PlacedFault, Script};
 use super::sequence;
 use super::trace::Trace;
-use super::usual::Usual;
 
 /// How often a failure must recur.
 const RECURRENCES_MIN: u32 = 3;
@@ -36,7 +36,7 @@ pub trait Stack {
         &mut self,
         number: u32,
         script: Script,
-        usual: Option<&Usual>,
+        usual: Option<&Baseline>,
     ) -> Result<Ran, Self::Error>;
 
     /// Replaces the stack with a fresh one.
@@ -65,7 +65,7 @@ pub trait Stack {
 struct Course<'a, S> {
     stack: &'a mut S,
     plan: &'a Plan,
-    usual: Option<Usual>,
+    usual: Option<Baseline>,
     repetitions: u32,
     recurrences: u32,
     /// Whether a failure has ever outlasted its faults.
@@ -95,7 +95,7 @@ struct Course<'a, S> {
 struct Found {
     repetition: u32,
     result: Examination,
-    strikes: Vec<Strike>,
+    strikes: Vec<PlacedFault>,
     /// See [`Trace::subject`].
     subject: Option<String>,
 }
@@ -140,8 +140,8 @@ pub async fn conduct<S: Stack>(stack: &mut S, plan: &Plan) -> Result<Vec<FaultSt
     course.with_faults([first.ran, second.ran]).await
 }
 
-fn steps(strikes: &[Strike], at_ms: u64) -> Vec<FaultStep> {
-    let step = |Strike { step, placement }: &Strike| {
+fn steps(strikes: &[PlacedFault], at_ms: u64) -> Vec<FaultStep> {
+    let step = |PlacedFault { step, placement }: &PlacedFault| {
         let mut step = FaultStep { at_ms, ..step.clone() };
         Marks::edit(&mut step.args, |marks| marks.placement = Some(placement.clone()));
         step
@@ -208,7 +208,7 @@ impl<S: Stack> Course<'_, S> {
         &mut self,
         of: &Outcome,
         result: Examination,
-        strikes: Vec<Strike>,
+        strikes: Vec<PlacedFault>,
     ) -> Result<(), S::Error> {
         let repetition = of.record.number;
         self.stack.save_plan(repetition, steps(&strikes, 0))?;

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
 
+use super::baseline::{Baseline, Series};
 use super::failure::has_failed_assertion;
 use super::ran::Ran;
 use super::request::{Moment, Request};
-use super::usual::{Series, Usual};
 
 /// A read that takes this long may use up the time for which a test polls, so that it polls only once. The second limit
 /// is for a route on which the suite was seen to poll.
@@ -44,7 +44,7 @@ struct Excuse {
     cause: Cause,
 }
 
-pub(super) fn first_difference(usual: &Usual, ran: &Ran) -> Cause {
+pub(super) fn first_difference(usual: &Baseline, ran: &Ran) -> Cause {
     let all = usual.series(&ran.requests);
     let on_course = usual.on_course(&all);
     let of_requests = refusals(usual, ran).into_iter().chain(delays(usual, ran, &all)).min_by_key(|it| it.at);
@@ -104,7 +104,7 @@ fn is_hidden(ran: &Ran) -> bool {
 }
 
 /// The requests that were refused or got no answer, beyond the errors that the suite provokes itself.
-pub(super) fn unanswered<'a>(usual: &Usual, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
+pub(super) fn unanswered<'a>(usual: &Baseline, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
     let mut counts = BTreeMap::<_, usize>::new();
     let mut found = Vec::new();
     let all = usual.series(requests);
@@ -123,7 +123,7 @@ pub(super) fn unanswered<'a>(usual: &Usual, requests: &'a [Request]) -> Vec<(Cal
     found
 }
 
-fn refusals(usual: &Usual, ran: &Ran) -> Vec<Excuse> {
+fn refusals(usual: &Baseline, ran: &Ran) -> Vec<Excuse> {
     let mut excuses = Vec::new();
     for (call, request) in usual.named(&ran.requests) {
         if let Some(status) = request.status.filter(|_| request.is_refused_retry())
@@ -155,7 +155,7 @@ fn refusals(usual: &Usual, ran: &Ran) -> Vec<Excuse> {
     excuses
 }
 
-fn delays(usual: &Usual, ran: &Ran, all: &[Series<'_>]) -> Vec<Excuse> {
+fn delays(usual: &Baseline, ran: &Ran, all: &[Series<'_>]) -> Vec<Excuse> {
     let repeated = usual.repeated(&ran.requests);
     let given_up = repeated.iter().filter(|series| has_given_up(usual, series));
     let late = all.iter().filter(|series| !series.last().is_stream() && may_be_late(usual, series));
@@ -178,7 +178,7 @@ fn delays(usual: &Usual, ran: &Ran, all: &[Series<'_>]) -> Vec<Excuse> {
 }
 
 /// Whether the suite has repeated a request more often than usual, and stopped without a change in the answer.
-fn has_given_up(usual: &Usual, series: &Series<'_>) -> bool {
+fn has_given_up(usual: &Baseline, series: &Series<'_>) -> bool {
     let most = usual.most.get(&series.call.route).copied().unwrap_or_default();
     // A test may send a write twice to see that it counts once.
     let harmless = if series.last().is_read() { 1 } else { 2 };
@@ -191,7 +191,7 @@ fn has_given_up(usual: &Usual, series: &Series<'_>) -> bool {
 }
 
 /// Whether time has passed before an answer that is not the usual one: the suite has slept, or the read was slow.
-fn may_be_late(usual: &Usual, series: &Series<'_>) -> bool {
+fn may_be_late(usual: &Baseline, series: &Series<'_>) -> bool {
     let route = &series.call.route;
     let slow_ms = if usual.is_polled(route) { SLOW_POLL_MS } else { SLOW_MS };
     let is_slow = series.requests.iter().any(|request| request.is_read() && request.took_ms() >= slow_ms);

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{FaultStep, Rng};
 
+use super::baseline::Site;
 use super::faults::{Candidate, Impact, Timing};
 use super::request::is_diagnostic;
-use super::script::{Script, Strike};
-use super::usual::Site;
+use super::script::{PlacedFault, Script};
 use ordeal_core::internal::suite::{Placement, Purpose};
 
 /// How long a request waits under a fault, in turns: beyond the short timeouts between services, and beyond the long
@@ -50,7 +50,7 @@ impl Queue {
 /// What a repetition with faults has shown.
 #[derive(Debug, Default)]
 pub(super) struct Feedback<'a> {
-    pub(super) struck: &'a [Strike],
+    pub(super) struck: &'a [PlacedFault],
     pub(super) has_passed: bool,
     /// The routes on which the suite got no answer.
     pub(super) unanswered: BTreeSet<String>,
@@ -182,9 +182,9 @@ impl Explorer {
                 Timing::After => Placement::After { call },
                 Timing::Retry => Placement::BeforeRetry { call },
             };
-            Strike { step: FaultStep { for_ms, ..queue.step.clone() }, placement }
+            PlacedFault { step: FaultStep { for_ms, ..queue.step.clone() }, placement }
         };
-        let strikes: Vec<Strike> = spans.map(strike).collect();
+        let strikes: Vec<PlacedFault> = spans.map(strike).collect();
         self.current = (place, chosen);
         Some(Script {
             budget_ms: self.budget_ms,
@@ -197,7 +197,7 @@ impl Explorer {
     pub(super) fn ended(&mut self, feedback: &Feedback<'_>) {
         let (place, chosen) = std::mem::take(&mut self.current);
         let queue = &mut self.queues[place];
-        let covered = |strike: &Strike| {
+        let covered = |strike: &PlacedFault| {
             let first = self.sites.iter().position(|site| Some(&site.call) == strike.placement.call())?;
             let count = if let Placement::During { requests, .. } = strike.placement { requests } else { 1 };
             Some(first..first + count as usize)

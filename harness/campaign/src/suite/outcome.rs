@@ -2,11 +2,11 @@
 
 use ordeal_core::internal::suite::{InconclusiveReason, Purpose, Reconnection, Repetition, Struck};
 
+use super::baseline::Baseline;
 use super::difference::{Cause, first_difference, unanswered};
 use super::failure::excerpt;
 use super::ran::Ran;
 use super::request::{Work, asks_to_retry};
-use super::usual::Usual;
 use super::{reach, reconnect};
 
 #[derive(Clone)]
@@ -53,7 +53,7 @@ impl Outcome {
         Outcome { record, ran, cause: None }
     }
 
-    pub(super) fn judge_answers(&mut self, usual: &mut Usual, idle: &[Work]) {
+    pub(super) fn judge_answers(&mut self, usual: &mut Baseline, idle: &[Work]) {
         let Outcome { record, ran, cause } = self;
         record.met = record.met.map(|_| reach::met(usual, idle, ran));
         if ran.exit_code == Some(0) && ran.struck.is_empty() && record.repeated == 0 {
@@ -83,7 +83,7 @@ impl Outcome {
         }
     }
 
-    pub(super) fn judge_connections(&mut self, usual: &Usual) {
+    pub(super) fn judge_connections(&mut self, usual: &Baseline) {
         let Outcome { record, ran, .. } = self;
         record.met = record.met.map(|_| reconnect::has_met(ran).into());
         if ran.exit_code == Some(0) && ran.connections.iter().all(|it| it.answers == 0) {
@@ -99,7 +99,7 @@ impl Outcome {
     }
 
     /// An answer that may have been late is a difference once Ordeal has waited for it.
-    pub(super) fn note_difference_after_wait(&mut self, usual: &Usual) {
+    pub(super) fn note_difference_after_wait(&mut self, usual: &Baseline) {
         let Outcome { record, ran, .. } = self;
         let unsettled =
             ran.aftermath.unsettled.as_ref().and_then(|(call, last)| usual.difference(call, last));
@@ -129,7 +129,7 @@ impl Outcome {
     }
 
     /// Whether it has failed for lack of answers, and only while a fault was active.
-    pub(super) fn is_expected(&self, usual: &Usual) -> bool {
+    pub(super) fn is_expected(&self, usual: &Baseline) -> bool {
         matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))
             && unanswered(usual, &self.ran.requests).iter().all(|(_, it)| it.has_met_fault)
     }

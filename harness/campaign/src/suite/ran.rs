@@ -6,7 +6,7 @@ use ordeal_core::internal::suite::Call;
 
 use super::connection::Connection;
 use super::request::Request;
-use super::script::Strike;
+use super::script::PlacedFault;
 use super::service_call::ServiceCall;
 
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ pub struct Ran {
     /// How many further requests and connections were not kept.
     pub requests_left_out: u64,
     /// The strikes as far as they were carried out, and what each has done.
-    pub struck: Vec<Strike>,
+    pub struck: Vec<PlacedFault>,
     pub injections: Vec<Injection>,
     /// When the first began, and for how long all have held up the suite.
     pub struck_ms: u64,

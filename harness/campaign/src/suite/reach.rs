@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use ordeal_core::internal::suite::Placement;
 
+use super::baseline::{Baseline, Site};
 use super::ran::{Injection, Ran};
 use super::request::Work;
-use super::script::Strike;
-use super::usual::{Site, Usual};
+use super::script::PlacedFault;
 
 /// By how much a node must exceed its idle rate.
 const BUSY_FACTOR: f64 = 2.0;
@@ -25,9 +25,9 @@ fn used(site: &Site, idle: &[Work]) -> BTreeSet<usize> {
 }
 
 /// How many faults of a repetition have met its traffic.
-pub(super) fn met(usual: &Usual, idle: &[Work], ran: &Ran) -> u64 {
+pub(super) fn met(usual: &Baseline, idle: &[Work], ran: &Ran) -> u64 {
     let named = usual.named(&ran.requests);
-    let has_met = |(strike, injection): &(&Strike, &Injection)| {
+    let has_met = |(strike, injection): &(&PlacedFault, &Injection)| {
         let first = usual.place(strike.placement.call()).unwrap_or(usual.sites.len());
         let count = match strike.placement {
             Placement::During { requests, .. } => requests as usize,
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn a_fault_counts_only_where_the_suite_causes_traffic() {
         let suite = ran("PUT /a 200; GET /static 200 alone");
-        let usual = Usual::of(&suite, &suite);
+        let usual = Baseline::of(&suite, &suite);
         let polling = suite.requests[0].work.clone();
         for (route, node, stops, idle, expected) in [
             ("PUT /a", 1, false, &[][..], 1),

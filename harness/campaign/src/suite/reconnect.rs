@@ -7,12 +7,12 @@ use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Purpose, Reconnection, TURNS};
 use ordeal_core::{FaultStep, Rng};
 
+use super::baseline::Baseline;
 use super::connection::Connection;
 use super::failure::{failed_tests, has_timeout};
 use super::faults::{Candidate, Impact, Services};
 use super::ran::Ran;
-use super::script::{Script, Strike};
-use super::usual::Usual;
+use super::script::{PlacedFault, Script};
 
 /// For how long a fault lasts that does not stop its node.
 const SILENCE_MS: u64 = 2_500;
@@ -29,7 +29,7 @@ pub fn turns_at(port: u16) -> String {
 
 /// Whether the suite's requests of HTTP go to the application. They do not if it mostly talks to stores, and its requests
 /// only reach services that call no others, such as a mail catcher.
-pub(super) fn sees_answers(usual: &Usual, services: &Services) -> bool {
+pub(super) fn sees_answers(usual: &Baseline, services: &Services) -> bool {
     let asked = BTreeSet::from_iter(usual.sites.iter().map(|site| site.request.node));
     let of_others = usual.turns.iter().filter(|((_, node), _)| !asked.contains(node));
     let turns: usize = of_others.map(|(_, turns)| *turns as usize).sum();
@@ -50,7 +50,7 @@ pub(super) struct Rounds {
 impl Rounds {
     pub(super) fn new(
         mut faults: Vec<(FaultStep, Candidate)>,
-        usual: &Usual,
+        usual: &Baseline,
         services: &Services,
         seed: u64,
     ) -> Self {
@@ -90,7 +90,7 @@ impl Rounds {
         let placement = draw(port, turns, &mut self.rng);
         Some(Script::new(
             Purpose::Faults,
-            &[Strike { step: FaultStep { for_ms: SILENCE_MS, ..step }, placement }],
+            &[PlacedFault { step: FaultStep { for_ms: SILENCE_MS, ..step }, placement }],
         ))
     }
 
@@ -109,10 +109,10 @@ fn draw(port: u16, turns: u32, rng: &mut Rng) -> Placement {
 }
 
 /// The fault of this repetition at another turn. One that hits a fixture fails all tests that share it, but only there.
-pub(super) fn elsewhere(usual: &Usual, ran: &Ran, rng: &mut Rng) -> Option<Strike> {
+pub(super) fn elsewhere(usual: &Baseline, ran: &Ran, rng: &mut Rng) -> Option<PlacedFault> {
     let struck = ran.connections.iter().find(|it| it.is_struck)?;
     let placement = draw(struck.port, *usual.turns.get(&(struck.port, struck.node))?, rng);
-    Some(Strike { placement, ..ran.struck.first()?.clone() })
+    Some(PlacedFault { placement, ..ran.struck.first()?.clone() })
 }
 
 /// Whether the user has promised that this does not happen. Tests that fail at once are over before any time for a recovery.
@@ -129,7 +129,7 @@ pub(super) fn has_met(ran: &Ran) -> bool {
 }
 
 /// What the process did whose turn was struck; `Ok(None)` if the suite passed without a need to reconnect.
-pub(super) fn judge(usual: &Usual, ran: &Ran) -> Result<Option<Reconnection>, InconclusiveReason> {
+pub(super) fn judge(usual: &Baseline, ran: &Ran) -> Result<Option<Reconnection>, InconclusiveReason> {
     let has_passed = ran.exit_code == Some(0);
     let unknown = |doubt| if has_passed { Ok(None) } else { Err(doubt) };
     let Some(struck) = ran.connections.iter().find(|it| it.is_struck) else {
@@ -172,7 +172,7 @@ mod tests {
     #[test]
     fn only_the_same_process_shows_a_recovery_and_only_one_that_goes_on_is_stuck() {
         let suite = ran("TCP; TCP; TCP; TCP; TCP");
-        let usual = Usual::of(&suite, &suite);
+        let usual = Baseline::of(&suite, &suite);
         for (later, exit_code, failed, expected) in [
             ("TCP; TCP; TCP", Some(1), 1, Ok(Some(Reconnection::Reconnected))),
             ("TCP", Some(0), 0, Ok(Some(Reconnection::Reconnected))),

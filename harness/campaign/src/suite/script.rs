@@ -13,7 +13,7 @@ const PATIENCE_MS: u64 = 10_000;
 
 /// A fault and its place.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Strike {
+pub struct PlacedFault {
     /// With only the fault's own arguments. `for_ms` is the longest that a request waits under it.
     pub step: FaultStep,
     pub placement: Placement,
@@ -32,7 +32,7 @@ pub struct Echo {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Script {
     pub purpose: Purpose,
-    pub strikes: Vec<Strike>,
+    pub strikes: Vec<PlacedFault>,
     /// No further fault strikes once faults have held up the suite for this long.
     pub budget_ms: u64,
     /// Whether faults spare a route once the suite has got no answer there, so that later tests get further.
@@ -71,7 +71,7 @@ pub struct Probe {
 }
 
 impl Script {
-    pub fn new(purpose: Purpose, strikes: &[Strike]) -> Self {
+    pub fn new(purpose: Purpose, strikes: &[PlacedFault]) -> Self {
         Script {
             purpose,
             strikes: strikes.to_vec(),

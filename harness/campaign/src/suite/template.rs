@@ -97,17 +97,17 @@ fn words(mut text: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
+    use crate::suite::baseline::Baseline;
     use crate::suite::testing::ran;
-    use crate::suite::usual::Usual;
 
     #[test]
     fn an_answer_may_repeat_earlier_ids_but_not_have_new_ones() {
         let suite = |n: u32, receipt: u32| {
             ran(&format!("POST /users 201 =u{n}; POST /orders/{n} 200 =[u{n},{n},1,10:00:0{n},{receipt}]"))
         };
-        let answer = |usual: &Usual| usual.usual_answer(&suite(7, 0).requests)?.1.body;
+        let answer = |usual: &Baseline| usual.usual_answer(&suite(7, 0).requests)?.1.body;
         let learnt = |baselines: [_; 2]| {
-            let mut usual = Usual::of(&baselines[0], &baselines[1]);
+            let mut usual = Baseline::of(&baselines[0], &baselines[1]);
             usual.learn_calls(&baselines, &[]);
             usual
         };

@@ -6,7 +6,7 @@ use ordeal_core::internal::suite::{Call, CallFault, Placement};
 use super::connection::Connection;
 use super::ran::Ran;
 use super::request::{Moment, Reply, Request, Work};
-use super::script::Strike;
+use super::script::PlacedFault;
 use super::service_call::{Access, CallAnswer, Label, ServiceCall};
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY` or a flag. Requests go to node 0, which calls node 1,
@@ -84,7 +84,7 @@ pub(super) fn requests(text: &str) -> Vec<Request> {
 }
 
 /// A kill during the first call of this route.
-pub(super) fn strike(route: &str) -> Strike {
+pub(super) fn strike(route: &str) -> PlacedFault {
     let step = FaultStep {
         at_ms: 0,
         for_ms: 1,
@@ -92,7 +92,7 @@ pub(super) fn strike(route: &str) -> Strike {
         args: serde_json::json!({}),
         trigger: None,
     };
-    Strike {
+    PlacedFault {
         step,
         placement: Placement::During { call: Call { route: route.to_owned(), nth: 1 }, requests: 1 },
     }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::{Call, Point};
 
+use super::baseline::Baseline;
 use super::ran::Ran;
 use super::service_call::{Access, ServiceCall};
-use super::usual::Usual;
 
 /// What makes calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,7 +67,7 @@ pub(super) struct Trace {
 }
 
 impl Trace {
-    pub(super) fn of(usual: &Usual, ran: &Ran) -> Self {
+    pub(super) fn of(usual: &Baseline, ran: &Ran) -> Self {
         let requests = Vec::from_iter(usual.named(&ran.requests).into_iter().map(|(call, _)| call));
         let mut points = usual.points();
         let mut calls = BTreeMap::<usize, Traced>::new();

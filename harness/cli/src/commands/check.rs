@@ -14,14 +14,14 @@ use crate::{memory, summaries};
 
 /// `ordeal report`: checks like `ordeal check`, and writes an HTML page.
 pub(crate) fn report(args: &ReportArgs) -> anyhow::Result<Exit> {
-    carry_out(&args.check, &CheckRequest { report: Some(args.output.clone()), ..args.check.request() })
+    execute(&args.check, &CheckRequest { report: Some(args.output.clone()), ..args.check.request() })
 }
 
 pub(crate) fn main(args: &CheckArgs) -> anyhow::Result<Exit> {
-    carry_out(args, &args.request()).inspect_err(|error| summaries::write_error(&args.summaries, error))
+    execute(args, &args.request()).inspect_err(|error| summaries::write_error(&args.summaries, error))
 }
 
-fn carry_out(args: &CheckArgs, request: &CheckRequest) -> anyhow::Result<Exit> {
+fn execute(args: &CheckArgs, request: &CheckRequest) -> anyhow::Result<Exit> {
     if let Some(exit) = memory::elsewhere()? {
         return Ok(exit);
     }

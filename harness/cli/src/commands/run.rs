@@ -22,7 +22,7 @@ ordeal: this shell is in the cluster's network. Leave it (exit, or Ctrl-D) to st
 pub(crate) fn main(args: &RunArgs) -> anyhow::Result<u8> {
     let request = prepared(args.request(), args.cluster.stack.build)
         .inspect_err(|error| summaries::write_error(&args.summaries, error))?;
-    carry_out(&request, &args.options(), args.dry_run, args.json, &args.summaries)
+    execute(&request, &args.options(), args.dry_run, args.json, &args.summaries)
 }
 
 /// Gives a request that names no system the nearest stack, and builds its images if asked to.
@@ -52,7 +52,7 @@ pub(super) fn prepared(mut request: RunRequest, builds: bool) -> anyhow::Result<
 }
 
 /// Carries out a run, or only prints its plan.
-pub(super) fn carry_out(
+pub(super) fn execute(
     request: &RunRequest,
     options: &RunOptions,
     is_dry: bool,
@@ -60,7 +60,7 @@ pub(super) fn carry_out(
     files: &Summaries,
 ) -> anyhow::Result<u8> {
     let expect = if options.expect_invalid { Expect::Invalid } else { Expect::Valid };
-    let carry_out = || {
+    let execute = || {
         let resolved = resolve(request, &events())?;
         if is_dry {
             print(&resolved.plan.to_json());
@@ -71,7 +71,7 @@ pub(super) fn carry_out(
             summaries::write(files, judged, expect);
         })?)
     };
-    carry_out().inspect_err(|error| summaries::write_error(files, error))
+    execute().inspect_err(|error| summaries::write_error(files, error))
 }
 
 pub(crate) fn up(args: &UpArgs) -> anyhow::Result<u8> {

@@ -3,7 +3,7 @@
 use ordeal_engine::stacks::{self, TestRequest};
 
 use super::campaigns::write_summaries;
-use super::run::{carry_out, prepared};
+use super::run::{execute, prepared};
 use crate::args::TestArgs;
 use crate::events::engine;
 use crate::exit::print;
@@ -13,7 +13,7 @@ pub(crate) fn main(args: &TestArgs) -> anyhow::Result<u8> {
     let write_error = |error: &anyhow::Error| summaries::write_error(&args.summaries, error);
     let run = prepared(args.request(), args.stack.build).inspect_err(write_error)?;
     if args.dry_run {
-        return carry_out(&run, &args.options(), true, args.json, &args.summaries);
+        return execute(&run, &args.options(), true, args.json, &args.summaries);
     }
     test(args, &TestRequest { run, run_options: args.options(), options: args.campaign() })
         .inspect_err(write_error)

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_campaign::suite::{IDLE_MS, Ran, Script, ServiceCall, Services, Stack, Usual, Work, conduct};
+use ordeal_campaign::suite::{Baseline, IDLE_MS, Ran, Script, ServiceCall, Services, Stack, Work, conduct};
 use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent, plan_file};
 use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
@@ -177,7 +177,7 @@ impl<'a> Live<'a> {
 impl Stack for Live<'_> {
     type Error = Stop;
 
-    async fn repeat(&mut self, number: u32, script: Script, usual: Option<&Usual>) -> Result<Ran, Stop> {
+    async fn repeat(&mut self, number: u32, script: Script, usual: Option<&Baseline>) -> Result<Ran, Stop> {
         self.go_on()?;
         let cluster = &self.cluster;
         let purpose = script.purpose;

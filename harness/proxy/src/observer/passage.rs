@@ -14,7 +14,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::shared::Shared;
 use crate::relay::{Answer, Ending, Exchange, NoAnswer};
 use crate::reply;
-use ordeal_campaign::suite::{Echo, Form, Probed, Reply, Request, Strike, asks_to_retry, is_idempotency_key};
+use ordeal_campaign::suite::{
+    Echo, Form, PlacedFault, Probed, Reply, Request, asks_to_retry, is_idempotency_key,
+};
 
 /// How much is kept of a request, in memory only.
 const SENT_BYTES_MAX: usize = 1_024;
@@ -29,7 +31,7 @@ pub(super) struct Passage<'a> {
     call: Call,
     is_read: bool,
     is_safe_to_repeat: bool,
-    strike: Option<Strike>,
+    strike: Option<PlacedFault>,
     echo: Option<Echo>,
     /// Whether the suite gets the usual answer, whatever the stack has said.
     gets_usual_answer: bool,
@@ -127,7 +129,7 @@ impl<'a> Passage<'a> {
         !usual.expects(&self.call, form, lock(&self.shared.seen).failed.is_empty())
     }
 
-    async fn with_strike(&mut self, strike: &Strike) -> Option<Answer> {
+    async fn with_strike(&mut self, strike: &PlacedFault) -> Option<Answer> {
         if let Placement::During { .. } = strike.placement {
             self.shared.striker.begin(strike).await;
             return self.patiently().await;

@@ -12,7 +12,9 @@ use super::trace::{Progress, Trace};
 use crate::relay::Caller;
 use crate::reply::Refusal;
 use crate::striker::Striker;
-use ordeal_campaign::suite::{Aftermath, Calls, Connection, Probed, Reply, Request, Script, Strike, Usual};
+use ordeal_campaign::suite::{
+    Aftermath, Baseline, Calls, Connection, PlacedFault, Probed, Reply, Request, Script,
+};
 
 /// The most requests, and connections, of a repetition that are kept, and the most bytes of their answers.
 pub(super) const KEPT_MAX: usize = 20_000;
@@ -30,7 +32,7 @@ pub trait Sensors: Send + Sync {
 pub(super) struct Shared {
     pub(super) script: Script,
     /// `None` while it is being learnt. The suite then gets every answer as it is.
-    pub(super) usual: Option<Usual>,
+    pub(super) usual: Option<Baseline>,
     pub(super) began: Instant,
     pub(super) striker: Striker,
     pub(super) sensors: Arc<dyn Sensors>,
@@ -75,7 +77,7 @@ impl Shared {
         self.script.measures_work.then(|| self.sensors.reading())
     }
 
-    pub(super) fn strike_at(&self, call: &Call) -> Option<&Strike> {
+    pub(super) fn strike_at(&self, call: &Call) -> Option<&PlacedFault> {
         self.script.strikes.iter().find(|strike| strike.placement.call() == Some(call))
     }
 

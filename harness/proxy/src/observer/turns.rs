@@ -9,7 +9,7 @@ use ordeal_os::mutex::lock;
 
 use super::shared::{KEPT_MAX, Shared};
 use crate::relay::{Caller, Route, Side, Tap};
-use ordeal_campaign::suite::{Connection, Moment, Strike, turns_at};
+use ordeal_campaign::suite::{Connection, Moment, PlacedFault, turns_at};
 
 pub(super) struct Turns {
     shared: Arc<Shared>,
@@ -51,12 +51,12 @@ impl Turns {
     }
 
     /// Counts a turn, and returns the strike that is meant for it.
-    fn count(&self) -> Option<&Strike> {
+    fn count(&self) -> Option<&PlacedFault> {
         let nth = *lock(&self.shared.seen).turns.entry(self.port).and_modify(|it| *it += 1).or_insert(1);
         self.shared.strike_at(&Call { route: turns_at(self.port), nth })
     }
 
-    async fn strike(&self, strike: &Strike) {
+    async fn strike(&self, strike: &PlacedFault) {
         // A node that is stopped comes back before the suite goes on, or all its tests would fail meanwhile.
         let Some(id) = self.shared.striker.begin_or_restart(strike).await else { return };
         self.update(|connection, _| connection.is_struck = true);

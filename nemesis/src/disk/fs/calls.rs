@@ -20,7 +20,7 @@ use super::super::Call;
 use super::super::attributes::{kind, time};
 use super::super::core::{Caller, Core, UNNAMED, Writer};
 use super::super::recording::note_caller;
-use super::super::rules::Strike;
+use super::super::rules::CallEffect;
 use super::{About, Refuse, Served, Space, answer};
 
 /// How long the kernel may cache names and attributes: nobody else changes them.
@@ -106,12 +106,12 @@ impl Filesystem for Served {
             }
             core.stat(ino.0)
         };
-        let act = move |core: &Core, _: &Strike, reply: ReplyAttr| {
+        let act = move |core: &Core, _: &CallEffect, reply: ReplyAttr| {
             answer(set(core), reply, |reply, stat| reply.attr(&TTL, &ids.attributes(&stat)));
         };
         match size {
             Some(_) => self.serve(About::file(Call::Truncate, request, ino), reply, act),
-            None => act(&self.core, &Strike::default(), reply),
+            None => act(&self.core, &CallEffect::default(), reply),
         }
     }
 
@@ -436,7 +436,7 @@ impl Filesystem for Served {
         };
         let strike = self.hazards.rules.strike_witness(request.pid()).unwrap_or_default();
         let about = About::file(Call::Read, request, ino);
-        self.carry_out(about, strike, reply, move |core, _, reply| answer(core.space(), reply, tell));
+        self.execute(about, strike, reply, move |core, _, reply| answer(core.space(), reply, tell));
     }
 
     fn fallocate(

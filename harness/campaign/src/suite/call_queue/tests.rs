@@ -4,9 +4,9 @@ use crate::suite::testing::{ran, strike};
 const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
 
 /// The failures and lost responses for a suite in which `NAME` varies.
-fn listed(suite: &str, settings: &Settings) -> Vec<Strike> {
+fn listed(suite: &str, settings: &Settings) -> Vec<PlacedFault> {
     let baselines = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
-    let mut usual = Usual::of(&baselines[0], &baselines[1]);
+    let mut usual = Baseline::of(&baselines[0], &baselines[1]);
     usual.learn_calls(&baselines, &ran(IDLE).calls);
     let traces = baselines.each_ref().map(|ran| Trace::of(&usual, ran));
     let steps = |_: &Point, fault| Vec::from_iter((fault <= CallFault::Fail).then(|| strike("").step));

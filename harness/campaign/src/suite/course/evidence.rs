@@ -4,12 +4,12 @@ use std::fmt;
 
 use ordeal_core::internal::suite::{Call, InconclusiveReason, OnError};
 
+use crate::suite::baseline::Baseline;
 use crate::suite::difference::Cause;
 use crate::suite::failure::{has_failed_assertion, has_timeout, is_same_failure};
 use crate::suite::outcome::Outcome;
 use crate::suite::request::{Request, asks_to_retry};
 use crate::suite::trace::{Balance, Trace};
-use crate::suite::usual::Usual;
 
 /// Why a failure shows nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    pub(super) fn of(usual: &Usual, baselines: &[Trace; 2], failed: &Outcome) -> Result<Self, NotJudged> {
+    pub(super) fn of(usual: &Baseline, baselines: &[Trace; 2], failed: &Outcome) -> Result<Self, NotJudged> {
         let Outcome { record, ran, cause } = failed;
         let trace = Trace::of(usual, ran);
         let struck = trace.struck().ok_or(NotJudged::NotReachedAgain)?;

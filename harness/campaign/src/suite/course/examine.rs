@@ -10,7 +10,7 @@ use crate::suite::failure::is_same_failure;
 use crate::suite::outcome::{Outcome, may_be_leftovers};
 use crate::suite::ran::Probed;
 use crate::suite::reconnect::{breaks_promise, elsewhere};
-use crate::suite::script::{Probe, Script, Strike};
+use crate::suite::script::{PlacedFault, Probe, Script};
 
 /// Each sign that the suite fails by chance raises how often a failure must recur, up to this.
 const RECURRENCES_MAX: u32 = 8;
@@ -77,7 +77,8 @@ impl<S: Stack> Course<'_, S> {
         if lasting.is_some() {
             self.is_fragile = true;
             // A test that was cut short may have left something behind, so its faults are tried without it.
-            let alone = |strike: &Strike| Strike { placement: Placement::BeforeSuite, ..strike.clone() };
+            let alone =
+                |strike: &PlacedFault| PlacedFault { placement: Placement::BeforeSuite, ..strike.clone() };
             for suspect in failed.into_iter().chain(unchecked.iter().rev()) {
                 let struck = &suspect.ran.struck;
                 if let Some(first) = self.broken_by(&struck[0]) {
@@ -110,7 +111,7 @@ impl<S: Stack> Course<'_, S> {
     }
 
     /// The repetition in which a fault of the same service or link has kept the stack from recovering.
-    fn broken_by(&self, strike: &Strike) -> Option<u32> {
+    fn broken_by(&self, strike: &PlacedFault) -> Option<u32> {
         let mut broken = self.found.iter().filter(|it| matches!(it.result, Examination::NoRecovery { .. }));
         broken.find(|it| it.strikes[0].step.args == strike.step.args).map(|it| it.repetition)
     }
@@ -144,7 +145,7 @@ impl<S: Stack> Course<'_, S> {
     }
 
     /// Ends the faults at this call, so that later requests get their answers.
-    fn shorten(&self, strikes: &mut Vec<Strike>, until: Option<&Call>) {
+    fn shorten(&self, strikes: &mut Vec<PlacedFault>, until: Option<&Call>) {
         let place = |call: Option<&Call>| self.usual.as_ref()?.place(call);
         let Some(last) = place(until) else { return };
         let needed = strikes.iter().take_while(|it| place(it.placement.call()) <= Some(last)).count();
@@ -162,7 +163,7 @@ impl<S: Stack> Course<'_, S> {
     async fn probe(
         &mut self,
         failed: &Outcome,
-        strikes: &[Strike],
+        strikes: &[PlacedFault],
         call: &Call,
         is_spoilt: bool,
     ) -> Result<Option<Probed>, S::Error> {
@@ -206,7 +207,7 @@ impl<S: Stack> Course<'_, S> {
 
     /// Whether a fresh stack stops working after these strikes, and another one works without them. Returns the number of
     /// the last failure.
-    async fn stays_broken(&mut self, strikes: &[Strike]) -> Result<Option<u32>, S::Error> {
+    async fn stays_broken(&mut self, strikes: &[PlacedFault]) -> Result<Option<u32>, S::Error> {
         // A service may only connect to others at its first request.
         if !self.passes_when_fresh(1).await? {
             return Ok(None);
@@ -249,7 +250,7 @@ impl<S: Stack> Course<'_, S> {
     pub(super) async fn confirm(
         &mut self,
         wrong: &Outcome,
-        strikes: &[Strike],
+        strikes: &[PlacedFault],
     ) -> Result<Examination, S::Error> {
         let control = self.control(wrong);
         let mut needed = self.recurrences;

@@ -7,6 +7,7 @@ use ordeal_core::internal::{Settings, Step};
 use ordeal_core::{FaultStep, Plan};
 
 use super::{Course, Stack, steps};
+use crate::suite::baseline::Baseline;
 use crate::suite::call_queue::CallQueue;
 use crate::suite::difference::unanswered;
 use crate::suite::explore::{Explorer, Feedback};
@@ -15,9 +16,8 @@ use crate::suite::outcome::{Outcome, is_evidence};
 use crate::suite::ran::Ran;
 use crate::suite::reconnect::{Rounds, sees_answers};
 use crate::suite::request::Request;
-use crate::suite::script::{Script, Strike};
+use crate::suite::script::{PlacedFault, Script};
 use crate::suite::trace::Trace;
-use crate::suite::usual::Usual;
 
 /// The most repetitions with faults in a row after which the suite has not passed again.
 const UNCHECKED_MAX: usize = 4;
@@ -106,7 +106,7 @@ fn planned(plan: &Plan) -> (Vec<Script>, Vec<FaultStep>) {
     let mut open = Vec::new();
     for mut step in plan.faults.iter().map(Step::of) {
         match step.marks.placement.take() {
-            Some(placement) => placed.push(Strike { step: step.stored(), placement }),
+            Some(placement) => placed.push(PlacedFault { step: step.stored(), placement }),
             None => open.push(step.stored()),
         }
     }
@@ -230,9 +230,9 @@ impl<S: Stack> Course<'_, S> {
     }
 
     /// Finds out what the suite and the stack do without faults.
-    async fn learn(&mut self, baselines: &[Ran; 2]) -> Result<Usual, S::Error> {
+    async fn learn(&mut self, baselines: &[Ran; 2]) -> Result<Baseline, S::Error> {
         self.services = self.stack.begin_faults().await?;
-        let mut usual = Usual::of(&baselines[0], &baselines[1]);
+        let mut usual = Baseline::of(&baselines[0], &baselines[1]);
         usual.learn_calls(baselines, &self.services.idle_calls);
         self.traces = baselines.each_ref().map(|ran| Trace::of(&usual, ran));
         self.stack.save_calls(self.traces[1].calls.iter().map(|call| &call.point).collect())?;
@@ -249,7 +249,7 @@ impl<S: Stack> Course<'_, S> {
     }
 
     /// Notes the services that each route uses. Any write may begin a job.
-    fn note_uses(&self, usual: &mut Usual) {
+    fn note_uses(&self, usual: &mut Baseline) {
         let mut routes = BTreeMap::<&str, BTreeSet<Option<&str>>>::new();
         for trace in &self.traces {
             for call in &trace.calls {

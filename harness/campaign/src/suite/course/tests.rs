@@ -32,12 +32,12 @@ struct Simulated<F> {
 impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F> {
     type Error = ();
 
-    async fn repeat(&mut self, _: u32, script: Script, _: Option<&Usual>) -> Result<Ran, ()> {
+    async fn repeat(&mut self, _: u32, script: Script, _: Option<&Baseline>) -> Result<Ran, ()> {
         self.life.repetitions += 1;
         self.life.faults += script.strikes.len() as u32;
         self.now_ms += 1_000;
         let (code, sent) = (self.answer)(&script, &self.life);
-        let injection = |strike: &Strike| Injection {
+        let injection = |strike: &PlacedFault| Injection {
             words: strike.step.fault.clone(),
             stops: true,
             nodes: [1].into(),

@@ -3,7 +3,7 @@ use crate::suite::testing::{ran, strike};
 
 /// The kind of doubt about a failure of a suite that usually sends the first requests.
 fn kind(usual: &str, failed: &str) -> String {
-    let usual = Usual::of(&ran(usual), &ran(usual));
+    let usual = Baseline::of(&ran(usual), &ran(usual));
     let struck = Vec::from_iter(failed.contains("struck").then(|| strike("")));
     match first_difference(&usual, &Ran { struck, ..ran(failed) }) {
         Cause::Excused(doubt) => serde_json::json!(doubt)["why"].as_str().unwrap().to_owned(),
@@ -116,6 +116,6 @@ fn a_heartbeat_that_fails_during_a_request_excuses_no_wrong_answer() {
     let usual = ran("PUT /a 200; TCP; GET /a 200");
     let mut failed = ran("PUT /a 200 struck; TCP cut; GET /a 404");
     failed.requests[0].ended_ms = Some(failed.requests[1].began_ms);
-    let cause = first_difference(&Usual::of(&usual, &usual), &failed);
+    let cause = first_difference(&Baseline::of(&usual, &usual), &failed);
     assert!(matches!(cause, Cause::Suspect(Suspicion { is_provable: true, .. })), "{cause:?}");
 }

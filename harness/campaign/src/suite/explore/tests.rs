@@ -1,9 +1,9 @@
 use serde_json::Value;
 
 use super::*;
+use crate::suite::baseline::Baseline;
 use crate::suite::faults::Shares;
 use crate::suite::testing::ran;
-use crate::suite::usual::Usual;
 
 const WRITES: Shares = &[(Timing::Writes, 1)];
 
@@ -21,7 +21,7 @@ fn explorer(suite: &str, faults: &[(&str, Shares)]) -> Explorer {
             (step(fault), Candidate { shares, ..Candidate::new(fault.to_owned(), Impact::Slight) })
         })
         .collect();
-    Explorer::new(faults, Usual::of(&ran(suite), &ran(suite)).sites, 1_000, 1)
+    Explorer::new(faults, Baseline::of(&ran(suite), &ran(suite)).sites, 1_000, 1)
 }
 
 fn places(script: &Script) -> Vec<String> {
@@ -44,7 +44,7 @@ fn each_timing_has_its_requests() {
 #[test]
 fn a_link_is_struck_only_at_requests_that_use_both_its_ends() {
     let suite = ran("PUT /a 200; PUT /b 200");
-    let mut sites = Usual::of(&suite, &suite).sites;
+    let mut sites = Baseline::of(&suite, &suite).sites;
     sites[0].uses = [(1, false), (2, true)].into();
     sites[1].uses = [(1, true), (2, true)].into();
     let link =
@@ -59,7 +59,7 @@ fn a_fault_strikes_inside_what_takes_time() {
         [(&[(Timing::Inside, 1)], "PUT /long", 2_000), (&[(Timing::InWork, 1)], "POST /j", 510)]
     {
         let strikes = explorer(suite, &[("kill", shares)]).next(true).unwrap().strikes;
-        let [Strike { placement: Placement::Inside { call, after_ms }, .. }] = &strikes[..] else {
+        let [PlacedFault { placement: Placement::Inside { call, after_ms }, .. }] = &strikes[..] else {
             panic!("{strikes:?}")
         };
         assert!(call.route == route && (1..within_ms).contains(after_ms), "{strikes:?}");
@@ -151,7 +151,7 @@ fn a_store_is_restarted_first_and_only_at_requests_that_use_it() {
     };
     let faults = vec![(step.clone(), Candidate::new("other".to_owned(), Impact::FailsFast)), (step, store)];
     for seed in 0..10 {
-        let mut explorer = Explorer::new(faults.clone(), Usual::of(&suite, &suite).sites, 1_000, seed);
+        let mut explorer = Explorer::new(faults.clone(), Baseline::of(&suite, &suite).sites, 1_000, seed);
         assert_eq!(places(&explorer.next(true).unwrap()), ["after PUT /b #1"]);
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
 fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> Conducted {
     let [caller, callee, label] = ["api", "db", "SET b"].map(str::to_owned);
     let point = Box::new(Point { request: Some(payment()), caller, callee, label, nth: 1 });
-    let strike = Strike { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..strike("") };
+    let strike = PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..strike("") };
     run(steps(&[strike.clone(), strike], 0), |script, _| {
         if script.strikes.is_empty() {
             return (0, USUAL.to_owned());

@@ -74,7 +74,7 @@ impl Site {
 
 /// What was learnt from repetitions that passed.
 #[derive(Clone, Debug, Default)]
-pub struct Usual {
+pub struct Baseline {
     calls: Calls,
     points: Points,
     templates: BTreeMap<Call, Template>,
@@ -98,10 +98,10 @@ pub struct Usual {
     paused: BTreeSet<Call>,
 }
 
-impl Usual {
+impl Baseline {
     /// From two repetitions without faults.
     pub(super) fn of(first: &Ran, second: &Ran) -> Self {
-        let mut usual = Usual::of_requests(&first.requests, &second.requests);
+        let mut usual = Baseline::of_requests(&first.requests, &second.requests);
         let [before, after] = [first, second].map(|ran| {
             let mut turns = BTreeMap::<_, u32>::new();
             for connection in &ran.connections {
@@ -120,11 +120,11 @@ impl Usual {
     fn of_requests(first: &[Request], second: &[Request]) -> Self {
         let pairs = || first.windows(2).chain(second.windows(2)).filter(|pair| !pair[0].is_stream());
         let gaps_ms = || pairs().map(|pair| pair[1].began_ms.checked_sub(pair[0].ended_ms?));
-        let mut usual = Usual {
+        let mut usual = Baseline {
             calls: Calls::of(first, second),
             pause_ms: (PAUSE_MS_MIN + 2 * gaps_ms().flatten().min().unwrap_or(0)).min(PAUSE_MS_MAX),
             is_parallel: gaps_ms().any(|gap_ms| gap_ms.is_none()),
-            ..Usual::default()
+            ..Baseline::default()
         };
         let paused = |requests| -> BTreeSet<Call> {
             usual.series(requests).into_iter().filter(|it| it.follows_pause).map(|it| it.call).collect()

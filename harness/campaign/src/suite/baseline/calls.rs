@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::Call;
 
-use super::Usual;
+use super::Baseline;
 use crate::suite::pattern::mentions;
 use crate::suite::points::Points;
 use crate::suite::ran::Ran;
@@ -19,7 +19,7 @@ const UNDER_WAY: [&str; 8] =
     ["accepted", "pending", "processing", "progress", "queued", "retry", "running", "waiting"];
 const EMPTY: [&str; 7] = ["", "\"\"", "[]", "{}", "null", "0", "false"];
 
-impl Usual {
+impl Baseline {
     /// Learns how to name the calls between services.
     pub(in crate::suite) fn learn_calls(&mut self, baselines: &[Ran; 2], idle: &[ServiceCall]) {
         let mut overlapping = BTreeSet::new();
