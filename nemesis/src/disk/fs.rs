@@ -202,10 +202,12 @@ impl Served {
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];
         names.extend(about.to.map(|(directory, to)| name(directory, Some(to))));
         if self.hazards.traps.step_on(about.call, &names, about.pid) {
-            return match about.is_mapped {
-                true => act(&self.core, &CallEffect::default(), reply),
-                false => reply.refuse(Errno::EIO),
-            };
+            if about.is_mapped {
+                act(&self.core, &CallEffect::default(), reply);
+            } else {
+                reply.refuse(Errno::EIO);
+            }
+            return;
         }
         let needs_space = || match about.space {
             Space::None => false,
