@@ -94,6 +94,22 @@ setup = ["mkdir", "{data_dir}/a", "{data_dir}/b"]
 }
 
 #[test]
+fn the_recording_lowers_thresholds_and_raises_nothing() {
+    let dir = store(
+        r#"
+options.log-size = { default = "64mb", vary = ["1gb", "1kb"] }
+options.padding = { default = "0", vary = ["65536"] }
+env = { LOG_SIZE = "{log-size}", PADDING = "{padding}" }
+"#,
+    );
+    let plan = "c/recording/plan.json";
+    let is_written = || std::fs::read_to_string(dir.path(plan)).is_ok_and(|text| text.ends_with("}\n"));
+    until_it_holds(&dir, &format!("crash-test --target ./store --out c -- {SHORT}"), plan, is_written);
+    let options = &dir.json(plan)["options"];
+    assert!(options["log-size"] == "1kb" && options["padding"] != "65536", "{options}");
+}
+
+#[test]
 #[ignore = "a long campaign"]
 fn data_that_shows_a_while_after_the_start_is_not_lost() {
     let line = "crash-test --target ./store --crash kill --single-crash --jobs 4";

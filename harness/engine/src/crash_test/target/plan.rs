@@ -59,7 +59,8 @@ pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan>
         );
     }
     resolved.workload.try_programs(&plan).map_err(Error::Usage)?;
-    for (name, value) in smallest(resolved.target.free_options()) {
+    // Only with small thresholds does a short run have snapshots or compactions.
+    for (name, value) in resolved.target.smallest_thresholds() {
         plan.options.entry(name).or_insert_with_key(|name| {
             events.send(Event::Note(&format!(
                 "recording with -o {name}={value}, the smallest value of its `vary`"
@@ -95,14 +96,6 @@ fn recovery_ms(Resolved { plan, target, .. }: &Resolved, given: &RunRequest) -> 
     let is_named = given.ready_timeout.is_some() || plan.ready_timeout_ms != USUAL_READY_TIMEOUT_MS;
     let of_cluster = (plan.nodes > 1).then_some(CLUSTER_HANG_MS_MIN);
     is_named.then_some(plan.ready_timeout_ms).max(target.failover_ms()).max(of_cluster)
-}
-
-/// The smallest values of the numeric options. Only with small thresholds does a short run have snapshots or compactions.
-fn smallest(free: BTreeMap<String, Vec<String>>) -> impl Iterator<Item = (String, String)> {
-    free.into_iter().filter_map(|(name, values)| {
-        let numbers = values.into_iter().filter_map(|value| Some((value.parse::<f64>().ok()?, value)));
-        Some((name, numbers.min_by(|a, b| a.0.total_cmp(&b.0))?.1))
-    })
 }
 
 /// The steps for the actions that the request names, or else the system survives, without their times.
