@@ -256,12 +256,17 @@ impl<'a> Search<'a> {
         self.next_seed - 1
     }
 
-    /// A new run: the repetition of one with a stuck member, or what the explorer proposes.
+    /// A run that decides whether a violation is reported. It is made whatever the budget has left.
+    fn take_repetition(&mut self) -> Option<(Proposal, Plan)> {
+        self.suspect.take().or_else(|| {
+            let (proposal, plan) = self.stuck.next()?;
+            Some((self.plans.explorer.repeat(&proposal), Plan { seed: self.take_seed(), ..plan }))
+        })
+    }
+
+    /// What the explorer proposes.
     fn propose(&mut self, room_ms: u64) -> Result<(Proposal, Plan)> {
         let seed = self.take_seed();
-        if let Some((proposal, plan)) = self.stuck.next() {
-            return Ok((self.plans.explorer.repeat(&proposal), Plan { seed, ..plan }));
-        }
         // A target that cannot be planned any more has probably changed.
         self.plans.next(seed, room_ms).or_else(|error| self.campaign.watch.check().and(Err(error)))
     }
@@ -371,8 +376,8 @@ impl Stage for Search<'_> {
     type Id = (Proposal, Plan);
 
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
-        let (proposal, plan) = match (self.suspect.take(), self.room_ms()) {
-            (Some(suspect), _) => suspect,
+        let (proposal, plan) = match (self.take_repetition(), self.room_ms()) {
+            (Some(repetition), _) => repetition,
             (None, None) => return Ok(None),
             (None, Some(room_ms)) => self.propose(room_ms)?,
         };
@@ -409,6 +414,7 @@ impl Stage for Search<'_> {
             return Ok(());
         }
         let _ = std::fs::remove_file(log(out));
+        self.stuck.observe(&proposal, &plan, &outcome.judgement);
         let is_decided = outcome.judgement.verdict == Verdict::Valid || !outcome.anomalies.is_empty();
         if is_shortened && !is_decided {
             self.plans.explorer.learn(&proposal, &Shown::default());
@@ -419,7 +425,6 @@ impl Stage for Search<'_> {
             self.campaign.results.explored.left_out.insert(what);
             return self.save();
         }
-        self.stuck.observe(&proposal, &plan, &outcome.judgement);
         self.add(&proposal, &plan, &outcome, out, took)
     }
 
@@ -430,8 +435,7 @@ impl Stage for Search<'_> {
         if is_used_up && !self.is_overtime.replace(true) {
             self.engine.events.send(Event::SearchOvertime { after_s: self.campaign.budget.used_s() });
         }
-        // It decides whether a violation is reported.
-        let is_repetition = self.is_repeating && plan.speed() == 1;
+        let is_repetition = (self.is_repeating && plan.speed() == 1) || stuck::is_repetition(plan);
         let is_late = reserve.are_runs_overdue(&self.campaign.budget) && self.has_result && !is_repetition;
         if is_late || reserve.is_shrinking_due(&self.campaign.budget) {
             Directive::EndLoad

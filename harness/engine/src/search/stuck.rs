@@ -14,11 +14,15 @@ pub(super) struct Stuck {
     has_recurred: bool,
 }
 
+pub(super) fn is_repetition(plan: &Plan) -> bool {
+    Settings::of(plan).stuck_before == Some(true)
+}
+
 impl Stuck {
     /// Takes a run that was judged.
     pub(super) fn observe(&mut self, proposal: &Proposal, plan: &Plan, judgement: &Judgement) {
         let Some(recovery) = judgement.findings.iter().find(|it| it.checker == RECOVERY) else { return };
-        if Settings::of(plan).stuck_before == Some(true) {
+        if is_repetition(plan) {
             self.has_recurred |= recovery.verdict == Verdict::Invalid;
         } else if recovery.measurements.contains_key(STUCK) && self.due.is_empty() {
             let mut plan = plan.clone();
