@@ -69,6 +69,9 @@ pub(super) struct Explored {
     pub(super) assertions: BTreeMap<String, bool>,
     /// What was left out on purpose.
     pub(super) left_out: BTreeSet<String>,
+    /// How many runs have left out each of these. It lacks what the search itself has left out.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) left_out_by: BTreeMap<String, u32>,
     /// The time of the search at which its crash test began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) crashes_from_s: Option<u64>,
@@ -126,6 +129,12 @@ pub(super) struct Shrunk {
 /// The entry of a cause in a map by the names of variants.
 pub(super) fn of_cause<'a, T>(map: &'a BTreeMap<String, T>, cause: &Cause<'_>) -> Option<&'a T> {
     cause.variants.iter().find_map(|variant| map.get(&variant.name()))
+}
+
+fn add_counts(ours: &mut BTreeMap<String, u32>, theirs: BTreeMap<String, u32>) {
+    for (name, runs) in theirs {
+        ours.entry(name).and_modify(|ours| *ours = ours.saturating_add(runs)).or_insert(runs);
+    }
 }
 
 impl Serialize for Found {
@@ -219,9 +228,7 @@ impl Found {
         let ours = &mut self.explored;
         let theirs = other.explored;
         ours.independent_runs = ours.independent_runs.saturating_add(theirs.independent_runs);
-        for (kind, runs) in theirs.kinds {
-            ours.kinds.entry(kind).and_modify(|ours| *ours = ours.saturating_add(runs)).or_insert(runs);
-        }
+        add_counts(&mut ours.kinds, theirs.kinds);
         theirs.attempts.into_iter().for_each(|(kind, attempts)| ours.add_attempts(kind, attempts));
         // Parts see nearly the same events, and strike at different ones.
         let known = ours.events.0.max(theirs.events.0);
@@ -236,6 +243,7 @@ impl Found {
         ours.crashes =
             ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::joined);
         ours.left_out.extend(theirs.left_out);
+        add_counts(&mut ours.left_out_by, theirs.left_out_by);
         for (findings, undecided) in theirs.undecided {
             _ = ours.add_undecided(findings, undecided);
         }

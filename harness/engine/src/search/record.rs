@@ -23,7 +23,10 @@ pub(super) struct Recorder<'a> {
 impl Recorder<'_> {
     /// Counts what a run has tested. A kind of fault without effect was not tested, even if its run has a verdict.
     pub(super) fn add_tested(&mut self, plan: &Plan, judgement: &Judgement, entry: &Entry, is_decided: bool) {
-        left_out(judgement).into_iter().for_each(|what| self.leave_out(&what));
+        for what in left_out(judgement) {
+            self.leave_out(&what);
+            *self.campaign.results.explored.left_out_by.entry(what).or_default() += 1;
+        }
         let explored = &mut self.campaign.results.explored;
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);

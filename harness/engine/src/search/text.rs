@@ -23,10 +23,10 @@ impl Results for Found {
     fn report(&self, dir: &Path) -> Report {
         let Found { violations, explored, .. } = self;
         let causes = self.causes();
-        let runs = count(u64::from(violations.runs) + u64::from(violations.undecided), "run");
+        let runs = u64::from(violations.runs) + u64::from(violations.undecided);
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
-        let mut report = Report::new(runs, self.summary(&causes), exit);
-        report.left_out.clone_from(&explored.left_out);
+        let mut report = Report::new(count(runs, "run"), self.summary(&causes), exit);
+        report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what, runs)));
         report.findings.extend(causes.iter().map(|cause| explored.finding(cause, dir)));
         if let Some(mut crashes) = explored.crashes.as_ref().map(|found| found.report(dir)) {
             crashes.findings.retain(|finding| !finding.signatures.is_empty());
@@ -108,6 +108,14 @@ impl Found {
 }
 
 impl Explored {
+    /// Other runs may have tested what some have left out.
+    fn omission(&self, what: &str, all_runs: u64) -> String {
+        match self.left_out_by.get(what) {
+            Some(&runs) if u64::from(runs) < all_runs => format!("{what}, in {runs} of {all_runs} runs"),
+            _ => what.to_owned(),
+        }
+    }
+
     fn finding(&self, cause: &Cause<'_>, dir: &Path) -> Finding {
         let Variant { symptom, smallest, .. } = cause.variants[0];
         let mut lines = vec![smallest.headline.clone()];
@@ -234,6 +242,25 @@ mod tests {
         let expected =
             "Undecided in 4 runs, such as s/3\n   recovery: why\n   stats: little\n   also kept: s/7 s/8\n";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn what_only_some_runs_have_left_out_is_given_with_their_number() {
+        let part = |runs_without_loss| {
+            let mut found = Found::default();
+            found.violations.runs = 5;
+            found.explored.left_out =
+                ["loss (idle)", "fill (no disk)", "pause (why)"].map(String::from).into();
+            found.explored.left_out_by =
+                [("loss (idle)".to_owned(), runs_without_loss), ("fill (no disk)".to_owned(), 5)].into();
+            found
+        };
+        let mut found = part(1);
+        found.merge(part(2));
+        assert_eq!(
+            conclusion(&found).left_out,
+            ["fill (no disk)", "loss (idle), in 3 of 10 runs", "pause (why)"]
+        );
     }
 
     #[test]
