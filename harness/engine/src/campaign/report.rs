@@ -43,20 +43,28 @@ pub(crate) struct Signature {
     pub(crate) impacts: BTreeSet<Impact>,
 }
 
+impl Signature {
+    fn is_covered_by(&self, cause: &KnownCause) -> bool {
+        cause.covers(&self.symptom, &self.impacts)
+    }
+}
+
+fn flag(cause: &KnownCause) -> String {
+    format!("--known {}", shell_word(&cause.to_string()))
+}
+
 impl Finding {
     pub(crate) fn is_new(&self, known: &BTreeSet<KnownCause>) -> bool {
-        self.signatures.iter().any(|it| !known.iter().any(|cause| cause.covers(&it.symptom, &it.impacts)))
+        self.signatures.iter().any(|it| !known.iter().any(|cause| it.is_covered_by(cause)))
     }
 
     /// The narrowest arguments that make it known.
     fn flags(&self) -> String {
         let impacts = self.signatures.iter().map(|signature| signature.impacts.clone());
         let common = impacts.reduce(|common, impacts| &common & &impacts).unwrap_or_default();
-        let flag = |signature: &Signature| {
-            let cause = KnownCause::after(signature.symptom.clone(), common.first().copied());
-            format!("--known {}", shell_word(&cause.to_string()))
-        };
-        Vec::from_iter(BTreeSet::from_iter(self.signatures.iter().map(flag))).join(" ")
+        let narrowest =
+            |it: &Signature| flag(&KnownCause::after(it.symptom.clone(), common.first().copied()));
+        Vec::from_iter(BTreeSet::from_iter(self.signatures.iter().map(narrowest))).join(" ")
     }
 }
 
@@ -84,12 +92,20 @@ impl Report {
         }
     }
 
+    /// A remark for each of these that covers nothing: it is mistyped, or its bug was not met.
+    fn unused(&self, known: &BTreeSet<KnownCause>) -> Vec<String> {
+        let signatures = || self.findings.iter().flat_map(|finding| &finding.signatures);
+        let unused = known.iter().filter(|cause| !signatures().any(|it| it.is_covered_by(cause)));
+        unused.map(|cause| format!("No violation matches {}.", flag(cause))).collect()
+    }
+
     pub(crate) fn conclude(
-        self,
+        mut self,
         known: &BTreeSet<KnownCause>,
         is_finished: bool,
     ) -> (Conclusion, CampaignPage) {
         let exit = self.exit(known, is_finished);
+        self.remarks.extend(self.unused(known));
         let violations = self.findings.iter().filter(|finding| !finding.signatures.is_empty()).count();
         let new = self.findings.iter().filter(|finding| finding.is_new(known)).count();
         let (headline, details) = self.summary.split_once('\n').unwrap_or((&self.summary, ""));
@@ -188,6 +204,14 @@ mod tests {
             assert_eq!(report(&[symptom]).exit(&known(other), false), Exit::Violation);
             assert_eq!(report(&[symptom, "hang"]).exit(&known(flag), true), Exit::Violation);
         }
+    }
+
+    #[test]
+    fn a_known_cause_that_matches_no_violation_is_named() {
+        let known = ["lost-element", "lost-elemnt"].map(|text| text.parse().unwrap()).into();
+        let (conclusion, page) = report(&["lost-element"]).conclude(&known, true);
+        assert_eq!(page.remarks, ["No violation matches --known lost-elemnt."]);
+        assert_eq!(conclusion.exit, Exit::Valid);
     }
 
     #[test]
