@@ -72,11 +72,16 @@ const REGISTRY: &[Row] = {
 };
 
 /// All checkers.
-pub const CHECKERS: &[About] = &checkers::<{ REGISTRY.len() - MODELS.len() }>();
+pub const CHECKERS: &[About] = &checkers::<{ REGISTRY.len() - count(List::Models) }>();
 /// The models for checking linearizability.
-pub const MODELS: &[JudgeEntry] = &entries::<{ count(List::Models) }>(List::Models);
+pub const MODELS: &[JudgeEntry] = &MODEL_ENTRIES;
 /// The other checkers that can check a history file by name.
-pub const JUDGES: &[JudgeEntry] = &entries::<{ count(List::Judges) }>(List::Judges);
+pub const JUDGES: &[JudgeEntry] = &JUDGE_ENTRIES;
+
+// The closures of a constant, and with them the checkers, would be compiled again in each crate that uses it, and with
+// that crate's optimisation.
+static MODEL_ENTRIES: [JudgeEntry; count(List::Models)] = entries(List::Models);
+static JUDGE_ENTRIES: [JudgeEntry; count(List::Judges)] = entries(List::Judges);
 
 /// A row of [`REGISTRY`].
 enum Row {
