@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::time_us;
 use ordeal_core::{Effect, Lines, Words, names};
+use ordeal_os::threads;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -196,7 +197,7 @@ impl TypedFault for CrashAtLine {
             })
             .collect();
         let wait = PointWait::begin(limit, arming.as_ref());
-        let reading = tokio::task::spawn_blocking({
+        let reading = threads::blocking({
             let text = text.clone();
             let wait = wait.clone();
             move || read_logs(watched, &text, &wait)

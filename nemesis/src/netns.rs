@@ -9,6 +9,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use nix::sched::{CloneFlags, setns};
 use ordeal_core::{Cluster, End, names};
+use ordeal_os::threads;
 
 /// Calls `act` once in each node's network namespace, in node order.
 ///
@@ -116,12 +117,7 @@ fn enter(namespace: BorrowedFd<'_>) -> Result<(), String> {
 }
 
 fn in_thread<T: Send>(visit: impl FnOnce() -> Result<T, String> + Send) -> Result<T, String> {
-    std::thread::scope(|scope| {
-        std::thread::Builder::new()
-            .name("netns".to_owned())
-            .spawn_scoped(scope, visit)
-            .map_err(|e| format!("cannot start a thread: {e}"))?
-            .join()
-            .unwrap_or_else(|_| Err("the thread in the network namespaces panicked".to_owned()))
-    })
+    threads::apart("netns", visit)
+        .map_err(|e| format!("cannot start a thread: {e}"))?
+        .unwrap_or_else(|| Err("the thread in the network namespaces panicked".to_owned()))
 }

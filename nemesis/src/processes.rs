@@ -12,6 +12,7 @@ use std::os::unix::fs::MetadataExt;
 use std::str::FromStr;
 
 use ordeal_core::Probe;
+use ordeal_os::threads;
 
 /// `SIGSTOP` in the signal masks of `/proc/P/status`: bit 18 for signal 19.
 const SIGSTOP_BIT: u64 = 1 << (nix::libc::SIGSTOP - 1);
@@ -101,7 +102,7 @@ impl PidNamespace {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| e.to_string())
+    threads::blocking(work).await.map_err(|e| e.to_string())
 }
 
 /// The same for a probe, which is not proved after an error.

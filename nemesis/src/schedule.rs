@@ -19,6 +19,7 @@ mod text;
 mod times;
 mod triggers;
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Effect, FaultStep, Rng, Topology};
 
 pub use self::drawing::usual_duration_ms;
@@ -125,7 +126,7 @@ fn plan(
     for asked in &drawn {
         find_alive(&mut steps, asked.fault.name());
     }
-    steps.sort_by_key(|step| step.at_ms);
+    sort_by_number(&mut steps, |step| step.at_ms);
     confine_minorities(&mut steps, Registry::BUILT_IN);
     once_at_a_time(&steps)?;
     no_more_than_can_join(&steps, setting.joining)?;

@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::internal::resent;
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Intake, Limits, Operation, judge_operations};
 
 use crate::mismatch::wrapped_result;
@@ -152,7 +153,7 @@ impl Checker for Merged {
             let mut attempts = self.attempts();
             operations.iter().for_each(|op| attempts.take(op, &mut emit));
             attempts.finish(&mut emit);
-            events.sort_by_key(|event| event.index);
+            sort_by_number(&mut events, |event| event.index);
             self.checker.check(&History { events, truncated: history.truncated.clone() })
         })
     }

@@ -57,21 +57,25 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
 
 /// Like [`parse`], but also converts whole numbers to integers where `T` would take any number.
 pub(crate) fn parse_untyped<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
+    T::deserialize(&value_of(body)?)
+}
+
+fn value_of(body: &[u8]) -> Result<Value, Error> {
     check_size(body).map_err(|why| Error::custom(format!("it {why}")))?;
     let mut value = serde_json::from_slice(without_byte_order_mark(body))?;
     restore_integers(&mut value);
-    serde_json::from_value(value)
+    Ok(value)
 }
 
 /// Parses a body whose fields may all be null. Without `field`, it must have no other content either: that would be
 /// a response in another format rather than an omitted null.
 pub(crate) fn parse_nullable<T: DeserializeOwned>(body: &[u8], field: &'static str) -> Result<T, Error> {
-    let value: Value = parse_untyped(body)?;
+    let value = value_of(body)?;
     let is_empty = value.as_object().is_some_and(|fields| fields.values().all(Value::is_null));
     if value.get(field).is_none() && !is_empty {
         return Err(Error::missing_field(field));
     }
-    serde_json::from_value(value)
+    T::deserialize(&value)
 }
 
 /// For `deserialize_with`: a list or map that may be null if it is empty.

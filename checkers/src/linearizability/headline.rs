@@ -1,5 +1,7 @@
 //! Says in one sentence which answer is wrong, and why.
 
+use ordeal_core::sorting::sort_by_key;
+
 use super::case::Case;
 use super::trial::Change;
 use super::verify::Gone;
@@ -154,7 +156,7 @@ impl Sentence<'_> {
             Some(previous) if others.len() <= LISTED => self.although(previous),
             _ if others.is_empty() || others.len() > 2 * LISTED => self.unplaced(),
             _ => {
-                others.sort_by_key(|&at| !case.variants.has_answer(at));
+                sort_by_key(&mut others, |&at| !case.variants.has_answer(at));
                 let named = Vec::from_iter(others.iter().map(|&at| case.asked(at).named(self.describe(at))));
                 format!(
                     "{}, which no order allows together with {}",

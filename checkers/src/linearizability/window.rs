@@ -9,6 +9,7 @@
 
 use std::time::Instant;
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Model, Operation, Timed};
 
 use super::budget::Limits;
@@ -135,7 +136,7 @@ fn is_illegal_anyway<M: Model>(
     limits: &Limits<'_>,
 ) -> bool {
     calls.extend(past.overlapping.iter().cloned());
-    calls.sort_by_key(|call| call.start);
+    sort_by_number(&mut calls, |call| call.start);
     let object = Typed::new(model, &calls).from(Some(&past.state));
     // A forgotten call began before the anchor ended, since it came before it in an order.
     let is_after_anchor = calls.iter().map(|call| call.start > past.anchor.end);

@@ -9,6 +9,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_core::sorting::{sort_by, sort_by_numbers};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::json;
 
@@ -18,7 +19,6 @@ use crate::format::count;
 use crate::internal::keyless_anomaly;
 use crate::models::Atom;
 use crate::recall::MalformedOps;
-use ordeal_core::sorting::sort_by_numbers;
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
@@ -111,7 +111,7 @@ impl Intake for GroupReads {
             return Finding::new(ABOUT.name, Verdict::Unknown, why);
         }
         let mut groups: Vec<(Vec<Atom>, Vec<GroupRead>)> = self.groups.into_iter().collect();
-        groups.sort_by(|a, b| a.0.cmp(&b.0));
+        sort_by(&mut groups, |a, b| a.0.cmp(&b.0));
         let reads: usize = groups.iter().map(|g| g.1.len()).sum();
         let (mut forks, mut anomalies) = (0, Vec::new());
         for (keys, reads) in &mut groups {

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use ordeal_core::internal::DiskModel;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, Injection};
 use ordeal_nemesis::Group;
 use ordeal_nemesis::internal::Registry;
@@ -302,13 +303,13 @@ impl Variants {
             parts
                 .extend(names.iter().map(unexplained).find(|it| !it.is_empty()).map_or_else(Vec::new, cover));
             for mut variants in parts {
-                variants.sort_by_key(|variant| variant.smallest.size());
+                sort_by_key(&mut variants, |variant| variant.smallest.size());
                 let others =
                     names.iter().copied().filter(|name| *name != variants[0].symptom.anomaly).collect();
                 causes.push(Cause { variants, others });
             }
         }
-        causes.sort_by_key(Cause::first_s);
+        sort_by_key(&mut causes, Cause::first_s);
         causes
     }
 }

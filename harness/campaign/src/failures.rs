@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
 use crate::{Violation, Violations};
@@ -51,7 +52,7 @@ impl Failures {
     /// a group if at least half of its runs also have one of the group's.
     pub fn group<'a>(&self, violations: &'a Violations) -> Vec<Vec<&'a Violation>> {
         let mut by_frequency: Vec<&Violation> = violations.found.iter().collect();
-        by_frequency.sort_by_key(|violation| std::cmp::Reverse(violation.runs));
+        sort_by_key(&mut by_frequency, |violation| std::cmp::Reverse(violation.runs));
         let mut groups: Vec<Vec<&Violation>> = Vec::new();
         for violation in by_frequency {
             let is_its = |group: &&mut Vec<&Violation>| {
@@ -66,7 +67,7 @@ impl Failures {
                 None => groups.push(vec![violation]),
             }
         }
-        groups.sort_by_key(|group| group[0].first_s);
+        sort_by_key(&mut groups, |group| group[0].first_s);
         groups
     }
 }

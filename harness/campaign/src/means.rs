@@ -1,5 +1,7 @@
 //! Means of a few runs, and confidence intervals for the difference between two builds.
 
+use ordeal_core::sorting::sort_by;
+
 /// A confidence interval for the difference of two means.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
@@ -23,7 +25,7 @@ pub fn mean(values: &[f64]) -> f64 {
 
 /// The median; `None` without values.
 pub fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
+    sort_by(&mut values, f64::total_cmp);
     let middle = values.len() / 2;
     match values.len() % 2 {
         0 => Some((values.get(middle.checked_sub(1)?)? + values.get(middle)?) / 2.0),

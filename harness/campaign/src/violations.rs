@@ -1,6 +1,7 @@
 //! The anomalies that a search has found, each with its smallest run.
 
 use ordeal_core::Plan;
+use ordeal_core::sorting::sort_by_number;
 use serde_json::{Value, json};
 
 use crate::Share;
@@ -73,7 +74,7 @@ impl Violations {
         self.failed = self.failed.saturating_add(other.failed);
         self.undecided = self.undecided.saturating_add(other.undecided);
         other.found.into_iter().for_each(|violation| self.put(violation));
-        self.found.sort_by_key(|violation| violation.first_s);
+        sort_by_number(&mut self.found, |violation| violation.first_s);
     }
 
     fn put(&mut self, new: Violation) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ordeal_core::internal::NodeNames;
 use ordeal_core::{Effect, InjectionId, Key, NodeSpec, Op, Outcome, Workload, fault_in_words, names};
+use ordeal_os::threads;
 use ordeal_planner::FaultParser;
 use ordeal_runner::internal::{Armed, arm};
 use ordeal_runner::{CallError, Injected, LiveCluster, NodeState, RunError};
@@ -107,9 +108,7 @@ impl Context {
                 let read = move || {
                     Vec::from_iter(logs.iter().filter_map(|log| log_tail(log, lines.unwrap_or(LOG_LINES))))
                 };
-                Ok(
-                    json!({ "files": tokio::task::spawn_blocking(read).await.map_err(|e| Code::Failed.because(e))? }),
-                )
+                Ok(json!({ "files": threads::blocking(read).await.map_err(|e| Code::Failed.because(e))? }))
             }
             Request::Address { node, port } => {
                 let own = SocketAddr::from((self.node(&node)?.ip, port.get()));
@@ -235,8 +234,7 @@ impl Context {
         self.cluster.record_assertions().await;
         self.cluster.journal().flush().await.map_err(|e| CallError::from(RunError::from(e)))?;
         let cluster = Arc::clone(&self.cluster);
-        let found =
-            tokio::task::spawn_blocking(move || ordeal_judge::violations_so_far(cluster.config())).await;
+        let found = threads::blocking(move || ordeal_judge::violations_so_far(cluster.config())).await;
         let found = found.map_err(|e| Code::Failed.because(e))?.map_err(|e| Code::Failed.because(e))?;
         let anomalies =
             found.iter().map(|anomaly| json!({ "name": anomaly.name, "message": anomaly.message }));

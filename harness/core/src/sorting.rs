@@ -1,6 +1,8 @@
 //! Stable sorting that compiles quickly. The standard library's sorts are compiled anew for every type and closure, some
 //! 2,000 lines of machine code each time. Here, only integers are sorted, and the generic parts are short.
 
+use std::cmp::Ordering;
+
 /// Sorts by an integer key. Items with equal keys keep their order.
 pub fn sort_by_number<T>(items: &mut [T], number: impl Fn(&T) -> u64) {
     if !items.is_sorted_by_key(&number) {
@@ -26,11 +28,16 @@ pub fn sort_by_numbers<T>(items: &mut [T], numbers: impl Fn(&T) -> (u64, u64)) {
 
 /// Sorts by any key. Items with equal keys keep their order. Comparisons are indirect calls: not for inner loops.
 pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
-    let order = order_by(items.len(), &|a, b| key(&items[a]).cmp(&key(&items[b])));
+    sort_by(items, |a, b| key(a).cmp(&key(b)));
+}
+
+/// The same with a comparison.
+pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
+    let order = order_by(items.len(), &|a, b| compare(&items[a], &items[b]));
     arrange(order, |a, b| items.swap(a, b));
 }
 
-fn order_by(count: usize, compare: &dyn Fn(usize, usize) -> std::cmp::Ordering) -> Vec<u32> {
+fn order_by(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<u32> {
     let mut order: Vec<u32> = (0..count as u32).collect();
     order.sort_by(|&a, &b| compare(a as usize, b as usize));
     order

@@ -62,7 +62,7 @@ pub(crate) fn read_versioned<T: DeserializeOwned>(dir: &Path, name: &str, newest
             file.display()
         ));
     }
-    serde_json::from_value(value).map(Some).map_err(|_| damaged(&file))
+    T::deserialize(&value).map(Some).map_err(|_| damaged(&file))
 }
 
 /// The numbers with which the names of its entries begin.

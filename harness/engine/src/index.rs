@@ -7,6 +7,7 @@ use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use ordeal_core::sorting::sort_by;
 use ordeal_os::beneath;
 use ordeal_report::{INDEX_MARK, Listed};
 use ordeal_runner::RunDir;
@@ -101,7 +102,7 @@ fn write(results: &Path) -> Result<()> {
     let mut runs = Vec::new();
     let mut cache = Cache::read(results);
     collect(results, "", DEPTH, &mut cache, &mut runs);
-    runs.sort_by(|a: &Listed, b| (&b.began, &b.place).cmp(&(&a.began, &a.place)));
+    sort_by(&mut runs, |a: &Listed, b| (&b.began, &b.place).cmp(&(&a.began, &a.place)));
     saved::replace(&results.join(NAME), ordeal_report::index(&runs).as_bytes())?;
     cache.write(results)
 }

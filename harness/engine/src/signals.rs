@@ -37,6 +37,10 @@ pub fn runtime() -> Result<tokio::runtime::Runtime> {
 /// # Errors
 /// If signals cannot be watched.
 pub fn interrupted(on_signal: impl Fn(bool) + Send + 'static) -> Result<watch::Receiver<bool>> {
+    watch_signals(Box::new(on_signal))
+}
+
+fn watch_signals(on_signal: Box<dyn Fn(bool) + Send>) -> Result<watch::Receiver<bool>> {
     let (interrupt, interrupted) = watch::channel(false);
     let on_signal = Arc::new(Mutex::new(on_signal));
     for heeded in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().filter(|it| !is_ignored(*it))

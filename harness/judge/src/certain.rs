@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{CheckTime, Phase};
+use ordeal_os::threads;
 use ordeal_runner::RunConfig;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -72,7 +73,7 @@ async fn needless_wait(config: &Arc<RunConfig>, wanted: &[String]) -> String {
 
 /// Checks the whole history. An error is reported when that is done again at the end.
 async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
-    let found = tokio::task::spawn_blocking(move || violations_so_far(&config).unwrap_or_default());
+    let found = threads::blocking(move || violations_so_far(&config).unwrap_or_default());
     let names = found.await.unwrap_or_default().into_iter().map(|anomaly| anomaly.name);
     names.filter(|name| IRREVOCABLE.iter().any(|start| name.starts_with(start))).collect()
 }

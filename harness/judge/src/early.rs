@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ordeal_core::{Anomaly, Phase};
 use ordeal_formats::{ReadError, Reader};
+use ordeal_os::threads;
 use ordeal_runner::{Checked, Progress, RunConfig};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -108,8 +109,7 @@ async fn watch_load(
             None => {
                 let (began, checked) = (Instant::now(), Arc::clone(&config));
                 // An error is reported when the whole history is checked at the end.
-                let found =
-                    tokio::task::spawn_blocking(move || violations_so_far(&checked).unwrap_or_default());
+                let found = threads::blocking(move || violations_so_far(&checked).unwrap_or_default());
                 let found = found.await.unwrap_or_default();
                 next_reading = Instant::now() + least.max(began.elapsed() * (SHARE - 1));
                 found.into_iter().map(|anomaly| anomaly.name).collect()

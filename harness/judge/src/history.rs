@@ -9,6 +9,7 @@ use std::ops::RangeTo;
 use std::path::Path;
 use std::time::Instant;
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, History, Judgement, Operation, Totals};
 use ordeal_formats::{Item, ReadError, ReadOptions, Reader, Summary, events_between};
 use ordeal_report::Operations;
@@ -149,7 +150,7 @@ pub fn add_cited(
         let found = found.into_iter().flatten().filter(|event| !there.contains(&event.index));
         history.events.extend(found);
     }
-    history.events.sort_by_key(|event| event.index);
+    sort_by_number(&mut history.events, |event| event.index);
 }
 
 /// The indices of all cited events.

@@ -12,6 +12,7 @@ use ordeal_checkers::Recovery;
 use ordeal_checkers::format::{cut, listed};
 use ordeal_checkers::internal::keyless_anomaly;
 use ordeal_core::internal::{Damage, Settings, TimeBound, TypedPlan, finding_names};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, Timeline,
     Topology, Verdict, Workload, names,
@@ -102,7 +103,7 @@ impl Intake for Observed<'_> {
             return finding;
         };
         // Nodes come first, because they may explain the system's state.
-        symptoms.sort_by_key(|symptom| symptom.node.is_none());
+        sort_by_key(&mut symptoms, |symptom| symptom.node.is_none());
         let healed = Healed::of(run, &events, healed_ns, &symptoms);
         let mut remedy = None;
         for symptom in &symptoms {
@@ -114,7 +115,7 @@ impl Intake for Observed<'_> {
                 Err(why) => _ = remedy.get_or_insert(why),
             }
         }
-        finding.anomalies.sort_by_key(Anomaly::is_time_bound);
+        sort_by_key(&mut finding.anomalies, Anomaly::is_time_bound);
         finding.summary = listed(&Vec::from_iter(symptoms.iter().map(|symptom| &symptom.seen)), 5, "; ");
         finding.verdict = Verdict::Invalid;
         if let (Some(remedy), []) = (remedy, &finding.anomalies[..]) {

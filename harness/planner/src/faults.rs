@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Effect, Plan, Regions, Target, Workload};
 use ordeal_nemesis::internal::{Registry, no_other_users};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
@@ -223,7 +224,7 @@ fn keep_faults(
 ) -> Result<(), PlanError> {
     let plan = &mut resolved.plan;
     // Faults added by hand may be out of order.
-    plan.faults.sort_by_key(|step| step.at_ms);
+    sort_by_number(&mut plan.faults, |step| step.at_ms);
     let adds_a_node = |name: &String| ordeal_nemesis::find(name).is_some_and(Kind::adds_a_node);
     ordeal_nemesis::once_at_a_time(&plan.faults)
         .and_then(|()| ordeal_nemesis::no_more_than_can_join(&plan.faults, plan.joining))

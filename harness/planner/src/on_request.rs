@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::internal::Settings;
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Workload};
 use ordeal_nemesis::{Asked, FaultContext, Group, Kind, When};
 
@@ -158,7 +159,7 @@ impl FaultParser {
 pub fn plan_of_session(plan: &Plan, faults: Vec<FaultStep>) -> Result<Plan, PlanError> {
     let end_ms = faults.iter().map(|step| step.end_ms() + RECOVERY_MS).max();
     let mut plan = Plan { faults, duration_ms: end_ms.unwrap_or(plan.duration_ms), ..plan.clone() };
-    plan.faults.sort_by_key(|step| step.at_ms);
+    sort_by_number(&mut plan.faults, |step| step.at_ms);
     plan.fault_kinds = plan.all_fault_kinds();
     crate::named_faults::record_requested(&mut plan);
     if !plan.fault_kinds.iter().filter_map(|name| ordeal_nemesis::find(name)).any(Kind::adds_a_node) {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use ordeal_core::internal::{Marks, Settings};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{FaultStep, Plan, Rng, Topology, names};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
@@ -52,7 +53,7 @@ pub(crate) fn choose_faults(
         replace_faults(resolved, request.faults.as_deref(), context)?;
     }
     let plan = &mut resolved.plan;
-    plan.faults.sort_by_key(|step| step.at_ms);
+    sort_by_number(&mut plan.faults, |step| step.at_ms);
     for name in plan.all_fault_kinds() {
         let wrong = |why: String| PlanError::Invalid(format!("the plan: {name}: {why}"));
         let kind = ordeal_nemesis::find(&name).ok_or_else(|| wrong("there is no such fault".to_owned()))?;

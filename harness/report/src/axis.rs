@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use maud::{Markup, PreEscaped, html};
 use ordeal_core::internal::NodeNames;
 use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline};
 use serde_json::{Value, json};
 
@@ -151,7 +152,7 @@ fn nodes(judged: &Judged<'_>, of_operations: &[String]) -> Vec<String> {
             nodes.push(node);
         }
     }
-    nodes[of_operations.len()..].sort_by_key(|node| ordeal_core::names::index(node));
+    sort_by_key(&mut nodes[of_operations.len()..], |node| ordeal_core::names::index(node));
     nodes
 }
 

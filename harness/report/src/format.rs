@@ -8,6 +8,7 @@ use std::path::Path;
 
 use maud::{Markup, html};
 use ordeal_core::internal::{DiskModel, NodeNames, Settings};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Topology};
 use serde_json::Value;
 
@@ -236,7 +237,7 @@ pub(crate) fn commonest_errors(judged: &Judged<'_>) -> Vec<(String, String, u64)
         Some((f.clone(), error.lines().next()?.chars().take(CHARS).collect(), count))
     };
     let mut errors: Vec<_> = counted.into_iter().flatten().filter_map(first).collect();
-    errors.sort_by_key(|error| std::cmp::Reverse(error.2));
+    sort_by_key(&mut errors, |error| std::cmp::Reverse(error.2));
     errors
 }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use ordeal_core::Verdict;
+use ordeal_core::sorting::sort_by_key;
 
 use crate::{Judged, driver, format, pairs, sentence};
 
@@ -31,8 +32,9 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     writeln!(out, "| verdict | checker | finding |\n|---|---|---|")?;
     let mut findings: Vec<_> = judged.judgement.findings.iter().collect();
     if findings.len() > FINDINGS {
-        findings
-            .sort_by_key(|finding| (finding.verdict != Verdict::Invalid, finding.verdict == Verdict::Valid));
+        sort_by_key(&mut findings, |finding| {
+            (finding.verdict != Verdict::Invalid, finding.verdict == Verdict::Valid)
+        });
     }
     for finding in findings.iter().take(FINDINGS) {
         let [checker, summary] = [&finding.checker, &finding.summary].map(|text| cell(text));

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ordeal_core::internal::suite;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names};
 
 use crate::picture::Scene;
@@ -71,7 +72,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     // Only needed if there is something to draw.
     let scene = LazyCell::new(|| Scene::of(judged, &timeline.faults));
     let mut findings: Vec<&Finding> = judged.judgement.findings.iter().collect();
-    findings.sort_by_key(|finding| Reverse(finding.verdict));
+    sort_by_key(&mut findings, |finding| Reverse(finding.verdict));
     let mut lead = sentence::lead(judged.judgement);
     // What a suite has left out must not come between its violation and the picture.
     let is_failed_suite = verdict == Verdict::Invalid && judged.plan.is_some_and(suite::is_suite);
@@ -184,7 +185,7 @@ fn files(judged: &Judged<'_>, dir: &Path) -> Markup {
 /// Links to what each service has printed, because its folder has the node's id.
 fn service_logs(judged: &Judged<'_>, dir: &Path) -> Markup {
     let mut nodes = Vec::from_iter(format::names(judged.history).0);
-    nodes.sort_by_key(|(id, _)| names::index(id));
+    sort_by_key(&mut nodes, |(id, _)| names::index(id));
     let logs = nodes.iter().flat_map(|(id, name)| {
         [("stdout", ""), ("stderr", " (stderr)")]
             .map(|(log, note)| (format!("nodes/{id}/{log}.log"), format!("{name}{note}")))

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Event, EventKind, History, Judgement, Operation};
 use serde_json::Value;
 
@@ -34,7 +35,7 @@ pub(crate) fn known<'h>(history: &'h History, judgement: &Judgement) -> Vec<Oper
             operations[at].ret = moment(event);
         }
     }
-    operations.sort_by_key(Operation::index);
+    sort_by_number(&mut operations, Operation::index);
     operations
 }
 
@@ -43,7 +44,7 @@ pub(crate) fn cited<'h>(known: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Opera
     let indices: BTreeSet<u64> = anomaly.events.iter().copied().collect();
     let at = |index: u64| known.binary_search_by_key(&index, Operation::index).ok();
     let mut operations: Vec<_> = indices.into_iter().filter_map(|index| Some(known[at(index)?])).collect();
-    operations.sort_by_key(|op| op.call);
+    sort_by_number(&mut operations, |op| op.call);
     operations
 }
 

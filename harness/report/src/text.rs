@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use ordeal_core::internal::NodeNames;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Verdict};
 
 use crate::escape::without_commands;
@@ -82,7 +83,7 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
     writeln!(out)?;
     write_overview(out, judged, style)?;
     let mut findings: Vec<&Finding> = judged.judgement.findings.iter().collect();
-    findings.sort_by_key(|f| std::cmp::Reverse(f.verdict));
+    sort_by_key(&mut findings, |f| std::cmp::Reverse(f.verdict));
     for finding in findings {
         write_finding(out, judged, finding, style)?;
     }

@@ -16,6 +16,7 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{Event, EventKind, Plan, Process, RunEvent};
 use ordeal_os::assertions::{COMMAND, NODE};
 use ordeal_os::mutex::lock;
+use ordeal_os::threads;
 use tokio::sync::Mutex;
 
 use self::files::Files;
@@ -83,7 +84,7 @@ impl Reader {
             let report = &mut |report| lock(&news).add(report);
             lock(&homes).iter_mut().map(|home| work(home, report)).filter(|is_true| !is_true).count() == 0
         };
-        tokio::task::spawn_blocking(all).await.unwrap_or(true)
+        threads::blocking(all).await.unwrap_or(true)
     }
 
     /// Reads what is new, and returns how long to wait before doing so again.

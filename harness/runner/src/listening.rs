@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use ordeal_os::tcp;
+use ordeal_os::threads;
 
 const KEPT_FOR: Duration = Duration::from_millis(500);
 
@@ -32,7 +33,7 @@ impl OpenPorts {
             table.lines().find(|line| line.starts_with("TCP"))?.split(' ').nth(2)?.parse().ok()
         });
         if self.listed.is_none_or(|(of, with, at)| (of, with) != (pid, counts) || at.elapsed() > KEPT_FOR) {
-            let addresses = tokio::task::spawn_blocking(move || listening(pid)).await.unwrap_or_default();
+            let addresses = threads::blocking(move || listening(pid)).await.unwrap_or_default();
             self.ports = addresses.iter().filter(|it| !it.ip().is_loopback()).map(SocketAddr::port).collect();
             self.listed = Some((pid, counts, Instant::now()));
         }

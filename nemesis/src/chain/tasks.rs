@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use ordeal_core::Condition;
 use ordeal_core::internal::{Step, TrialPart};
+use ordeal_core::sorting::sort_by_key;
 
 /// One thing to do for a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub(super) fn tasks(steps: &[Step]) -> VecDeque<Timed> {
         let of_step = groups_of(step, steps).into_iter();
         groups.extend(of_step.map(|(at_ms, rank, tasks)| (at_ms, rank, position, tasks)));
     }
-    groups.sort_by_key(|(at_ms, rank, position, _)| (*at_ms, *rank, *position));
+    sort_by_key(&mut groups, |(at_ms, rank, position, _)| (*at_ms, *rank, *position));
     let timed = |(at_ms, _, position, tasks): (u64, Rank, usize, Vec<Task>)| {
         tasks.into_iter().map(move |task| (at_ms, position, task))
     };

@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::libc;
+use ordeal_os::threads;
 
 #[cfg(target_arch = "aarch64")]
 use self::aarch64 as arch;
@@ -77,11 +78,9 @@ pub(super) fn tracing<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Str
     if is_traced() {
         return Ok(work());
     }
-    std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().name("clock-trace".to_owned()).spawn_scoped(scope, work);
-        let thread = thread.map_err(|e| format!("cannot start a thread: {e}"))?;
-        thread.join().map_err(|_| "the tracing thread panicked".to_owned())
-    })
+    threads::apart("clock-trace", work)
+        .map_err(|e| format!("cannot start a thread: {e}"))?
+        .ok_or_else(|| "the tracing thread panicked".to_owned())
 }
 
 /// The plan for the vDSO of this process. Most other processes on this machine have the same one.

@@ -38,6 +38,9 @@ use ordeal_os::mutex::lock;
 /// The maximum number of delayed calls with threads of their own; further ones delay other calls.
 const LATE_MAX: usize = 256;
 
+/// Carries out a call that has waited.
+type LateCall = Box<dyn FnOnce(&Core, &CallEffect) + Send>;
+
 /// The rules, traps and counts of a disk. They outlive mounts.
 #[derive(Debug, Default)]
 pub(super) struct Hazards {
@@ -254,10 +257,14 @@ impl Served {
             }
             None => act(core, strike, reply),
         };
-        if strike.waits.is_empty() { act(&self.core, &strike) } else { self.later(pid, strike, act) }
+        if strike.waits.is_empty() {
+            act(&self.core, &strike);
+        } else {
+            self.later(pid, strike, Box::new(act));
+        }
     }
 
-    fn later(&self, pid: u32, strike: CallEffect, act: impl FnOnce(&Core, &CallEffect) + Send + 'static) {
+    fn later(&self, pid: u32, strike: CallEffect, act: LateCall) {
         let (core, hazards) = (Arc::clone(&self.core), Arc::clone(&self.hazards));
         let late = move || {
             hazards.rules.wait(&strike.waits, pid);

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use ordeal_core::sorting::sort_by;
 use ordeal_core::{Cluster, Effect, Probe, names};
 use serde_json::{Value, json};
 
@@ -176,7 +177,7 @@ fn damageable_files(
         Some(pattern) => matches(pattern.as_bytes(), file.name.as_bytes()),
         None => !given.iter().any(|given| Path::new(&file.name).starts_with(given)),
     });
-    found.sort_by(|a, b| a.name.cmp(&b.name));
+    sort_by(&mut found, |a, b| a.name.cmp(&b.name));
     match found.is_empty() {
         true => Err(format!(
             "expected a file that is not empty and matches `{}`, found none",

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Distribution, LinkRule, Probe};
 use serde_json::{Value, json};
 
@@ -160,7 +161,7 @@ impl Examination<'_> {
                 break;
             }
         }
-        looks.sort_by_key(|look| look.link);
+        sort_by_key(&mut looks, |look| look.link);
         let shown = looks.iter().filter(|look| look.verdict == Verdict::There).count();
         let hidden = looks.iter().filter(|look| look.masked()).count();
         let mut seen = json!({
@@ -221,7 +222,7 @@ impl Examination<'_> {
     /// A spread of the affected links, preferably without other faults.
     fn choose(&self, affected: &Links) -> Vec<Link> {
         let mut free: Vec<Link> = affected.iter().copied().collect();
-        free.sort_by_key(|&link| {
+        sort_by_key(&mut free, |&link| {
             let others = self.others(link);
             (others.cut, others != LinkRule::default())
         });

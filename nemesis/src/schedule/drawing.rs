@@ -21,6 +21,7 @@
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, FaultStep, Rng, Topology};
 use serde_json::Value;
 
@@ -122,7 +123,7 @@ pub(super) fn draw(
             })?;
             faults.push((stops_most(kinds[index], &args, setting.nodes), index, args));
         }
-        faults.sort_by_key(|(hides, ..)| *hides);
+        sort_by_key(&mut faults, |(hides, ..)| *hides);
         for (position, (hides, index, args)) in faults.into_iter().enumerate() {
             let (delay_ms, for_ms) = place(rng, position, length_ms, hides);
             let fault = asked[index].fault.name().to_owned();

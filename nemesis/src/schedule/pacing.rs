@@ -4,6 +4,7 @@
 //! some faults take out one node, a primary if they are known, until the system has failed over.
 
 use ordeal_core::internal::Marks;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Condition, Effect, FaultStep, Rng, Topology, Words, names};
 
 use super::{Asked, Setting};
@@ -42,8 +43,9 @@ impl Failovers {
         let replicas: Vec<usize> = (0..founders).filter(|&node| peers(node) >= REPLICAS_MIN).collect();
         let mut faults: Vec<usize> = (0..asked.len()).filter(is_usable).collect();
         // A partition is first, because only there the old primary keeps working. A crash is last.
-        faults
-            .sort_by_key(|index| [Effect::Stopped, Effect::Suspended].map(|effect| spec(index).has(effect)));
+        sort_by_key(&mut faults, |index| {
+            [Effect::Stopped, Effect::Suspended].map(|effect| spec(index).has(effect))
+        });
         let can_fail_over = if has_primary { founders > 1 } else { !replicas.is_empty() };
         (can_fail_over && !faults.is_empty()).then_some(Failovers { faults, replicas, has_primary })
     }

@@ -3,6 +3,8 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use ordeal_core::sorting::sort_by;
+
 use crate::error::{ImageError, at};
 use crate::image::Image;
 use crate::listing::{Listed, choose, list};
@@ -181,7 +183,7 @@ impl Cache {
                     keys.iter().filter(|key| key.image == digest).map(|key| key.text.clone()).collect();
                 all.extend(self.storage.image(&digest)?.map(|image| Cached { image, references }));
             }
-            all.sort_by(|a, b| a.references.cmp(&b.references));
+            sort_by(&mut all, |a, b| a.references.cmp(&b.references));
             Ok(all)
         };
         list().map_err(ImageError::Cache)

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
 use crate::digest::Digest;
@@ -94,6 +95,6 @@ pub(crate) fn candidates(
             image.built = image.built.max(Time(last.began));
         }
     }
-    answers.images.sort_by_key(|image| std::cmp::Reverse(image.built));
+    sort_by_key(&mut answers.images, |image| std::cmp::Reverse(image.built));
     Ok(answers)
 }

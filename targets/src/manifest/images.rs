@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{TargetError, in_image};
 use ordeal_images::internal::{build, evict_unused};
 use ordeal_images::{Cache, Download, Image};
@@ -46,7 +47,7 @@ impl Manifest {
     /// The manifest of each role, after those that it waits for, because its image may be built on theirs.
     fn roles_in_build_order(&self) -> Vec<Manifest> {
         let mut pending: Vec<_> = self.roles.iter().collect();
-        pending.sort_by_key(|(name, _)| name.span().start);
+        sort_by_key(&mut pending, |(name, _)| name.span().start);
         let mut ordered = Vec::new();
         while !pending.is_empty() {
             let is_pending = |other: &String| pending.iter().any(|(name, _)| name.get_ref() == other);

@@ -8,6 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Plan, Restart, Role, TargetError, Topology, names};
 
 use super::tables::Count;
@@ -59,7 +60,7 @@ impl Manifest {
     /// The roles in the order of their nodes.
     fn ordered_roles(&self) -> Vec<(&str, &RoleConfig)> {
         let mut roles: Vec<_> = self.roles.iter().collect();
-        roles.sort_by_key(|(name, role)| (!role.clients, name.span().start));
+        sort_by_key(&mut roles, |(name, role)| (!role.clients, name.span().start));
         roles.into_iter().map(|(name, role)| (name.get_ref().as_str(), role)).collect()
     }
 

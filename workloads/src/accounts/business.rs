@@ -10,6 +10,7 @@ mod tests;
 
 use std::net::SocketAddr;
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Plan, Workload};
 use serde_json::Value;
 
@@ -52,7 +53,7 @@ impl Workload for Business {
         let own = vec![total_checker(plan), model::checker()];
         let mut checkers = with_shared_checkers(own, RETRIES.functions, receipt);
         // Two receipts for one request explain more than a search that found no order.
-        checkers.sort_by_key(|checker| checker.name().starts_with("linearizable"));
+        sort_by_key(&mut checkers, |checker| checker.name().starts_with("linearizable"));
         checkers.push(scope("partitions, versions and one order across accounts"));
         checkers
     }

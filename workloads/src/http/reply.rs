@@ -99,10 +99,11 @@ pub fn result<T>(
     read: impl FnOnce(&[u8]) -> Result<T, serde_json::Error>,
 ) -> Result<T, Outcome> {
     let reply = classified.map_err(|failure| failure.outcome(effect))?;
-    read(&reply.body).map_err(|e| {
-        let why = format!("{CLIENT_ERROR}: {INVALID} ({e}): {}", reply.quote());
-        Failure::Unknown(why).outcome(effect)
-    })
+    read(&reply.body).map_err(|error| invalid(&reply, &error).outcome(effect))
+}
+
+fn invalid(reply: &Reply, error: &serde_json::Error) -> Failure {
+    Failure::Unknown(format!("{CLIENT_ERROR}: {INVALID} ({error}): {}", reply.quote()))
 }
 
 /// The outcome of an operation, classified by [`judge`]; `read` parses its output from the body.

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::DiskModel;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_nemesis::internal::disk::{CallFailure, CallFault, CallKind, Point};
 
 use super::shape::combine;
@@ -39,7 +40,7 @@ pub fn call_faults(points: &[Point], scope: CallScope) -> Vec<(usize, CallFault)
         }
     }
     let mut all = Vec::from_iter(classes.into_values().flat_map(|class| spread(class).enumerate()));
-    all.sort_by_key(|(turn, _)| *turn);
+    sort_by_key(&mut all, |(turn, _)| *turn);
     all.into_iter().map(|(_, fault)| fault).collect()
 }
 
@@ -65,7 +66,7 @@ fn faults_at(point: &Point, scope: CallScope) -> impl Iterator<Item = CallFault>
 fn spread<T>(mut items: Vec<T>) -> impl Iterator<Item = T> {
     let last = items.pop();
     let mut others = Vec::from_iter(items.into_iter().enumerate());
-    others.sort_by_key(|(place, _)| place.reverse_bits());
+    sort_by_key(&mut others, |(place, _)| place.reverse_bits());
     last.into_iter().chain(others.into_iter().map(|(_, item)| item))
 }
 

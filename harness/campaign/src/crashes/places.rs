@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_nemesis::internal::disk::FileCall;
 
 use super::crash::Moment;
@@ -50,7 +51,7 @@ impl Places {
             ranked.push(((rank, is_early), prefix));
             *with_same_call += 1;
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
+        sort_by_key(&mut ranked, |(rank, _)| *rank);
         let mut seen = HashSet::new();
         let order = ranked.into_iter().map(|(_, prefix)| prefix).chain(0..=calls.len());
         Places { classes, order: order.filter(|prefix| seen.insert(*prefix)).collect() }

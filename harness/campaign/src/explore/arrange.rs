@@ -1,6 +1,7 @@
 //! Makes the plan of a proposal from one that was drawn as usual.
 
 use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, FaultStep, Plan, Rng};
 use ordeal_nemesis::internal::{Change, Need, Registry, confine_minorities};
 
@@ -89,7 +90,7 @@ impl Proposal {
         let throughout =
             |step: FaultStep| FaultStep { at_ms: 0, for_ms: plan.duration_ms, ..step.without_conditions() };
         plan.faults.extend(background.map(throughout));
-        plan.faults.sort_by_key(|step| (step.at_ms, step.trigger.is_none()));
+        sort_by_key(&mut plan.faults, |step| (step.at_ms, step.trigger.is_none()));
         plan.fault_kinds.clear();
         plan.fault_kinds = plan.all_fault_kinds();
         Some(plan)

@@ -1,5 +1,7 @@
 //! Divides the processor time of a search among its tactics.
 
+use ordeal_core::sorting::sort_by;
+
 use super::proposal::Tactic;
 
 /// The parts of the time for the sweep, the walks and all other runs. The crash test has one more.
@@ -67,7 +69,7 @@ impl Shares {
             }
         };
         let mut shares = PARTS;
-        shares.sort_by(|a, b| used(a).total_cmp(&used(b)));
+        sort_by(&mut shares, |a, b| used(a).total_cmp(&used(b)));
         shares.map(|(share, _)| share)
     }
 }

@@ -10,6 +10,7 @@ mod trial;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::Rng;
+use ordeal_core::sorting::sort_by;
 use serde::Serialize;
 
 pub use self::outcome::{Outcome, Swept, SweptPhase};
@@ -106,7 +107,7 @@ impl Sweep {
         }
         let mut open = self.open(space);
         open.retain(|(_, case)| case.phase.action().is_none_or(|action| !experience.is_dropped(action)));
-        open.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        sort_by(&mut open, |(a, _), (b, _)| a.total_cmp(b));
         let (_, first) = open.first()?;
         let owner = |case: &Case| case.phase.needs_own_cluster().then(|| case.phase.clone());
         let possible = open.iter().map(|(_, case)| case).filter(|case| owner(case) == owner(first));
@@ -255,7 +256,7 @@ impl Sweep {
         }
         for (phase, points) in self.points(space) {
             let mut trials = self.trials(phase, points, space);
-            trials.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+            sort_by(&mut trials, |(a, _), (b, _)| a.total_cmp(b));
             let (left, begun): (Vec<_>, Vec<_>) =
                 trials.into_iter().partition(|(_, case)| is_open(tries(case), 1));
             let later = |(earlier, (delay, case))| (delay + delay::EARLIER_TRIAL * earlier as f64, case);

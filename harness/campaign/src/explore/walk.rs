@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::arguments::log_between;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Condition, Effect, Rng};
 
 use super::experience::Experience;
@@ -80,7 +81,7 @@ pub(super) fn kinds(all: &[&FaultKind], experience: &Experience, rng: &mut Rng) 
     }
     let mut untried = Vec::from_iter(possible.iter().filter(|it| !experience.has_taken_effect(it.label())));
     rng.shuffle(&mut untried);
-    untried.sort_by_key(|kind| (experience.tries(Tactic::Walk, kind.label()), kinds.contains(kind)));
+    sort_by_key(&mut untried, |kind| (experience.tries(Tactic::Walk, kind.label()), kinds.contains(kind)));
     let mut chosen = Vec::from_iter(untried.into_iter().take(UNTRIED_MAX).map(|kind| (*kind).clone()));
     for kind in kinds {
         chosen.extend((!chosen.contains(&kind)).then_some(kind));

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
 use super::baseline::Baseline;
@@ -92,7 +93,7 @@ impl CallQueue {
 
     /// Puts off the other faults in a request or job that is known to fail, or whose tests cannot be read.
     pub(super) fn postpone(&mut self, subject: &str) {
-        self.0.make_contiguous().sort_by_key(|trial| trial.subject == subject);
+        sort_by_key(self.0.make_contiguous(), |trial| trial.subject == subject);
     }
 }
 
@@ -120,7 +121,7 @@ fn tasks<'a>(usual: &Baseline, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a Trace
 fn silenced<'a>(tasks: &[Vec<&'a Traced>], regular: &BTreeSet<&Point>) -> BTreeSet<&'a Point> {
     let mut calls = Vec::from_iter(tasks.iter().flatten());
     calls.retain(|it| it.point.request.is_some() && regular.contains(&it.point));
-    calls.sort_by_key(|it| it.task);
+    sort_by_key(&mut calls, |it| it.task);
     let mut by_link = BTreeMap::new();
     for call in calls {
         by_link.entry([&call.point.caller, &call.point.callee]).or_insert(&call.point);
@@ -176,7 +177,7 @@ fn ranked<'a>(
             }
         }
     }
-    all.sort_by_key(|(rank, ..)| *rank);
+    sort_by_key(&mut all, |(rank, ..)| *rank);
     all.into_iter().map(|(_, call, fault, subject)| (call, fault, subject))
 }
 

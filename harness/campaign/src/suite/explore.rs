@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
 use super::baseline::Site;
@@ -148,7 +149,7 @@ impl Explorer {
         queue.tried.iter().for_each(|site| _ = rank(site));
         self.rng.shuffle(&mut queue.pending);
         // Of each route, first the requests that have an effect, at which a test then looks.
-        queue.pending.sort_by_key(|site| {
+        sort_by_key(&mut queue.pending, |site| {
             (
                 self.sites[*site].request.status >= Some(400),
                 !self.sites.get(site + 1).is_some_and(|next| next.request.is_read()),

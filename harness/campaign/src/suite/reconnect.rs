@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Purpose, Reconnection, TURNS};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
 use super::baseline::Baseline;
@@ -71,7 +72,7 @@ impl Rounds {
         let is_later = |(step, fault): &(FaultStep, Candidate)| {
             !is_direct(fault) || (fault.impact != Impact::Named && !services.stopping.contains(&step.fault))
         };
-        faults.sort_by_key(is_later);
+        sort_by_key(&mut faults, is_later);
         let owed = faults.iter().filter(|it| !is_later(it)).count();
         Rounds { faults, owed, next: 0, turns: usual.turns.clone(), rng: Rng::fork(seed, "turns") }
     }
@@ -85,7 +86,7 @@ impl Rounds {
         if ports.iter().any(|((_, node), _)| fault.nodes == [*node]) {
             ports.retain(|((_, node), _)| fault.nodes == [*node]);
         }
-        ports.sort_by_key(|(_, turns)| std::cmp::Reverse(**turns));
+        sort_by_key(&mut ports, |(_, turns)| std::cmp::Reverse(**turns));
         let (&(port, _), &turns) = ports[round.checked_rem(ports.len())?];
         let placement = draw(port, turns, &mut self.rng);
         Some(Script::new(

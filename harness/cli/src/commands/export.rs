@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+use ordeal_core::sorting::{sort_by_key, sort_by_number};
 use ordeal_core::{Event, EventKind, Process};
 use ordeal_engine::{Exit, file, saved, store};
 use ordeal_formats::{Format, ReadOptions};
@@ -74,7 +75,7 @@ fn in_order(mut events: Vec<Event>) -> Vec<Event> {
     if events.windows(2).all(|pair| pair[0].time == pair[1].time) {
         return events;
     }
-    events.sort_by_key(|event| event.time);
+    sort_by_number(&mut events, |event| event.time);
     for together in events.chunk_by_mut(|a, b| a.time == b.time) {
         let mut seen = BTreeSet::new();
         let mut begins =
@@ -82,7 +83,7 @@ fn in_order(mut events: Vec<Event>) -> Vec<Event> {
         // A client's own events stay in their order.
         let begins: BTreeSet<u64> =
             together.iter().filter(|event| begins(event)).map(|event| event.index).collect();
-        together.sort_by_key(|event| !begins.contains(&event.index));
+        sort_by_key(together, |event| !begins.contains(&event.index));
     }
     (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
     events

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use ordeal_core::internal::finding_names;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Phase, Phases, Plan, Verdict, VerdictFile};
 use ordeal_runner::RunDir;
 use serde_json::Value;
@@ -93,6 +94,6 @@ fn measured_load_s(run: &RunDir) -> Option<f64> {
 pub(super) fn column(runs: &[MeasuredRun], figure: usize) -> (Vec<u64>, Vec<f64>) {
     let mut values: Vec<_> =
         runs.iter().filter_map(|run| Some((run.plan.seed, run.values[figure]?))).collect();
-    values.sort_by_key(|(seed, _)| *seed);
+    sort_by_key(&mut values, |(seed, _)| *seed);
     values.into_iter().unzip()
 }

@@ -12,6 +12,7 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use ordeal_os::program::exit_code;
+use ordeal_os::threads;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
@@ -77,7 +78,7 @@ impl Process {
             deadline::withdraw(&out);
             backend.prepare(&out)
         };
-        let mut arguments = tokio::task::spawn_blocking(prepare).await??;
+        let mut arguments = threads::blocking(prepare).await??;
         arguments.extend(self.speed.map(|speed| format!("--speed={speed}").into()));
         let mut child = spawn(&self.program, arguments, &self.out)?;
         let pid = child.id().map(|pid| Pid::from_raw(pid as i32));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ordeal_campaign::Example;
 use ordeal_campaign::internal::{Impact, Symptom, Variant};
 use ordeal_core::internal::{Settings, finding_names};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 
 use super::found::Undecided;
@@ -22,7 +23,7 @@ pub(super) fn variants(
     let mut symptoms: Vec<(Symptom, Option<&Anomaly>)> = Vec::new();
     let mut anomalies: Vec<&Anomaly> = outcome.violations().collect();
     // Each exit of a node counts. Of the panics in its log only the first does, because the others may follow from it.
-    anomalies.sort_by_key(|anomaly| anomaly.events.is_empty());
+    sort_by_key(&mut anomalies, |anomaly| anomaly.events.is_empty());
     for anomaly in &anomalies {
         let Some(line) = fatal_line(anomaly) else { continue };
         let is_known = |(known, of): &(Symptom, Option<&Anomaly>)| {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use ordeal_campaign::internal::{MISSES_MAX, Variant};
+use ordeal_core::sorting::sort_by;
 use ordeal_core::{Judgement, Plan};
 use ordeal_judge::internal::left_out;
 
@@ -64,7 +65,7 @@ impl Recorder<'_> {
         let Found { violations, explored, .. } = &mut self.campaign.results;
         let mut seen =
             Vec::from_iter(variants.iter().map(|it| (it.symptom.anomaly.clone(), it.smallest.clone())));
-        seen.sort_by(|(a, _), (b, _)| a.cmp(b));
+        sort_by(&mut seen, |(a, _), (b, _)| a.cmp(b));
         seen.dedup_by(|(a, _), (b, _)| a == b);
         if !seen.is_empty() {
             explored.failures.add(seen.iter().map(|(name, _)| name.clone()).collect(), entry.faults.clone());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_core::internal::{Hit, Marks, name_and_hit};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, Event, FaultStep, FaultWindow, Plan};
 use ordeal_nemesis::internal::Registry;
 
@@ -62,7 +63,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
             return format!("{name} {} from {} in one direction for {time}", listed(&from), listed(&to));
         }
         Hit::Sides(mut sides) if sides.len() == 2 => {
-            sides.sort_by_key(Vec::len);
+            sort_by_key(&mut sides, Vec::len);
             let rest = sides[0].len() + sides[1].len() == nodes && sides[1].len() > 1;
             let from = if rest { "the rest".to_owned() } else { listed(&sides[1]) };
             format!("{name} {} from {from}", listed(&sides[0]))

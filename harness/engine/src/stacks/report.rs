@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use ordeal_campaign::suite::verdict::UNDECIDED;
 use ordeal_core::Verdict;
 use ordeal_core::internal::suite::{NOTES, WORKLOAD};
+use ordeal_core::sorting::sort_by_key;
 use ordeal_report::count;
 use ordeal_report::internal::campaign::Section;
 use ordeal_report::internal::{left_out, own_plan, phrases};
@@ -111,7 +112,7 @@ fn violations(Record { dir, outcome, .. }: &Record) -> Vec<Finding> {
 fn why_undecided(record: &Record) -> Option<&str> {
     let mut findings = Vec::from_iter(&record.outcome.as_ref()?.judgement.findings);
     // That about the suite explains the others.
-    findings.sort_by_key(|finding| finding.checker != WORKLOAD);
+    sort_by_key(&mut findings, |finding| finding.checker != WORKLOAD);
     findings.into_iter().find_map(|finding| {
         let is_open = record.is_complete()
             && !record.is_spare()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::internal::Symptom;
+use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::Outcome;
@@ -95,7 +96,7 @@ impl Cases {
 
     pub(super) fn groups(&self) -> Groups {
         let mut entries = Vec::from_iter(self.entries.values());
-        entries.sort_by_key(|entry| entry.line);
+        sort_by_key(&mut entries, |entry| entry.line);
         let mut groups = Groups::default();
         for entry in entries {
             groups.add(entry.outcome.failures(), &entry.place);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ordeal_campaign::suite::Ran;
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
-use ordeal_os::{beneath, secrets};
+use ordeal_os::{beneath, secrets, threads};
 use ordeal_runner::internal::{Group, SuiteHost};
 use ordeal_runner::{RunConfig, RunDir, RunError, checks};
 use tokio::process::{Child, Command};
@@ -107,8 +107,7 @@ fn spawn(suite: &mut Command, host: &SuiteHost) -> io::Result<Child> {
         let _entered = runtime.enter();
         spawn_async(suite)
     };
-    std::thread::scope(|scope| scope.spawn(spawn).join())
-        .map_err(|_| io::Error::other("a thread panicked"))?
+    threads::apart("suite", spawn)?.ok_or_else(|| io::Error::other("a thread panicked"))?
 }
 
 /// Writes the files of a repetition, and completes what is known of it.

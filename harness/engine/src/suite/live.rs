@@ -10,6 +10,7 @@ use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
 use ordeal_nemesis::internal::{Registry, Targets};
 use ordeal_os::beneath;
+use ordeal_os::threads;
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_proxy::relay::{Handler, Proxy};
 use ordeal_proxy::{Observer, Reading, Refusal, Tracer};
@@ -264,7 +265,7 @@ impl Stack for Live<'_> {
         let (idle, idle_calls) = self.watch_idle().await;
         // The kernel takes a while to list sockets.
         let cluster = Arc::clone(&self.cluster);
-        let connections = tokio::task::spawn_blocking(move || connections(&cluster)).await;
+        let connections = threads::blocking(move || connections(&cluster)).await;
         self.cluster.begin_faults().await?;
         let kinds = |has: fn(&str) -> bool| {
             self.cluster.config().plan.fault_kinds.iter().filter(|it| has(it)).cloned().collect()

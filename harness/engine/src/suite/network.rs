@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_os::threads;
 use ordeal_proxy::relay::{Caller, OpenSocket, Proxy, Route};
 use ordeal_proxy::{Reading, Sensors};
 use ordeal_runner::internal::{Entrance, SuiteHost};
@@ -26,7 +27,7 @@ impl Sensors for Kernel {
 /// Lets the suite reach the ports that the nodes have opened by now.
 async fn open_ports(host: &Arc<SuiteHost>, proxy: &mut Proxy) -> io::Result<()> {
     let listing = Arc::clone(host);
-    for entrance in tokio::task::spawn_blocking(move || listing.new_entrances()).await? {
+    for entrance in threads::blocking(move || listing.new_entrances()).await? {
         match entrance {
             Entrance::Tcp(listener, node, to) => {
                 let host = Arc::clone(host);

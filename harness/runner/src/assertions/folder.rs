@@ -14,6 +14,7 @@ use std::path::Path;
 use nix::libc::{O_NOFOLLOW, O_PATH};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use ordeal_core::assertions::FOLDER;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_os::assertions::link;
 use ordeal_os::beneath;
 
@@ -84,7 +85,7 @@ pub(super) fn tidy(home: &Path) {
             let writer = writer.to_string_lossy();
             let link = link(home, &writer);
             let _ = umount2(&link, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW);
-            files.sort_by_key(|file| process_of(file));
+            sort_by_key(&mut files, |file| process_of(file));
             for file in files.iter().filter(|file| process_of(file).is_some() || **file == link) {
                 let _ = join(home, file, &folder.join(format!("{writer}.jsonl")));
             }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ordeal_core::Container;
 use ordeal_core::internal::{Caveat, CaveatKind};
 use ordeal_core::speed::in_real_time;
+use ordeal_os::threads;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -93,7 +94,7 @@ impl LocalCluster {
 
 /// Whether the node with this init process does next to nothing for a moment.
 async fn rests(init: i32) -> bool {
-    let sample = async || tokio::task::spawn_blocking(move || Activity::of(init)).await.unwrap_or_default();
+    let sample = async || threads::blocking(move || Activity::of(init)).await.unwrap_or_default();
     let before = sample().await;
     sleep(in_real_time(LOOK_INTERVAL)).await;
     let after = sample().await;

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use ordeal_core::Container;
 use ordeal_core::speed::{factor, in_real_time};
 use ordeal_os::mutex::lock;
+use ordeal_os::threads;
 use tokio::time::{sleep, timeout};
 
 use super::LocalCluster;
@@ -82,7 +83,7 @@ impl LocalCluster {
                 }
                 self.state(node).container.as_ref().filter(|now| Arc::ptr_eq(now, started))?;
                 let init = self.init_pid(node)?;
-                let activity = tokio::task::spawn_blocking(move || Activity::of(init)).await.ok()?;
+                let activity = threads::blocking(move || Activity::of(init)).await.ok()?;
                 runnable += u32::from(activity.is_runnable);
                 let open = self.open_ports(node, init).await;
                 if open != seen.open {
@@ -90,7 +91,7 @@ impl LocalCluster {
                 }
                 if is_named_job(container) && seen.is_idle && !seen.is_connected_job {
                     let is_connected = move || peers(init).into_iter().next().is_some();
-                    seen.is_connected_job = tokio::task::spawn_blocking(is_connected).await.ok()?;
+                    seen.is_connected_job = threads::blocking(is_connected).await.ok()?;
                 }
                 seen.used = activity.used;
                 seen.delay = seen.delay.max(activity.delay);

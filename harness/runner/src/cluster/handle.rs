@@ -8,6 +8,7 @@ use ordeal_core::{
     ActionPart, BoxFuture, Cluster, ClusterSpec, Event, EventKind, Fabric, Launch, LaunchChange, NodeSpec,
     Primary, Process, RunEvent, Trigger, names,
 };
+use ordeal_os::threads;
 use tokio::task::JoinSet;
 
 use super::LocalCluster;
@@ -257,7 +258,7 @@ impl Cluster for Handle {
             let folders = [data_dir, home.join(OWN_TMP), home.join(ordeal_core::Container::LAYER)];
             let is_folder = |path: &&PathBuf| path.symlink_metadata().is_ok_and(|it| it.is_dir());
             let empty = move || folders.iter().filter(is_folder).try_for_each(|folder| empty(folder));
-            let emptied = tokio::task::spawn_blocking(empty).await;
+            let emptied = threads::blocking(empty).await;
             emptied.map_err(|e| e.to_string())?.map_err(|e| format!("{id}: cannot empty its disk: {e}"))
         })
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_core::{Cluster, ClusterSpec, RunEvent};
+use ordeal_os::threads;
 use tokio::time::Instant;
 
 use crate::cluster::activity::Activity;
@@ -58,8 +59,7 @@ impl Observation {
     async fn sample(&mut self, processes: Option<&dyn Cluster>) {
         let inits = Vec::from_iter((0..self.busy_samples.len()).map(|node| processes?.init_pid(node)));
         let is_busy = |init: Option<i32>| init.is_some_and(|init| Activity::of(init).is_runnable);
-        let sample =
-            tokio::task::spawn_blocking(move || Vec::from_iter(inits.into_iter().map(is_busy))).await;
+        let sample = threads::blocking(move || Vec::from_iter(inits.into_iter().map(is_busy))).await;
         for (count, is_busy) in self.busy_samples.iter_mut().zip(sample.unwrap_or_default()) {
             *count += u32::from(is_busy);
         }
@@ -81,7 +81,7 @@ impl Observation {
 
 async fn sizes(spec: &ClusterSpec) -> Vec<Option<u64>> {
     let dirs: Vec<PathBuf> = spec.nodes.iter().map(|node| node.data_dir.clone()).collect();
-    tokio::task::spawn_blocking(move || dirs.iter().map(|dir| size(dir)).collect()).await.unwrap_or_default()
+    threads::blocking(move || dirs.iter().map(|dir| size(dir)).collect()).await.unwrap_or_default()
 }
 
 /// The lengths and blocks of all files, since either may be reserved in advance; `None` if there are too many. Blocks.

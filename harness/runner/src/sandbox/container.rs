@@ -23,6 +23,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid, pivot_root};
 use ordeal_core::internal::LAYER_CHANGES;
+use ordeal_core::sorting::sort_by;
 use ordeal_core::{Container, Mount};
 use ordeal_os::beneath;
 use ordeal_os::files::cannot;
@@ -91,7 +92,7 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
         fs::write(&source, text)?;
         mounts.push(Mount::new(source, path));
     }
-    mounts.sort_by(|a, b| a.at.cmp(&b.at));
+    sort_by(&mut mounts, |a, b| a.at.cmp(&b.at));
     // No link of the image can know this name.
     let host = PathBuf::from(format!(".host-{:x}", RandomState::new().hash_one(())));
     fs::create_dir(root.join(&host)).map_err(cannot("write to", &root))?;

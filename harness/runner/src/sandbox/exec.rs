@@ -66,7 +66,8 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
         Some((OsStr::from_bytes(name), OsStr::from_bytes(&value[1..])))
     });
     let mut variables: BTreeMap<&OsStr, &OsStr> = variables.collect();
-    let container = variables.get(OsStr::new(CONTAINER)).map(|json| serde_json::from_slice(json.as_bytes()));
+    let container =
+        variables.get(OsStr::new(CONTAINER)).map(|json| serde_json::from_str(&json.to_string_lossy()));
     let container: Option<Container> = container.transpose()?;
     variables.retain(|name, _| {
         !FOR_INIT.iter().any(|own| own == name) && (*name != "PATH" || container.is_some())

@@ -23,6 +23,7 @@ use nix::net::if_::if_nametoindex;
 use nix::sched::{CloneFlags, setns, unshare};
 use ordeal_core::internal::SwitchControl;
 use ordeal_core::{End, Fabric, LinkCounters, LinkRule, names};
+use ordeal_os::threads;
 
 use super::SandboxError;
 use super::netlink::{Netlink, Veth};
@@ -270,5 +271,5 @@ pub(super) fn inside<T: Send>(
 }
 
 fn in_thread<T: Send>(work: impl FnOnce() -> nix::Result<T> + Send) -> nix::Result<T> {
-    std::thread::scope(|scope| scope.spawn(work).join().unwrap_or(Err(Errno::EIO)))
+    threads::apart("netns", work).map_err(|_| Errno::EAGAIN)?.unwrap_or(Err(Errno::EIO))
 }

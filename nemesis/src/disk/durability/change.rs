@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::ops::{Deref, Range};
 
+use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
 use super::call::FileId;
@@ -65,7 +66,7 @@ impl Changes {
             positions.push(Vec::with_capacity(changes.len()));
             all.extend(changes.into_iter().map(|change| (group, change)));
         }
-        all.sort_by_key(|(_, change)| change.call);
+        sort_by_key(&mut all, |(_, change)| change.call);
         let placed = all.into_iter().enumerate().map(|(position, (group, mut change))| {
             positions[group].push(position);
             change.needs.iter_mut().for_each(|need| *need = positions[group][*need]);

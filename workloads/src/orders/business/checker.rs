@@ -6,6 +6,7 @@
 
 use ordeal_checkers::Phases;
 use ordeal_core::internal::TimeBound;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -140,7 +141,7 @@ fn discount(sent: &Sent<'_>, timestamp: u64) -> Option<u64> {
 
 fn prices(sku: &Sku<'_>, report: &mut Report) {
     let mut events: Vec<_> = sku.events.values().collect();
-    events.sort_by_key(|sent| sent.event.timestamp);
+    sort_by_key(&mut events, |sent| sent.event.timestamp);
     let mut promotions = Vec::new();
     for sent in events {
         let timestamp = sent.event.timestamp;

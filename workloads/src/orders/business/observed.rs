@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_core::sorting::{sort_by_key, sort_by_number};
 use ordeal_core::{EventKind, Operation};
 use serde::Deserialize;
 
@@ -50,7 +51,7 @@ impl Sku<'_> {
     /// An event precedes those that are sent after its acceptance and have a later timestamp.
     fn order_events(&mut self) {
         let mut events: Vec<_> = self.events.values_mut().filter(|sent| sent.is_possible()).collect();
-        events.sort_by_key(|sent| (sent.event.timestamp, std::cmp::Reverse(sent.op.call)));
+        sort_by_key(&mut events, |sent| (sent.event.timestamp, std::cmp::Reverse(sent.op.call)));
         let mut last_call = 0;
         for sent in events {
             last_call = last_call.max(sent.op.call);
@@ -86,7 +87,7 @@ pub(super) fn by_sku<'a>(
         }
     }
     let mut reads: Vec<_> = operations.iter().filter(|op| op.f() != "send").collect();
-    reads.sort_by_key(|op| op.ret);
+    sort_by_number(&mut reads, |op| op.ret);
     for op in reads {
         let sku = skus.entry(name_of(op)).or_default();
         if op.f() == "stock" {

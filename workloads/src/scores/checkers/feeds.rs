@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::{Asked, count};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
 
@@ -185,7 +186,7 @@ fn check_acknowledged(of: &Key, all: &Match<'_, '_>, report: &mut Report) -> usi
     let Some(whole) = whole else { return 0 };
     let mut looked_for = 0;
     let mut due: Vec<_> = all.goals.iter().filter(|(_, op)| op.ret < whole.op.call).collect();
-    due.sort_by_key(|(_, op)| op.call);
+    sort_by_number(&mut due, |(_, op)| op.call);
     for (name, goal) in due {
         let Some(output) = goal.output() else { continue };
         looked_for += 1;

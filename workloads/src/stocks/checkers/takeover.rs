@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
 use ordeal_core::internal::{LEFT_OUT, TimeBound};
+use ordeal_core::sorting::sort_by;
 use ordeal_core::{
     Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline,
     judge_operations,
@@ -231,7 +232,7 @@ impl Takeover {
     fn conclude(&self, evidence: Evidence, report: Report) -> Finding {
         let left_out = self.left_out(&evidence);
         let mut took_ms = evidence.took_ms;
-        took_ms.sort_by(f64::total_cmp);
+        sort_by(&mut took_ms, f64::total_cmp);
         let checked = match took_ms.len() {
             0 => "not tested: no lease was taken over from a holder that was down".to_owned(),
             n => format!("{} taken over from a holder that was down", count(n, "lease")),

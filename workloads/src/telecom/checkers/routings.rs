@@ -2,6 +2,7 @@
 //! and its epoch is not older than one that any client had received before the request (`routing-went-back`).
 
 use ordeal_checkers::format::count;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 
 use super::super::answers::{Routing, in_order};
@@ -43,7 +44,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
 /// The anomaly if a customer is in no shard, or in two.
 fn uncovered(routing: &Routing, op: &Operation<'_>) -> Option<Anomaly> {
     let mut shards: Vec<_> = routing.shards.iter().collect();
-    shards.sort_by_key(|shard| shard.from.as_deref().map(in_order));
+    sort_by_key(&mut shards, |shard| shard.from.as_deref().map(in_order));
     let tell = |name, what: String| {
         let message = format!("{} at epoch {} {what}.", answered(op), routing.epoch);
         Some(anomaly_of(name, None, message, &[op]))

@@ -1,6 +1,7 @@
 //! The steps of a trial: the recipe of its phase, its strike or recording, and its epilogue.
 
 use ordeal_core::internal::TrialPart;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Condition, Trigger};
 use ordeal_nemesis::internal::{Change, Feature};
 
@@ -241,7 +242,7 @@ impl Trial<'_, '_> {
     /// Damage may only show when the node has worked with it, and has started again.
     fn epilogue(&mut self, actions: &[String]) -> Option<()> {
         let mut kinds = Vec::from_iter(actions.iter().filter_map(|name| action(self.space, name)));
-        kinds.sort_by_key(|kind| kind.action.as_deref() == self.case.phase.action());
+        sort_by_key(&mut kinds, |kind| kind.action.as_deref() == self.case.phase.action());
         self.layout.wait_for(Condition::Ready, BURST);
         for kind in kinds.into_iter().chain(self.case.last_restart(self.space)) {
             // Only later writes show whether the files that the actions have left survive a power loss.

@@ -1,5 +1,6 @@
 //! Changes to the fault schedule of a plan.
 
+use ordeal_core::sorting::{sort_by_key, sort_by_number};
 use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::internal::Registry;
 
@@ -55,7 +56,7 @@ pub(crate) fn end_load(plan: &mut Plan, load_ms: u64, registry: Registry) {
 /// Moves faults to earlier times so that no gap before or between them is longer than this. Overlapping faults keep
 /// their overlap, and the time after the last fault stays.
 pub(crate) fn close_gaps(plan: &mut Plan, gap_ms: u64) {
-    plan.faults.sort_by_key(|fault| fault.at_ms);
+    sort_by_number(&mut plan.faults, |fault| fault.at_ms);
     let (mut quiet_since_ms, mut earlier_by_ms) = (0, 0);
     for fault in &mut plan.faults {
         let gap_before_ms = fault.at_ms.saturating_sub(quiet_since_ms);
@@ -78,7 +79,7 @@ pub(super) fn shorten(plan: &mut Plan, most_ms: u64) {
 /// that ended shortly before.
 pub(super) fn by_relevance(plan: &Plan, seen_ms: u64) -> Vec<usize> {
     let mut places: Vec<usize> = (0..plan.faults.len()).collect();
-    places.sort_by_key(|place| {
+    sort_by_key(&mut places, |place| {
         let fault = &plan.faults[*place];
         let later = fault.at_ms > seen_ms;
         (later, seen_ms.saturating_sub(fault.end_ms()), seen_ms.abs_diff(fault.at_ms))

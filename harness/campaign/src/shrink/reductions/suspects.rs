@@ -1,5 +1,6 @@
 //! Plans of the few faults that a violation points to.
 
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::internal::Registry;
 
@@ -33,7 +34,7 @@ impl Clues {
         let cause_ms = if seen_ms > plan.duration_ms { since_ms } else { seen_ms };
         let mut places = Vec::from_iter(0..plan.faults.len());
         places.retain(|place| plan.faults[*place].at_ms <= seen_ms);
-        places.sort_by_key(|place| {
+        sort_by_key(&mut places, |place| {
             let fault = &plan.faults[*place];
             let before_ms = since_ms.saturating_sub(fault.end_ms().saturating_add(AFTERMATH_MS));
             let distance_ms = before_ms.max(fault.at_ms.saturating_sub(cause_ms));

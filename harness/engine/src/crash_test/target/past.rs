@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Effect, Effects, Event, EventKind, FaultReport, HarnessEvent, InjectionId, Phase, Timeline, names,
 };
@@ -55,7 +56,7 @@ impl Past {
             value: Value::Null,
             ..HarnessEvent::Interrupted.at(time)
         }));
-        events.sort_by_key(|event| event.time);
+        sort_by_number(&mut events, |event| event.time);
         // Clients have seen nothing of the stop.
         let is_over = |event: &Event| {
             matches!(HarnessEvent::of(event), Some(HarnessEvent::Phase(Phase::Heal | Phase::Stop)))
