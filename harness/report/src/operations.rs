@@ -7,7 +7,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{EventKind, History, Judgement, Operation};
 
 use crate::pairs::known;
@@ -209,7 +208,7 @@ impl Operations {
         self.marks.iter().for_each(|mark| _ = left_out.remove(&mark.index));
         let left_out: Vec<Mark> = left_out.into_values().map(|op| all.mark(op)).collect();
         let mut marks: Vec<&Mark> = self.marks.iter().chain(&left_out).collect();
-        sort_by_numbers(&mut marks, |mark| (mark.from_ns, mark.index));
+        marks.sort_by_key(|mark| (mark.from_ns, mark.index));
         let origin_ns = marks.first().map_or(u64::MAX, |mark| mark.from_ns);
         let ends = marks.iter().map(|mark| match mark.took_ns {
             u64::MAX => mark.from_ns,
