@@ -119,7 +119,7 @@ fn a_member_that_is_stuck_when_the_budget_ends_is_still_tried_on_a_fresh_cluster
     need_sandbox();
     let dir = Folder::with(&[("target.toml", STUCK_MANIFEST), ("node.py", STUCK)]);
     let search = "search --target . --budget 1s --jobs 1 --no-shrink --out s";
-    let run = "--for 2s --rate 50 --ready-timeout 5s";
+    let run = "--rate 50 --ready-timeout 5s";
     dir.call(&format!("{search} --faults 'kill(n3) at 1s for 100ms' -- {run}"))
         .exits(1)
         .prints("as in an earlier run");
