@@ -7,6 +7,7 @@ pub use crate::disturbances::{Disturbances, Repeat};
 pub use crate::linearizability::{
     WithHindsight, suspects::resent, variants::Hindsight, variants::WriteVersions,
 };
+pub use crate::rules::RULES;
 pub use crate::set_full::{SetPromises, SetReads};
 pub use crate::time::at_time;
 pub use crate::total_queue::with_explained_repeats;

@@ -8,6 +8,7 @@ pub use crate::http_exchange::{HttpExchange, http_exchange};
 pub use crate::patterns::{PATTERNS, Pattern, find_pattern};
 pub use crate::promises::{has_pattern, untested_retries};
 pub use crate::read_back::{FinalRead, ReadBack};
+pub use crate::rules::{RULES, rules_of};
 pub use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 /// The OpenAPI document of a use case.

@@ -66,6 +66,7 @@ mod real_time;
 mod report;
 mod responses;
 mod retries;
+mod rules;
 pub mod scores;
 pub mod stocks;
 pub mod telecom;

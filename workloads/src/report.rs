@@ -5,9 +5,10 @@ use std::fmt::Display;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::internal::at_time;
+use ordeal_core::internal::rules::{COUNTS, INCOMPLETE};
 use ordeal_core::{Anomaly, Finding, Key, Operation, Verdict};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The most anomalies reported per name; further ones are only counted.
 const REPORTED_MAX: usize = 20;
@@ -50,7 +51,15 @@ impl Report {
         let found = self.found.entry(anomaly.name.clone()).or_default();
         *found += 1;
         if *found <= REPORTED_MAX {
-            self.anomalies.push(anomaly);
+            return self.anomalies.push(anomaly);
+        }
+        // The earliest ones make the best examples: they have had the fewest faults.
+        let end = |of: &Anomaly| of.events.iter().copied().max();
+        let namesakes = self.anomalies.iter_mut().filter(|kept| kept.name == anomaly.name);
+        if let Some(latest) = namesakes.max_by_key(|kept| end(kept))
+            && end(&anomaly) < end(latest)
+        {
+            *latest = anomaly;
         }
     }
 
@@ -70,7 +79,7 @@ impl Report {
         let (verdict, summary) = if violations > 0 {
             let kinds: Vec<String> = self.found.iter().map(|(name, n)| format!("{n} {name}")).collect();
             (Verdict::Invalid, kinds.join(", "))
-        } else if let Some(why) = self.undecided {
+        } else if let Some(why) = &self.undecided {
             (Verdict::Unknown, format!("{why} ({checked})"))
         } else if vacuous {
             (Verdict::Vacuous, checked)
@@ -79,6 +88,10 @@ impl Report {
         };
         let mut finding = Finding::new(checker, verdict, summary).with("violations", violations);
         finding.anomalies = self.anomalies;
+        if violations > 0 {
+            finding = finding.with(COUNTS, json!(self.found));
+            finding.measurements.extend(self.undecided.map(|why| (INCOMPLETE.to_owned(), why.into())));
+        }
         finding
     }
 }

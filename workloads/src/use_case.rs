@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Topology, Workload};
 use serde_json::Value;
 
@@ -10,6 +11,12 @@ use serde_json::Value;
 pub trait UseCase: Sync {
     /// The workload for `pattern=false`.
     fn core(&self) -> Arc<dyn Workload>;
+
+    /// The rules of its own checkers, and those of general checkers in its terms.
+    fn rules(&self) -> &'static [CheckerRules];
+
+    /// The same for its business core.
+    fn core_rules(&self) -> &'static [CheckerRules];
 
     /// An operation of the history in the terms of the contract; `None` if it is malformed. `output` is that of an
     /// operation that succeeded.

@@ -5,6 +5,7 @@ use std::io::Write;
 
 use ordeal_core::Verdict;
 use ordeal_engine::quote::code_block;
+use ordeal_report::internal::{Length, RuleList, brief};
 use ordeal_report::{Case, Judged, junit_suite, plain_json};
 use serde_json::{Value, json};
 
@@ -17,6 +18,7 @@ const ERROR_CHARS: usize = 8_000;
 /// The judgement as JSON.
 pub(crate) fn json(judged: &Judged<'_>) -> Value {
     let mut judgement = json!(judged.judgement);
+    judgement["rules"] = json!(RuleList::of(judged).rules);
     if let Some(cut) = &judged.history.truncated {
         judgement["cut_off"] = json!(cut);
     }
@@ -28,22 +30,27 @@ pub(crate) fn json(judged: &Judged<'_>) -> Value {
 
 /// The verdict as text or JSON, for standard output.
 pub(crate) fn printed(judged: &Judged<'_>, as_json: bool) -> String {
-    match as_json {
-        true => plain_json(&format!("{:#}", json(judged))).into_owned() + "\n",
-        false if is_quiet() => ordeal_report::verdict_line(judged.judgement),
-        false => ordeal_report::text(judged, style()),
-    }
+    in_length(judged, as_json, Length::Full)
 }
 
 /// The same at the end of a run, where the text is short.
 pub(crate) fn after_run(judged: &Judged<'_>, as_json: bool) -> String {
-    if as_json || is_quiet() || is_verbose() {
-        return printed(judged, as_json);
+    in_length(judged, as_json, Length::Short)
+}
+
+fn in_length(judged: &Judged<'_>, as_json: bool, length: Length) -> String {
+    if as_json {
+        plain_json(&format!("{:#}", json(judged))).into_owned() + "\n"
+    } else if is_quiet() {
+        ordeal_report::verdict_line(judged.judgement)
+    } else if is_verbose() {
+        ordeal_report::text(judged, style())
+    } else {
+        let below = judged.dir.and_then(|dir| dir.strip_prefix(std::env::current_dir().ok()?).ok());
+        // A command would take `-run` for an option.
+        let below = below.filter(|dir| dir.to_string_lossy().starts_with(|first| first != '-'));
+        brief(&Judged { dir: below.or(judged.dir), ..*judged }, length, style())
     }
-    let below = judged.dir.and_then(|dir| dir.strip_prefix(std::env::current_dir().ok()?).ok());
-    // A command would take `-run` for an option.
-    let below = below.filter(|dir| dir.to_string_lossy().starts_with(|first| first != '-'));
-    ordeal_report::internal::brief(&Judged { dir: below.or(judged.dir), ..*judged }, style())
 }
 
 /// Writes the summary files. If a violation is expected, that is the only test, so that it agrees with the exit code.

@@ -10,6 +10,7 @@ mod marks;
 mod nemesis;
 mod node_names;
 mod reach;
+pub mod rules;
 mod scenario;
 mod step;
 mod stores;

@@ -12,7 +12,7 @@ use std::path::Path;
 use ordeal_checkers::UnknownOperations;
 use ordeal_core::{Checker, Finding, Judgement, Totals, Verdict};
 use ordeal_formats::{Profile, Reader};
-use ordeal_judge::internal::add_evidence;
+use ordeal_judge::internal::{add_evidence, note_rules};
 use ordeal_judge::{HistoryJudged, add_cited, judge_history};
 use ordeal_planner::workload_of_run;
 use ordeal_report::{Judged, Operations};
@@ -177,6 +177,8 @@ fn check_file(
         request.report.is_some(),
     );
     ordeal_report::note_faults(&mut judgement, &file.history);
+    let has_pattern = !request.promise.iter().any(|promise| promise == "pattern=false");
+    note_rules(&mut judgement, &file.history, request.workload.as_deref(), has_pattern);
     let name = (!file::is_input(path)).then_some(path);
     let judged = Judged {
         dir: None,

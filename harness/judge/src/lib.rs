@@ -24,6 +24,7 @@ mod obligations;
 mod panics;
 mod records;
 mod recovery;
+mod rules;
 mod run;
 mod session;
 mod speed;
@@ -55,6 +56,7 @@ pub mod internal {
     pub use crate::evidence::{add_evidence, request};
     pub use crate::obligations::skipped_faults;
     pub use crate::recovery::{RECOVERY, STUCK};
+    pub use crate::rules::{RULES, note_rules, note_rules_of_run, rules_of};
     pub use crate::session::is_undecided;
 
     pub use crate::timing::is_about_time;

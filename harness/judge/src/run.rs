@@ -22,6 +22,7 @@ use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::obligations::{self, Obligations};
 use crate::recovery::{RECOVERY, Recovered};
+use crate::rules::note_rules_of_run;
 use crate::{
     assertions, caveats, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus,
 };
@@ -120,6 +121,7 @@ pub(crate) fn conclude(
     name_nodes(dir, &plan, &mut judgement.findings);
     let mut logs = logs::shown(dir, &judgement, &file.history);
     logs.extend(load_output::explain(dir, &file.history, &mut judgement.findings).unwrap_or_default());
+    note_rules_of_run(&mut judgement, &file.history, &plan);
     RunJudged { plan, file, judgement, logs }
 }
 

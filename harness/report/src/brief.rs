@@ -1,70 +1,72 @@
-//! The end of a run on a terminal: what was tested, what was not, one failure in full, and the next step.
+//! The verdict on a terminal: what was tested, the list of rules, and the next step.
 
 use std::fmt::{Result, Write};
 
-use ordeal_core::internal::{finding_names, suite};
+use ordeal_core::internal::suite;
 use ordeal_core::{Anomaly, Finding, Verdict};
 
-use crate::escape::{shell_word, without_commands};
-use crate::text::{self, Style, line};
-use crate::{Judged, driver, format, outages, pairs, sentence};
+use crate::escape::{line, shell_word, without_commands};
+use crate::layout::Style;
+use crate::rule_list::{self, RuleList};
+use crate::rule_text::{Length, rule_text};
+use crate::{Judged, driver, format, outages, pairs, sentence, text};
 
 /// The column where the text of a row begins.
 const INDENT: usize = 14;
-/// The longest summary of a valid finding.
-const SUMMARY_CHARS: usize = 240;
 
-/// The short form of [`text`](crate::text()), with the same last line.
-pub fn brief(judged: &Judged<'_>, style: Style) -> String {
-    let mut brief = Brief { out: String::new(), judged, style };
+/// The verdict without the findings and proofs of [`text`](crate::text()), and with the same last line.
+pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
+    let mut brief = Brief { out: String::new(), judged, length, style };
     // Writing to a string cannot fail.
-    let _ = brief.write();
+    let _ = brief.write(&RuleList::of(judged));
     without_commands(brief.out.into()).into_owned()
 }
 
 struct Brief<'a> {
     out: String,
     judged: &'a Judged<'a>,
+    length: Length,
     style: Style,
 }
 
 impl Brief<'_> {
-    fn write(&mut self) -> Result {
+    fn write(&mut self, list: &RuleList) -> Result {
+        let judgement = self.judged.judgement;
         // Scripts may read the first line.
-        if self.style.width.is_none() {
+        if self.style.width.is_none() || self.length == Length::Full {
             text::write_verdict(&mut self.out, self.judged, self.style)?;
         }
         writeln!(self.out)?;
         self.row("tested", [text::extent(self.judged)])?;
-        self.row("faults", self.faults())?;
+        self.row("faults", format::faults_in_words(self.judged))?;
         self.row("versions", format::versions(self.judged))?;
         self.row("outage", outages::unexcused(self.judged))?;
-        match sentence::decisive(self.judged.judgement) {
-            None => {
-                self.row("checked", self.checked())?;
-                self.row("not tested", self.not_tested())?;
-                self.row("warning", sentence::caveats(self.judged.judgement))?;
-            }
-            Some(finding) => {
-                let of_suite =
-                    self.judged.judgement.findings.iter().filter(|it| it.checker == suite::WORKLOAD);
-                self.row("checked", of_suite.filter(|it| it.verdict != Verdict::Unknown).map(named_summary))?;
-                self.row("not tested", sentence::left_out(self.judged.judgement))?;
-                self.write_failure(finding)?;
-                self.write_other_trouble(finding)?;
-            }
-        }
-        self.row("not counted", sentence::not_counted(self.judged.judgement))?;
-        self.row("note", sentence::phrases(self.judged.judgement, suite::NOTES))?;
-        self.write_next_steps()?;
+        let of_suite = judgement.findings.iter().filter(|it| it.checker == suite::WORKLOAD);
+        self.row("tried", of_suite.filter(|it| it.verdict != Verdict::Unknown).map(|it| it.summary.clone()))?;
         writeln!(self.out)?;
+        let rules = rule_text(list, self.length, self.style);
+        if !rules.is_empty() {
+            writeln!(self.out, "{rules}")?;
+        }
+        self.write_undecided()?;
+        self.row("not tested", sentence::not_tested(self.judged))?;
+        if judgement.verdict == Verdict::Valid {
+            self.row("warning", sentence::caveats(judgement))?;
+        }
+        self.row("not counted", sentence::not_counted(judgement))?;
+        self.row("note", sentence::phrases(judgement, suite::NOTES))?;
+        self.row("ignored", text::cut_off(self.judged))?;
+        self.write_next_steps(list)?;
+        if !self.out.ends_with("\n\n") {
+            writeln!(self.out)?;
+        }
         text::write_verdict(&mut self.out, self.judged, self.style)
     }
 
     /// Writes texts below each other, the first after this label.
     fn row(&mut self, mut label: &str, texts: impl IntoIterator<Item = String>) -> Result {
         for text in texts {
-            for line in self.lines(&text, INDENT) {
+            for line in self.style.lines(&pairs::cut(&line(&text), text::SOLE_HEADLINE), INDENT) {
                 self.unbroken_row(std::mem::take(&mut label), &line)?;
             }
         }
@@ -76,113 +78,25 @@ impl Brief<'_> {
         writeln!(self.out, "{:INDENT$}{}", format!("  {label}"), line(text))
     }
 
-    /// In a log, a text stays in one line, where it can be searched for.
-    fn lines(&self, text: &str, indent: usize) -> Vec<String> {
-        let text = pairs::cut(&line(text), text::SOLE_HEADLINE);
-        match self.style.width {
-            Some(_) => text::wrap(&text, self.style.room(indent)),
-            None => vec![text],
-        }
-    }
-
-    fn faults(&self) -> Option<String> {
-        let phrase = |(kind, (tried, proved)): (String, (u64, u64))| match tried == proved {
-            true => format!("{kind} {proved}"),
-            false => format!("{kind} {proved} (of {tried} tried)"),
-        };
-        let proved = format::faults(self.judged).into_iter().filter(|(_, (_, proved))| *proved > 0);
-        Some(Vec::from_iter(proved.map(phrase)).join(", ")).filter(|all| !all.is_empty())
-    }
-
-    fn checked(&self) -> Vec<String> {
-        let has_limit = self.judged.plan.is_some_and(|plan| plan.max_outage_ms.is_some());
-        let is_shown = |it: &&Finding| {
-            !finding_names::ALL.contains(&&*it.checker) || (has_limit && it.checker == finding_names::OUTAGE)
-        };
-        let shown = self.judged.judgement.findings.iter().filter(is_shown);
-        shown.map(|finding| pairs::cut(&named_summary(finding), SUMMARY_CHARS)).collect()
-    }
-
-    fn not_tested(&self) -> Vec<String> {
+    /// Why the run is undecided, and the errors that may explain it.
+    fn write_undecided(&mut self) -> Result {
         let judgement = self.judged.judgement;
-        let mut phrases = Vec::new();
-        let faults = format::faults(self.judged);
-        let groups = sentence::phrases(judgement, sentence::UNTRIED);
-        if faults.is_empty() {
-            phrases.push("any fault".to_owned());
-        } else if !groups.is_empty() {
-            phrases.push(format!("--faults {}", groups.join(",")));
-        }
-        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
-        phrases.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
-        phrases.extend(sentence::left_out(judgement));
-        phrases
-    }
-
-    /// The other findings with the same verdict, and the errors that may explain an undecided run.
-    fn write_other_trouble(&mut self, decisive: &Finding) -> Result {
-        let others = self.judged.judgement.findings.iter().filter(|it| *it != decisive);
-        if decisive.verdict == Verdict::Invalid {
-            let is_shown =
-                |it: &Finding| sentence::is_of_suite(self.judged.judgement) && !it.anomalies.is_empty();
-            let others = Vec::from_iter(others.filter(|it| it.verdict == Verdict::Invalid && !is_shown(it)));
-            return self.row("also failed", others.into_iter().map(named_summary));
-        }
-        self.row("errors", text::errors(self.judged))?;
-        self.row("undecided", others.filter(|it| it.verdict != Verdict::Valid).map(named_summary))
-    }
-
-    fn write_failure(&mut self, decisive: &Finding) -> Result {
-        let judgement = self.judged.judgement;
-        writeln!(self.out)?;
-        let meaning = driver::verdict_meaning(judgement).map(str::to_owned);
-        let headline = meaning.into_iter().chain(sentence::headline(judgement)).map(|text| (text, 2));
-        let rest = sentence::after_headline(judgement).into_iter().map(|text| (text.to_owned(), 6));
-        for (text, indent) in headline.chain(rest) {
-            for line in self.lines(&text, indent) {
-                writeln!(self.out, "{:indent$}{line}", "")?;
-            }
-        }
-        if let Some((first, more)) = decisive.anomalies.split_first() {
-            if !driver::is_without_clients(self.judged) {
-                text::write_events(&mut self.out, self.judged, &in_order_of_time(first), self.style)?;
-            }
-            if sentence::is_of_suite(judgement) {
-                self.write_others(first)?;
-            } else if !more.is_empty() {
-                writeln!(
-                    self.out,
-                    "  The report has {} of this check.",
-                    format::count(more.len() as u64, "more violation")
-                )?;
-            }
-        }
-        writeln!(self.out)
-    }
-
-    /// The violations of a suite have different causes, so each gets its sentence and its command.
-    fn write_others(&mut self, first: &Anomaly) -> Result {
-        let mut others = sentence::anomalies(self.judged.judgement);
-        others.retain(|it| *it != first);
-        // For a single one, that is the command that repeats the run.
-        if !others.is_empty() {
-            self.write_own_plan(first)?;
-        }
-        for anomaly in others {
-            writeln!(self.out)?;
-            for line in self.lines(&sentence::of(anomaly), 2) {
+        let Some(decisive) = sentence::decisive(judgement).filter(|it| it.verdict != Verdict::Invalid) else {
+            return Ok(());
+        };
+        // The reasons of the others stand beside their rules.
+        let is_unlisted =
+            |it: &&Finding| it.verdict != Verdict::Valid && rule_list::of_finding(it).is_empty();
+        let others = judgement.findings.iter().filter(|it| *it != decisive).filter(is_unlisted);
+        let headline = sentence::headline(judgement);
+        for text in driver::verdict_meaning(judgement).map(str::to_owned).into_iter().chain(headline) {
+            for line in self.style.lines(&pairs::cut(&line(&text), text::SOLE_HEADLINE), 2) {
                 writeln!(self.out, "  {line}")?;
             }
-            self.write_own_plan(anomaly)?;
         }
-        Ok(())
-    }
-
-    fn write_own_plan(&mut self, anomaly: &Anomaly) -> Result {
-        match self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly)) {
-            Some(command) => writeln!(self.out, "      only this: {}", line(&command)),
-            None => Ok(()),
-        }
+        writeln!(self.out)?;
+        self.row("errors", text::errors(self.judged))?;
+        self.row("undecided", others.map(|it| format!("{}: {}", it.checker, it.summary)))
     }
 
     /// The arguments with which the violations of a suite no longer fail its command.
@@ -197,7 +111,7 @@ impl Brief<'_> {
         (sentence::is_of_suite(judgement) && !flags.is_empty()).then(|| flags.join(" "))
     }
 
-    fn write_next_steps(&mut self) -> Result {
+    fn write_next_steps(&mut self, list: &RuleList) -> Result {
         let Judged { dir: Some(dir), judgement, .. } = *self.judged else { return Ok(()) };
         let path = dir.to_string_lossy();
         self.unbroken_row("report", &format!("{path}/report.html"))?;
@@ -207,9 +121,9 @@ impl Brief<'_> {
         if let Some(file) = driver::output(self.judged) {
             self.unbroken_row("output", &format!("{path}/{file}"))?;
         }
-        let first = sentence::decisive(judgement).and_then(|finding| finding.anomalies.first());
-        if let Some(key) = first.and_then(|anomaly| anomaly.key.as_ref()) {
-            let key = shell_word(&key.to_string());
+        let mut examples = list.rules.iter().flat_map(|rule| &rule.examples);
+        if let Some(key) = examples.find_map(|example| example.key.as_ref()) {
+            let key = shell_word(key);
             self.unbroken_row("history", &format!("ordeal show {} --key {key}", shell_word(&path)))?;
         }
         self.unbroken_row(driver::run_again_label(judgement), &driver::run_again(self.judged, dir))?;
@@ -217,32 +131,23 @@ impl Brief<'_> {
             self.unbroken_row("to accept", &flags)?;
         }
         let has_faults_to_remove = self.judged.plan.is_some_and(|plan| plan.faults.len() > 1);
-        match judgement.verdict == Verdict::Invalid && has_faults_to_remove && driver::follows_plan(judgement)
-        {
-            true => self.unbroken_row("find cause", &format!("ordeal shrink {}", shell_word(&path))),
-            false => self.unbroken_row("details", &format!("ordeal show {}", shell_word(&path))),
+        if judgement.verdict == Verdict::Invalid && has_faults_to_remove && driver::follows_plan(judgement) {
+            self.unbroken_row("find cause", &format!("ordeal shrink {}", shell_word(&path)))?;
+        }
+        match self.length {
+            Length::Short => self.unbroken_row("all rules", &format!("ordeal show {}", shell_word(&path))),
+            Length::Full => {
+                self.unbroken_row("details", &format!("ordeal show {} --verbose", shell_word(&path)))
+            }
         }
     }
-}
-
-/// Sorts the events that will be shown. Checkers cite the most telling ones first.
-fn in_order_of_time(anomaly: &Anomaly) -> Anomaly {
-    let mut sorted = anomaly.clone();
-    sorted.events[..anomaly.events.len().min(text::EVENTS)].sort_unstable();
-    sorted
-}
-
-fn named_summary(Finding { checker, summary, .. }: &Finding) -> String {
-    // Some summaries begin with the name.
-    let name = checker.split('(').next().unwrap_or_default();
-    format!("{checker}: {}", summary.strip_prefix(&format!("{name}: ")).unwrap_or(summary))
 }
 
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
-    use ordeal_core::internal::LEFT_OUT;
+    use ordeal_core::internal::{LEFT_OUT, finding_names};
     use ordeal_core::{Judgement, Plan};
     use serde_json::{Value, json};
 
@@ -259,9 +164,10 @@ mod tests {
             dir: Some(Path::new("a run")),
             ..Judged::of_file(&history, &judgement)
         };
-        let [short, long] = [brief, text::text].map(|form| form(&judged, Style::default()));
+        let short = brief(&judged, Length::Short, Style::default());
+        let long = text::text(&judged, Style::default());
         assert_eq!((short.lines().next(), short.lines().last()), (long.lines().next(), long.lines().last()));
-        brief(&judged, Style { colours: false, width: Some(100) })
+        brief(&judged, Length::Short, Style { colours: false, width: Some(100) })
     }
 
     #[test]

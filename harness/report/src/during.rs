@@ -45,6 +45,21 @@ impl Faults {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.windows.is_empty()
+    }
+
+    /// Whether any had begun by this time, even one that was not seen to take effect.
+    pub(crate) fn any_before(&self, time_ns: u64) -> bool {
+        self.windows.iter().any(|fault| fault.from_ns <= time_ns)
+    }
+
+    /// Like [`Faults::at`], but `None` if no fault had been seen to take effect by then.
+    pub(crate) fn around(&self, time_ns: u64) -> Option<String> {
+        let has_begun = self.windows.iter().any(|fault| fault.proved && fault.from_ns <= time_ns);
+        has_begun.then(|| self.at(time_ns))
+    }
+
     /// The faults in this span, in one phrase.
     pub(crate) fn listed(&self, span: Span) -> String {
         let (during, _) = self.during(&[span]);

@@ -23,6 +23,11 @@ pub fn plain(text: &str) -> Cow<'_, str> {
     without_commands(with_escapes(text, |c| c.escape_default().to_string()))
 }
 
+/// Escapes untrusted text, and puts it in one line.
+pub(crate) fn line(text: &str) -> String {
+    plain(text).replace('\n', "\\n")
+}
+
 /// Escapes control characters in the form `\u001b`, which keeps the meaning of JSON and EDN.
 pub fn plain_json(text: &str) -> Cow<'_, str> {
     with_escapes(text, |c| format!("\\u{:04x}", u32::from(c)))

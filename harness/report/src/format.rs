@@ -7,9 +7,11 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::internal::{DiskModel, NodeNames, Settings};
+use ordeal_core::internal::{DiskModel, NodeNames, Settings, rules};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Topology};
+use ordeal_core::{
+    Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Timeline, Topology,
+};
 use serde_json::Value;
 
 pub(crate) use crate::escape::plain;
@@ -20,6 +22,12 @@ use crate::{Judged, Totals};
 /// Nanoseconds as seconds, rounded to milliseconds as in the checkers' sentences.
 pub(crate) fn seconds(ns: u64) -> String {
     format!("{:.3}", ns as f64 / 1e6 / 1e3)
+}
+
+/// A clause as the beginning of a sentence.
+pub(crate) fn capitalised(clause: &str) -> String {
+    let mut letters = clause.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 /// A message as HTML, with its quotations in backticks as code.
@@ -43,15 +51,7 @@ pub(crate) fn is_in_force(fault: &FaultWindow, from_ns: u64, to_ns: u64) -> bool
 
 /// A number with commas between thousands.
 pub fn thousands(n: u64) -> String {
-    let digits = n.to_string();
-    let mut out = String::new();
-    for (i, c) in digits.chars().enumerate() {
-        if i > 0 && (digits.len() - i).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(c);
-    }
-    out
+    rules::thousands(n)
 }
 
 /// A number with its noun: `1 node`, `2,000 nodes`.
@@ -209,6 +209,53 @@ pub(crate) fn faults(judged: &Judged<'_>) -> BTreeMap<String, (u64, u64)> {
         }
     }
     counts
+}
+
+/// The faults that took effect, the most frequent first: `8 partitions (iptables), 4 kills`.
+pub(crate) fn faults_in_words(judged: &Judged<'_>) -> Option<String> {
+    let mut counts = Vec::from_iter(faults(judged).into_iter().filter(|(_, (_, proved))| *proved > 0));
+    sort_by_key(&mut counts, |(_, (_, proved))| std::cmp::Reverse(*proved));
+    let mut mechanisms = BTreeMap::new();
+    for fault in Timeline::of(&judged.history.events).faults {
+        if let Some(mechanism) = fault.installed["mechanism"].as_str() {
+            mechanisms.insert(fault.fault.clone(), mechanism.to_owned());
+        }
+    }
+    let mut phrases = Vec::new();
+    for (kind, (tried, proved)) in counts {
+        let mut notes = Vec::from_iter(mechanisms.remove(&kind));
+        if tried > proved {
+            notes.push(format!("of {tried} tried"));
+        }
+        let counted = count(proved, &fault_noun(&kind));
+        phrases.push(if notes.is_empty() { counted } else { format!("{counted} ({})", notes.join("; ")) });
+    }
+    if phrases.is_empty() { None } else { Some(phrases.join(", ")) }
+}
+
+/// What one injection is called: `kill`, `clock jump`, `power-loss fault`.
+fn fault_noun(kind: &str) -> String {
+    const COUNTABLE: [&str; 14] = [
+        "partition",
+        "kill",
+        "pause",
+        "delay",
+        "reset",
+        "restart",
+        "upgrade",
+        "join",
+        "wipe",
+        "rollback",
+        "jump",
+        "drift",
+        "error",
+        "write",
+    ];
+    if COUNTABLE.contains(&kind.rsplit('-').next().unwrap_or_default()) {
+        kind.replace('-', " ")
+    } else {
+        format!("{kind} fault")
+    }
 }
 
 /// The versions that each node ran, with their start times; `None` if no version changed.

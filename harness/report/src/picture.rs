@@ -13,9 +13,9 @@ use serde_json::Value;
 use crate::blamed::blamed;
 use crate::during::Faults;
 use crate::format::seconds;
+use crate::layout::wrap;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
 use crate::request::Wording;
-use crate::text::wrap;
 use crate::{Judged, format};
 
 const WIDTH: f64 = 960.0;

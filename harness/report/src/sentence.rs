@@ -8,9 +8,9 @@ use ordeal_core::{Anomaly, Finding, History, Judgement, Operation, Plan, Verdict
 use serde_json::Value;
 
 use crate::blamed::{blamed, is_proof};
-use crate::driver;
 use crate::during::{Faults, Span, span};
 use crate::pairs::{cited, known};
+use crate::{Judged, driver, format};
 
 /// The fields of an anomaly's details that list the faults: those during its operations, and those between them.
 const DURING: &str = "during";
@@ -64,7 +64,12 @@ pub(crate) fn is_in_headline(finding: &Finding, judgement: &Judgement) -> bool {
 /// The lines of the first violation's message that the headline lacks.
 pub(crate) fn after_headline(judgement: &Judgement) -> Vec<&str> {
     let anomaly = decisive(judgement).and_then(|finding| finding.anomalies.first());
-    let rest = anomaly.and_then(|it| it.message.split_once(it.sentence())).map_or("", |(_, rest)| rest);
+    anomaly.map(after_sentence).unwrap_or_default()
+}
+
+/// The lines of a message after its first sentence.
+pub(crate) fn after_sentence(anomaly: &Anomaly) -> Vec<&str> {
+    let rest = anomaly.message.split_once(anomaly.sentence()).map_or("", |(_, rest)| rest);
     rest.trim_start_matches('.').trim().lines().collect()
 }
 
@@ -76,6 +81,25 @@ pub const UNTRIED: &str = "untried";
 /// What a run has left out on purpose, each as a phrase with the reason. It does not change the verdict.
 pub fn left_out(judgement: &Judgement) -> Vec<String> {
     phrases(judgement, LEFT_OUT)
+}
+
+/// That, and for a valid run also the faults that it lacked.
+pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
+    let judgement = judged.judgement;
+    let mut lacking = Vec::new();
+    if judgement.verdict == Verdict::Valid && judged.plan.is_some() {
+        let faults = format::faults(judged);
+        let groups = phrases(judgement, UNTRIED);
+        if faults.is_empty() {
+            lacking.push("any fault".to_owned());
+        } else if !groups.is_empty() {
+            lacking.push(format!("--faults {}", groups.join(",")));
+        }
+        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
+        lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
+    }
+    lacking.extend(left_out(judgement));
+    lacking
 }
 
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.
@@ -122,9 +146,7 @@ pub(crate) fn title(name: &str) -> String {
     if name.starts_with(|c: char| c.is_uppercase()) {
         return name.to_owned();
     }
-    let mut letters = name.chars();
-    let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    first.chain(letters.map(|c| if c == '-' { ' ' } else { c })).collect()
+    format::capitalised(&name.replace('-', " "))
 }
 
 /// An anomaly in a sentence.
@@ -138,10 +160,18 @@ pub(crate) fn of(anomaly: &Anomaly) -> String {
         || is_predicate(&anomaly.name.replace('-', " "));
     let sentence =
         if has_name { sentence.to_owned() } else { format!("{}{key}: {sentence}", title(&anomaly.name)) };
+    match faults(anomaly) {
+        Some(faults) => format!("{sentence} ({faults})"),
+        None => sentence,
+    }
+}
+
+/// The faults during and between the operations of an anomaly.
+pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
     let during = listed(&anomaly.details[DURING]).map(|faults| format!("during {faults}"));
     let between = listed(&anomaly.details[BETWEEN]).map(|faults| format!("{faults} in between"));
     let faults: Vec<String> = during.into_iter().chain(between).collect();
-    if faults.is_empty() { sentence } else { format!("{sentence} ({})", faults.join("; ")) }
+    if faults.is_empty() { None } else { Some(faults.join("; ")) }
 }
 
 fn listed(faults: &Value) -> Option<String> {
@@ -183,7 +213,6 @@ fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<S
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format;
 
     #[test]
     fn a_sentence_has_the_name_the_key_and_the_faults() {

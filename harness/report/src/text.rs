@@ -4,21 +4,13 @@ use std::fmt::Write;
 
 use ordeal_core::internal::NodeNames;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Verdict};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement};
 
-use crate::escape::without_commands;
+use crate::escape::{line, without_commands};
 use crate::keys::shows;
+use crate::layout::{Style, wrap};
 use crate::request::Request;
 use crate::{Judged, Totals, driver, format, pairs, sentence};
-
-/// How text is formatted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Style {
-    /// ANSI colours.
-    pub colours: bool,
-    /// The width of the terminal in characters; `None` for a file or a pipe.
-    pub width: Option<usize>,
-}
 
 /// Anomalies and events shown of each finding; the rest is in `verdict.json`.
 const ANOMALIES: usize = 3;
@@ -34,29 +26,6 @@ const HANGING_INDENT: usize = 2;
 const HEADLINE: usize = 600;
 /// The same where it is the only place for a failure.
 pub(crate) const SOLE_HEADLINE: usize = 4_000;
-/// The longest line, and the shortest even on a narrow terminal, in characters.
-const LINE_CHARS: usize = 100;
-const NARROW_CHARS: usize = 30;
-
-impl Style {
-    fn paint(self, verdict: Verdict, text: &str) -> String {
-        let code = match verdict {
-            Verdict::Valid => "32",
-            Verdict::Vacuous | Verdict::Unknown => "33",
-            Verdict::Invalid => "31",
-        };
-        match self.colours {
-            false => text.to_owned(),
-            true => format!("\x1b[1;{code}m{text}\x1b[0m"),
-        }
-    }
-
-    /// The characters left in a line after the indentation.
-    pub(crate) fn room(self, indent: usize) -> usize {
-        let width = self.width.map_or(LINE_CHARS, |width| width.min(LINE_CHARS));
-        width.saturating_sub(indent).max(NARROW_CHARS)
-    }
-}
 
 /// The whole verdict as text, ending with a newline.
 pub fn text(judged: &Judged<'_>, style: Style) -> String {
@@ -73,11 +42,6 @@ pub fn verdict_line(judgement: &Judgement) -> String {
     format!("{}{why}\n", judgement.verdict.as_str().to_uppercase())
 }
 
-/// Escapes untrusted text, and puts it in one line.
-pub(crate) fn line(text: &str) -> String {
-    format::plain(text).replace('\n', "\\n")
-}
-
 fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
     write_verdict(out, judged, style)?;
     writeln!(out)?;
@@ -87,9 +51,8 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
     for finding in findings {
         write_finding(out, judged, finding, style)?;
     }
-    if let Some(cut) = &judged.history.truncated {
-        let cut = line(&format::shorten(&cut.as_str().into()));
-        writeln!(out, "  the last line was cut off and is ignored: {cut}")?;
+    if let Some(cut_off) = cut_off(judged) {
+        writeln!(out, "  {}", line(&cut_off))?;
     }
     if let Some(dir) = judged.dir {
         let command = line(&driver::run_again(judged, dir));
@@ -153,6 +116,12 @@ pub(crate) fn extent(judged: &Judged<'_>) -> String {
         parts.extend(has_clients.then(|| format::count(plan.concurrency as u64, "client")));
     }
     parts.join(", ")
+}
+
+/// Says that the history ends within a line, if it does.
+pub(crate) fn cut_off(judged: &Judged<'_>) -> Option<String> {
+    let cut = format::shorten(&judged.history.truncated.as_deref()?.into());
+    Some(format!("the last line was cut off and is ignored: {cut}"))
 }
 
 /// The commonest errors of operations.
@@ -240,20 +209,6 @@ fn write_wrapped(out: &mut String, indent: &str, line: &str, style: Style) -> st
     wrap(line, style.room(indent.len())).iter().try_for_each(|line| writeln!(out, "{indent}{line}"))
 }
 
-/// Breaks a line between words to fit this width; longer words stay whole.
-pub(crate) fn wrap(line: &str, room: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in line.split(' ') {
-        let last = lines.last_mut().filter(|last| last.chars().count() + word.chars().count() < room);
-        match last {
-            Some(last) if last.is_empty() => last.push_str(word),
-            Some(last) => last.extend([" ", word]),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines
-}
-
 /// A history as text, one event per line; with a key, only the events about it and those of the harness.
 pub fn history(history: &History, key: Option<&str>) -> String {
     history.events.iter().filter_map(|of| event(of, key)).collect()
@@ -284,18 +239,10 @@ pub fn history_line(
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{History, Judgement, Plan};
+    use ordeal_core::{History, Judgement, Plan, Verdict};
 
     use super::*;
     use crate::testing::{invalid, named};
-
-    #[test]
-    fn long_lines_are_broken_between_words_and_nothing_is_lost() {
-        let text = "word ".repeat(100) + &"x".repeat(300);
-        let lines = wrap(&text, 60);
-        assert_eq!(lines.join(" "), text);
-        assert!(lines.iter().all(|l| l.len() <= 60 || !l.contains(' ')));
-    }
 
     #[test]
     fn a_violation_comes_last_and_output_of_nodes_is_escaped() {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Workload};
 use serde_json::{Value, json};
 
@@ -12,6 +13,14 @@ use crate::use_case::{Exchange, UseCase};
 impl UseCase for Iot {
     fn core(&self) -> Arc<dyn Workload> {
         Arc::new(Business)
+    }
+
+    fn rules(&self) -> &'static [CheckerRules] {
+        &[]
+    }
+
+    fn core_rules(&self) -> &'static [CheckerRules] {
+        &[]
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Workload};
 use serde_json::{Value, json};
 
@@ -14,6 +15,14 @@ use crate::use_case::{DefaultFaults, Exchange, UseCase};
 impl UseCase for Patients {
     fn core(&self) -> Arc<dyn Workload> {
         Arc::new(Business)
+    }
+
+    fn rules(&self) -> &'static [CheckerRules] {
+        &[]
+    }
+
+    fn core_rules(&self) -> &'static [CheckerRules] {
+        &[]
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

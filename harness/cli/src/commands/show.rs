@@ -21,7 +21,7 @@ pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
         return Ok(Exit::Valid);
     }
     let plan = resolve::read_plan(&dir.plan(), &events())?;
-    let VerdictFile { judgement, totals, cut_off, .. } = saved::read_verdict(&dir)?;
+    let VerdictFile { mut judgement, totals, cut_off, .. } = saved::read_verdict(&dir)?;
     let (totals, truncated) = match totals {
         Some(totals) => (totals, cut_off),
         None => count(&dir)?,
@@ -30,6 +30,7 @@ pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
     ordeal_judge::add_cited(&dir.history(), &OPTIONS, &judgement, &mut history, false);
     // For the names of nodes.
     history.events.insert(0, Event { index: u64::MAX, ..RunEvent::Topology(dir.topology()).at(0) });
+    ordeal_judge::internal::note_rules_of_run(&mut judgement, &history, &plan);
     let judged = Judged {
         dir: Some(dir.path()),
         file: None,

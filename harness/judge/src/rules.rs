@@ -1,0 +1,49 @@
+//! Notes in each finding how its rules have fared.
+
+use ordeal_core::internal::rules::{CheckerRules, rule_results};
+use ordeal_core::{Finding, History, Judgement, Plan};
+use ordeal_report::internal::{RULE_RESULTS, note_exchanges};
+use ordeal_workloads::internal::{find_pattern, has_pattern};
+
+use crate::evidence::request;
+
+/// The rules of the findings that any run can have. Each stands beside its checker.
+pub static RULES: &[CheckerRules] = &[];
+
+/// The rules of the findings with this name; `None` for a check of the user.
+pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {
+    let of_workload = ordeal_workloads::internal::rules_of(workload, has_pattern, checker);
+    CheckerRules::find(RULES, checker).or(of_workload)
+}
+
+/// Adds the results of its rules to each finding of a run. `history` has the cited events.
+pub fn note_rules_of_run(judgement: &mut Judgement, history: &History, plan: &Plan) {
+    note_requests(judgement, history, Some(&plan.workload));
+    let is_users = |name: &str| name != Plan::LOAD && plan.checks.iter().any(|check| check.name == name);
+    for finding in &mut judgement.findings {
+        if is_users(&finding.checker) {
+            note(finding, None);
+        } else {
+            note(finding, rules_of(Some(&plan.workload), has_pattern(plan), &finding.checker));
+        }
+    }
+}
+
+/// The same for a history file.
+pub fn note_rules(judgement: &mut Judgement, history: &History, workload: Option<&str>, has_pattern: bool) {
+    note_requests(judgement, history, workload);
+    for finding in &mut judgement.findings {
+        note(finding, rules_of(workload, has_pattern, &finding.checker));
+    }
+}
+
+fn note_requests(judgement: &mut Judgement, history: &History, workload: Option<&str>) {
+    if let Some(pattern) = workload.and_then(find_pattern) {
+        note_exchanges(judgement, history, &|invoke, output| request(pattern.workload, invoke, output));
+    }
+}
+
+fn note(finding: &mut Finding, rules: Option<&CheckerRules>) {
+    let results = serde_json::json!(rule_results(finding, rules));
+    finding.measurements.insert(RULE_RESULTS.to_owned(), results);
+}

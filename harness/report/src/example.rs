@@ -1,0 +1,211 @@
+//! The example of a broken rule: the few requests that show it, what is wrong with them, and the faults of that time.
+
+use ordeal_core::internal::rules::Marked;
+use ordeal_core::sorting::sort_by_number;
+use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation, names};
+use serde::{Deserialize, Serialize};
+
+use crate::blamed::{blamed, is_proof};
+use crate::during::Faults;
+use crate::exchange::{Exchange, Focus};
+use crate::request::Terms;
+use crate::{Judged, driver, format, pairs, sentence};
+
+/// The most requests of an example.
+const REQUESTS_MAX: usize = 4;
+/// The field of an anomaly's details with the [`Exchange`] of each of these, by the index of its invocation.
+const EXCHANGES: &str = "exchanges";
+
+/// One violation of a rule.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Example {
+    /// The name of its anomaly.
+    pub anomaly: String,
+    /// The object concerned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// In the order of their starts.
+    pub requests: Vec<CitedRequest>,
+    /// How many more the anomaly cites.
+    pub more_requests: usize,
+    /// What is wrong, unless a request has a mark that says so.
+    pub explanation: Vec<String>,
+    /// The faults of that time: "during kill n1", "before any fault".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub faults: Option<String>,
+    /// What the user can type next, each with its purpose.
+    pub commands: Vec<(String, String)>,
+}
+
+/// A request of an example.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CitedRequest {
+    /// The index of its invocation.
+    pub event: u64,
+    /// When it began and ended, in nanoseconds; `None` in a history without times.
+    pub span_ns: Option<(u64, u64)>,
+    /// The node that received it, or else its client.
+    pub place: String,
+    /// What was asked and answered.
+    pub exchange: Exchange,
+    /// If its result is the wrong one: what is wrong with it, or an empty string.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wrong: Option<String>,
+}
+
+/// How much faults may have to do with a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Disturbance {
+    None,
+    Earlier,
+    Meanwhile,
+}
+
+/// Makes the examples of a run.
+pub(crate) struct Examples<'j> {
+    judged: &'j Judged<'j>,
+    known: Vec<Operation<'j>>,
+    faults: Faults,
+}
+
+impl<'j> Examples<'j> {
+    pub(crate) fn of(judged: &'j Judged<'j>) -> Self {
+        Examples {
+            judged,
+            known: pairs::known(judged.history, judged.judgement),
+            faults: Faults::of(judged.history),
+        }
+    }
+
+    /// The least of these belongs to the simplest example: it has no fault, few requests, and comes early.
+    pub(crate) fn complexity(&self, anomaly: &Anomaly) -> impl Ord + use<> {
+        let requests = evidence(&self.known, anomaly).len();
+        let is_short = (1..=REQUESTS_MAX).contains(&requests);
+        (!is_short, self.disturbance(anomaly), requests, self.end_ns(anomaly))
+    }
+
+    /// When the violation had happened; `None` if it cites no event.
+    pub(crate) fn end_ns(&self, anomaly: &Anomaly) -> Option<u64> {
+        let operations = evidence(&self.known, anomaly);
+        let of_operations = operations.iter().map(|op| crate::during::span(op).1).max();
+        let events = anomaly.events.iter().filter_map(|index| self.judged.history.event(*index));
+        of_operations.or_else(|| events.map(|event| event.time).max())
+    }
+
+    fn disturbance(&self, anomaly: &Anomaly) -> Disturbance {
+        if sentence::faults(anomaly).is_some() {
+            Disturbance::Meanwhile
+        } else if self.end_ns(anomaly).is_some_and(|end_ns| !self.faults.any_before(end_ns)) {
+            Disturbance::None
+        } else {
+            Disturbance::Earlier
+        }
+    }
+
+    pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
+        let operations = evidence(&self.known, anomaly);
+        let shown = shown(&operations, anomaly);
+        let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op)));
+        let has_mark = anomaly.mark().is_some() && requests.iter().any(|request| request.wrong.is_some());
+        let mut explanation = Vec::new();
+        if !has_mark {
+            explanation.push(anomaly.sentence().to_owned());
+        }
+        if requests.is_empty() {
+            explanation.extend(sentence::after_sentence(anomaly).into_iter().map(str::to_owned));
+        }
+        let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
+        Example {
+            anomaly: anomaly.name.clone(),
+            key: anomaly.key.as_ref().map(ToString::to_string),
+            more_requests: operations.len() - requests.len(),
+            requests,
+            explanation,
+            faults: self.faults_in_words(anomaly),
+            commands: Vec::from_iter(own_plan.map(|command| ("only this".to_owned(), command))),
+        }
+    }
+
+    fn faults_in_words(&self, anomaly: &Anomaly) -> Option<String> {
+        // The message of a suite names its fault, and a history of another tool may not record any.
+        if sentence::is_of_suite(self.judged.judgement)
+            || (self.judged.plan.is_none() && self.faults.is_empty())
+        {
+            return sentence::faults(anomaly);
+        }
+        match self.disturbance(anomaly) {
+            Disturbance::None => Some("it took no fault".to_owned()),
+            Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
+            Disturbance::Meanwhile => sentence::faults(anomaly),
+        }
+    }
+
+    fn request(&self, anomaly: &Anomaly, op: &Operation<'_>) -> CitedRequest {
+        let noted = Exchange::deserialize(&anomaly.details[EXCHANGES][op.index().to_string()]).ok();
+        let is_blamed = blamed(anomaly) == Some(op.index());
+        CitedRequest {
+            event: op.index(),
+            span_ns: pairs::is_stamped(self.judged.history).then(|| crate::during::span(op)),
+            place: match op.node() {
+                Some(node) => format::names(self.judged.history).get(node).to_owned(),
+                None => format!("client {}", op.process()),
+            },
+            exchange: noted.unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
+            wrong: is_blamed.then(|| anomaly.mark().unwrap_or_default().to_owned()),
+        }
+    }
+}
+
+/// The operations that show the violation.
+fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
+    let mut operations = pairs::cited(known, anomaly);
+    operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
+    operations
+}
+
+/// The blamed one of these operations, and those that the anomaly cites first.
+fn shown<'h>(operations: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
+    let mut shown = operations.to_vec();
+    sort_by_number(&mut shown, |op| match anomaly.events.iter().position(|index| *index == op.index()) {
+        Some(place) if blamed(anomaly) != Some(op.index()) => 1 + place as u64,
+        _ => 0,
+    });
+    // Of many values with the same flaw, each has its operations, which end with the one to blame.
+    if anomaly.details["total"].as_u64().is_some_and(|total| total > 1) {
+        let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
+        shown.retain(|op| blamed(anomaly).is_none() || place(Some(op.index())) <= place(blamed(anomaly)));
+    }
+    shown.truncate(REQUESTS_MAX);
+    sort_by_number(&mut shown, |op| op.call);
+    shown
+}
+
+fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange {
+    let text = anomaly.mark().unwrap_or_default();
+    let words = text.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
+    let has_digit = |word: &&str| word.contains(|c: char| c.is_ascii_digit()) && names::index(word).is_none();
+    let (numbers, mut ids): (Vec<&str>, _) =
+        words.filter(has_digit).partition(|word| word.parse::<i64>().is_ok());
+    // An operation on the key has nothing else; in any other, the key is the element to look for.
+    let key = anomaly.key.as_ref().filter(|key| op.key() != Some(key)).map(ToString::to_string);
+    ids.extend(key.as_deref());
+    if op.output().is_some_and(|output| output[0].is_number()) {
+        ids.extend(numbers.first());
+    }
+    let output = op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| &end.value);
+    Exchange::of(op, terms(op.invoke, output).as_ref(), Focus { ids: &ids, text })
+}
+
+/// Notes in each anomaly the requests of its example, in the terms of a contract.
+pub fn note_exchanges(judgement: &mut Judgement, history: &History, terms: Terms<'_>) {
+    let known = pairs::known(history, judgement);
+    for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
+        let mut exchanges = serde_json::Map::new();
+        for op in shown(&evidence(&known, anomaly), anomaly) {
+            exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, &op, terms)));
+        }
+        if !exchanges.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
+            anomaly.details[EXCHANGES] = exchanges.into();
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! A verdict as the list of its rules. The terminal, the page, Markdown and JSON all present this list.
+
+use ordeal_core::internal::finding_names;
+use ordeal_core::internal::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
+use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
+use serde::{Deserialize, Serialize};
+
+use crate::example::{Example, Examples};
+use crate::{Judged, sentence};
+
+/// The measurement in which the judge notes the [`RuleResult`]s of a finding.
+pub const RULE_RESULTS: &str = "rules";
+
+/// The rules of a run or a campaign.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RuleList {
+    /// How work has stopped. That may be the cause of the violations.
+    pub standstills: Vec<String>,
+    /// The broken rules in the order in which they broke, then those that held, then the others.
+    pub rules: Vec<ListedRule>,
+}
+
+/// A rule with its outcome.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ListedRule {
+    /// Both.
+    #[serde(flatten)]
+    pub result: RuleResult,
+    /// If it is broken, the simplest example of each cause that can be told apart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub examples: Vec<Example>,
+}
+
+impl ListedRule {
+    /// Whether there is evidence against it.
+    pub fn is_broken(&self) -> bool {
+        matches!(self.result.outcome, RuleOutcome::Broken { .. })
+    }
+}
+
+impl RuleList {
+    /// The list of a run or a history.
+    pub fn of(judged: &Judged<'_>) -> Self {
+        let examples = Examples::of(judged);
+        let listed = |(result, anomalies): (RuleResult, Vec<&Anomaly>)| ListedRule {
+            result,
+            examples: anomalies.into_iter().map(|anomaly| examples.example(anomaly)).collect(),
+        };
+        RuleList {
+            standstills: sentence::phrases(judged.judgement, STANDSTILLS),
+            rules: with_simplest_anomalies(judged).into_iter().map(listed).collect(),
+        }
+    }
+}
+
+/// The rules in the order of the list, each with the anomalies of its examples.
+pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResult, Vec<&'j Anomaly>)> {
+    let examples = Examples::of(judged);
+    let is_suite = sentence::is_of_suite(judged.judgement);
+    let mut broken = Vec::new();
+    let mut others = Vec::new();
+    for result in results(judged.judgement) {
+        let mut anomalies = anomalies_of(judged.judgement, &result.rule);
+        if !matches!(result.outcome, RuleOutcome::Broken { .. }) {
+            others.push((result, Vec::new()));
+            continue;
+        }
+        let first_ns = anomalies.iter().filter_map(|anomaly| examples.end_ns(anomaly)).min();
+        if is_suite {
+            // Its violations have different causes.
+            let distinct = sentence::anomalies(judged.judgement);
+            anomalies.retain(|anomaly| distinct.contains(anomaly));
+        } else {
+            anomalies = Vec::from_iter(anomalies.into_iter().min_by_key(|it| examples.complexity(it)));
+        }
+        broken.push((first_ns, (result, anomalies)));
+    }
+    // A cause comes before its consequences.
+    ordeal_core::sorting::sort_by_number(&mut broken, |(first_ns, _)| first_ns.unwrap_or(0));
+    broken.into_iter().map(|(_, rule)| rule).chain(others).collect()
+}
+
+/// All anomalies that break this rule.
+pub(crate) fn anomalies_of<'j>(judgement: &'j Judgement, rule: &str) -> Vec<&'j Anomaly> {
+    let mut found = Vec::new();
+    for finding in &judgement.findings {
+        for result in of_finding(finding).into_iter().filter(|result| result.rule == rule) {
+            if let RuleOutcome::Broken { anomalies: names, .. } = result.outcome {
+                found.extend(finding.anomalies.iter().filter(|anomaly| names.contains(&anomaly.name)));
+            }
+        }
+    }
+    found
+}
+
+/// The results of a finding. If no judge has noted any, it is one rule.
+pub(crate) fn of_finding(finding: &Finding) -> Vec<RuleResult> {
+    let noted = finding.measurements.get(RULE_RESULTS).and_then(|results| Vec::deserialize(results).ok());
+    let only_describes =
+        finding.verdict != Verdict::Invalid && finding_names::ALL.contains(&&*finding.checker);
+    noted.unwrap_or_else(|| if only_describes { Vec::new() } else { rule_results(finding, None) })
+}
+
+/// The result of each rule, without examples: the broken ones, then those that held, then the others.
+pub fn results(judgement: &Judgement) -> Vec<RuleResult> {
+    let mut merged: Vec<RuleResult> = Vec::new();
+    for result in judgement.findings.iter().flat_map(of_finding) {
+        match merged.iter_mut().find(|known| known.rule == result.rule) {
+            Some(known) => merge(&mut known.outcome, result.outcome),
+            None => merged.push(result),
+        }
+    }
+    ordeal_core::sorting::sort_by_number(&mut merged, |result| match result.outcome {
+        RuleOutcome::Broken { .. } => 0,
+        RuleOutcome::Held { .. } => 1,
+        RuleOutcome::NotTested { .. } => 2,
+    });
+    merged
+}
+
+/// Several checkers share a rule: it held only if it held for each.
+fn merge(known: &mut RuleOutcome, other: RuleOutcome) {
+    match (&mut *known, other) {
+        (
+            RuleOutcome::Broken { anomalies, count, .. },
+            RuleOutcome::Broken { anomalies: more, count: added, .. },
+        ) => {
+            *count += added;
+            for name in more {
+                if !anomalies.contains(&name) {
+                    anomalies.push(name);
+                }
+            }
+        }
+        (_, other @ RuleOutcome::Broken { .. })
+        | (RuleOutcome::Held { .. }, other @ RuleOutcome::NotTested { .. }) => *known = other,
+        _ => {}
+    }
+}

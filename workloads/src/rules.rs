@@ -1,0 +1,19 @@
+//! Finds the rules of the checkers that workloads use. Each stands beside its checker.
+
+use ordeal_core::internal::rules::CheckerRules;
+
+use crate::patterns::find_pattern;
+
+/// Those of the standard objects, and those that all use cases share.
+pub static RULES: &[CheckerRules] = &[];
+
+/// The rules of the findings with this name. `has_pattern`: a use case has its whole contract, not only its core.
+pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {
+    let own = match workload.and_then(find_pattern) {
+        Some(pattern) if has_pattern => pattern.use_case.rules(),
+        Some(pattern) => pattern.use_case.core_rules(),
+        None => &[],
+    };
+    let tables = [own, RULES, ordeal_checkers::internal::RULES];
+    tables.into_iter().find_map(|table| CheckerRules::find(table, checker))
+}
