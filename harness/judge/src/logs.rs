@@ -1,4 +1,5 @@
-//! Selects the lines of the nodes' logs that a report shows: warnings and errors, and lines around cited events.
+//! Selects the lines of the nodes' logs that a report shows: all of a short log, and of a long one its beginning,
+//! warnings and errors, and the lines around cited events.
 
 use std::collections::HashMap;
 
@@ -8,12 +9,20 @@ use ordeal_runner::{RunDir, log_lines};
 
 /// Lines this close to a cited event are shown.
 const AROUND_NS: u64 = 300_000_000;
-/// The most lines of either kind per node.
-const LINES: usize = 200;
+/// The most lines of each [`Kind`] per node.
+const LINES: usize = 400;
 /// The longest part of a line that is shown.
 const CHARS: usize = 300;
 /// Words that mark a line as a warning or an error, in lower case.
 const ALARMING: [&str; 6] = ["error", "panic", "fatal", "warn", "corrupt", "failed"];
+
+/// Why a line is shown.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Kind {
+    NearViolation,
+    Alarming,
+    Ordinary,
+}
 
 /// The lines, by node and time.
 pub(crate) fn shown(dir: &RunDir, judgement: &Judgement, history: &History) -> Vec<LogLine> {
@@ -25,13 +34,19 @@ pub(crate) fn shown(dir: &RunDir, judgement: &Judgement, history: &History) -> V
         let next = moments.partition_point(|moment| moment.saturating_add(AROUND_NS) < time_ns);
         moments.get(next).is_some_and(|moment| *moment <= time_ns.saturating_add(AROUND_NS))
     };
-    let (mut lines, mut counts) = (Vec::new(), HashMap::<(String, bool), usize>::new());
+    let (mut lines, mut counts) = (Vec::new(), HashMap::<(String, Kind), usize>::new());
     log_lines(dir, &mut |node, time_ns, text| {
-        let near = is_near(time_ns);
-        if text.is_empty() || !near && !is_alarming(text) {
+        if text.is_empty() {
             return;
         }
-        let count = counts.entry((node.to_owned(), near)).or_default();
+        let kind = if is_near(time_ns) {
+            Kind::NearViolation
+        } else if is_alarming(text) {
+            Kind::Alarming
+        } else {
+            Kind::Ordinary
+        };
+        let count = counts.entry((node.to_owned(), kind)).or_default();
         *count += 1;
         if *count <= LINES {
             let text = text.chars().take(CHARS).collect();
@@ -53,12 +68,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn warnings_and_lines_around_a_violation_are_shown() {
+    fn a_long_log_keeps_its_warnings_and_the_lines_around_a_violation() {
         let dir = tempfile::tempdir().unwrap();
         let run = RunDir::create(&dir.path().join("run")).unwrap();
         std::fs::create_dir_all(run.node("n1")).unwrap();
-        std::fs::write(run.node("n1").join("stdout.log"), "early\nWARN of it\nlate\n").unwrap();
-        let times = [(1, 6), (2, 17), (9, 22)].map(|(s, bytes): (u64, u64)| {
+        let early = "early\n".repeat(LINES + 50);
+        std::fs::write(run.node("n1").join("stdout.log"), format!("{early}WARN of it\nlate\n")).unwrap();
+        let times = [(1, 0), (2, 11), (9, 16)].map(|(s, more): (u64, usize)| {
+            let bytes = early.len() + more;
             format!("{{\"time\":{s}000000000,\"node\":\"n1\",\"log\":\"stdout.log\",\"bytes\":{bytes}}}\n")
         });
         std::fs::write(run.log_times(), times.concat()).unwrap();
@@ -68,6 +85,6 @@ mod tests {
         finding.anomalies.push(keyless_anomaly("lost", String::new(), vec![4], serde_json::Value::Null));
         let lines = shown(&run, &Judgement::of(vec![finding]), &history);
         let texts: Vec<&str> = lines.iter().map(|line| &*line.text).collect();
-        assert_eq!(texts, ["WARN of it", "late"]);
+        assert_eq!(texts[LINES - 1..], ["early", "WARN of it", "late"]);
     }
 }

@@ -1,48 +1,16 @@
-//! The anomalies as HTML: each as a sentence, a drawing, and in detail.
+//! The anomalies as HTML: their drawings, their links, and their proofs.
 
 use maud::{Markup, html};
 use ordeal_core::Anomaly;
 use ordeal_core::internal::NodeNames;
 use serde_json::Value;
 
-use crate::axis::{anomalies, lasted};
-use crate::blamed::is_proof;
+use crate::axis::lasted;
 use crate::picture::Scene;
-use crate::{Judged, Operations, cycle, differences, driver, format, picture, sentence, sequence};
+use crate::{Judged, Operations, cycle, differences, format, picture, sequence};
 
-/// The first anomalies are drawn, and of later ones the first of each kind.
-const DRAWN: usize = 6;
 /// The most operations shown of a long order.
 const IN_ORDER: usize = 4;
-
-/// The section of the anomaly with this number. The first anomaly is drawn at the top of the page instead.
-pub(crate) fn section(
-    judged: &Judged<'_>,
-    operations: &Operations,
-    scene: &Scene<'_>,
-    id: &str,
-    anomaly: &Anomaly,
-    nth: usize,
-) -> Markup {
-    if nth == 0 && driver::is_without_clients(judged) {
-        // The top of the page has all that it says.
-        return html! { div id=(id) { (full(judged, anomaly)) } };
-    }
-    html! {
-        h2.invalid id=(id) {
-            (sentence::title(&anomaly.name))
-            @if let Some(key) = &anomaly.key { " (key " (key) ")" }
-        }
-        p { (format::with_code(&sentence::of(anomaly))) }
-        @if nth > 0 && (nth < DRAWN || is_first_of_kind(judged, id, anomaly)) { (drawn(scene, anomaly)) }
-        (links(judged, operations, id, anomaly))
-        (full(judged, anomaly))
-    }
-}
-
-fn is_first_of_kind(judged: &Judged<'_>, id: &str, anomaly: &Anomaly) -> bool {
-    anomalies(judged).find(|(_, other)| other.name == anomaly.name).is_some_and(|(first, _)| first == id)
-}
 
 /// The drawings and tables that explain the anomaly.
 pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
@@ -51,7 +19,6 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
         (cycle::drawn(anomaly))
         (picture::drawn(scene, anomaly))
         (differences::table(anomaly, &scene.names))
-        (order(anomaly, &scene.names))
     }
 }
 
@@ -60,9 +27,6 @@ pub(crate) fn links(judged: &Judged<'_>, operations: &Operations, id: &str, anom
     let mut cited = anomaly.events.iter().filter_map(|index| judged.history.event(*index));
     let has_rows = !operations.rows.is_empty() && cited.any(|event| event.process.client().is_some());
     html! {
-        @if let Some(command) = judged.dir.and_then(|dir| driver::own_plan(dir, anomaly)) {
-            p { "Repeat only this: " code { (command) } }
-        }
         @if lasted(judged, anomaly).is_some() {
             p {
                 a href="#time" data-anomaly=(id) { "Show this on the timeline" }
@@ -95,10 +59,8 @@ fn order(anomaly: &Anomaly, names: &NodeNames) -> Markup {
         Some(node) => format!("client {} on {node}", op["process"]),
         None => format!("client {}", op["process"]),
     };
-    // The table is collapsed if other operations prove the violation.
-    let is_open = is_proof(anomaly, impossible["invoked"].as_u64());
     html! {
-        details open[is_open] {
+        details {
             summary { "The longest valid order of operations, and the state after each" }
             div.wide {
                 table.order {
@@ -133,13 +95,14 @@ fn state_after(op: &Value) -> Markup {
     }
 }
 
-/// The events, the whole message and the details.
-fn full(judged: &Judged<'_>, anomaly: &Anomaly) -> Markup {
+/// The whole message, the events and the details.
+pub(crate) fn proof(judged: &Judged<'_>, names: &NodeNames, anomaly: &Anomaly) -> Markup {
     html! {
         details {
-            summary { "Events and details" }
-            @if !anomaly.events.is_empty() { pre { @for event in format::cited(judged, anomaly) { (event) "\n" } } }
+            summary { "The proof, its events and details" }
             @for line in anomaly.message.lines() { p { (format::with_code(line)) } }
+            (order(anomaly, names))
+            @if !anomaly.events.is_empty() { pre { @for event in format::cited(judged, anomaly) { (event) "\n" } } }
             @if !anomaly.details.is_null() {
                 pre { (serde_json::to_string_pretty(&anomaly.details).unwrap_or_default()) }
             }
@@ -149,27 +112,10 @@ fn full(judged: &Judged<'_>, anomaly: &Anomaly) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Finding, Judgement, Verdict};
     use serde_json::json;
 
     use super::*;
-    use crate::testing::{anomaly, history};
-
-    #[test]
-    fn the_first_of_each_kind_is_drawn() {
-        let history = history(&[(1, 4, "invoke", "read"), (2, 4, "ok", "read")]);
-        let mut finding = Finding::new("x", Verdict::Invalid, "");
-        finding.anomalies = vec![anomaly("", &[0, 1], Value::Null); DRAWN + 3];
-        finding.anomalies[DRAWN + 1].name = "cycle".to_owned();
-        let judgement = Judgement::of(vec![finding]);
-        let judged = Judged::of_file(&history, &judgement);
-        let scene = Scene::of(&judged, &[]);
-        let is_drawn = |(nth, (id, anomaly)): (usize, (String, &Anomaly))| {
-            section(&judged, &Operations::default(), &scene, &id, anomaly, nth).into_string().contains("<svg")
-        };
-        let drawn: Vec<bool> = anomalies(&judged).enumerate().map(is_drawn).collect();
-        assert_eq!(drawn, [false, true, true, true, true, true, false, true, false]);
-    }
+    use crate::testing::anomaly;
 
     #[test]
     fn of_a_set_only_the_change_is_shown() {

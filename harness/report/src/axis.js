@@ -503,7 +503,9 @@
     pick.hidden = true;
     if (from !== null && Math.abs(to - from) >= 5) return look(...[ns(from), ns(to)].sort((a, b) => a - b));
     const spot = spots.findLast(([x, y, width, height, , id]) => id && to >= x && to <= x + width && event.offsetY >= y && event.offsetY <= y + height);
-    if (spot) location.hash = spot[5];
+    const clicked = ops ? operationAt(to, event.offsetY) : -1;
+    if (clicked >= 0) table?.select(clicked);
+    else if (spot) location.hash = spot[5];
   };
   canvas.onpointerleave = () => tip.hidden = true;
   canvas.ondblclick = actions.all;

@@ -134,11 +134,10 @@ impl Brief<'_> {
         if judgement.verdict == Verdict::Invalid && has_faults_to_remove && driver::follows_plan(judgement) {
             self.unbroken_row("find cause", &format!("ordeal shrink {}", shell_word(&path)))?;
         }
-        match self.length {
-            Length::Short => self.unbroken_row("all rules", &format!("ordeal show {}", shell_word(&path))),
-            Length::Full => {
-                self.unbroken_row("details", &format!("ordeal show {} --verbose", shell_word(&path)))
-            }
+        if self.length == Length::Short {
+            self.unbroken_row("all rules", &format!("ordeal show {}", shell_word(&path)))
+        } else {
+            self.unbroken_row("proofs", &format!("ordeal show {} --verbose", shell_word(&path)))
         }
     }
 }

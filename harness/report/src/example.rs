@@ -13,6 +13,8 @@ use crate::{Judged, driver, format, pairs, sentence};
 
 /// The most requests of an example.
 const REQUESTS_MAX: usize = 4;
+/// The most operations of its picture.
+pub(crate) const DRAWN_MAX: usize = 16;
 /// The field of an anomaly's details with the [`Exchange`] of each of these, by the index of its invocation.
 const EXCHANGES: &str = "exchanges";
 
@@ -141,7 +143,6 @@ impl<'j> Examples<'j> {
     }
 
     fn request(&self, anomaly: &Anomaly, op: &Operation<'_>) -> CitedRequest {
-        let noted = Exchange::deserialize(&anomaly.details[EXCHANGES][op.index().to_string()]).ok();
         let is_blamed = blamed(anomaly) == Some(op.index());
         CitedRequest {
             event: op.index(),
@@ -150,7 +151,7 @@ impl<'j> Examples<'j> {
                 Some(node) => format::names(self.judged.history).get(node).to_owned(),
                 None => format!("client {}", op.process()),
             },
-            exchange: noted.unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
+            exchange: noted_exchange(anomaly, op).unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
             wrong: is_blamed.then(|| anomaly.mark().unwrap_or_default().to_owned()),
         }
     }
@@ -196,12 +197,18 @@ fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange
     Exchange::of(op, terms(op.invoke, output).as_ref(), Focus { ids: &ids, text })
 }
 
-/// Notes in each anomaly the requests of its example, in the terms of a contract.
+/// What [`note_exchanges`] has noted about an operation.
+pub(crate) fn noted_exchange(anomaly: &Anomaly, op: &Operation<'_>) -> Option<Exchange> {
+    Exchange::deserialize(&anomaly.details[EXCHANGES][op.index().to_string()]).ok()
+}
+
+/// Notes in each anomaly the requests of its example and its picture, in the terms of a contract.
 pub fn note_exchanges(judgement: &mut Judgement, history: &History, terms: Terms<'_>) {
     let known = pairs::known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
         let mut exchanges = serde_json::Map::new();
-        for op in shown(&evidence(&known, anomaly), anomaly) {
+        let drawn = pairs::cited(&known, anomaly).into_iter().rev().take(DRAWN_MAX);
+        for op in shown(&evidence(&known, anomaly), anomaly).into_iter().chain(drawn) {
             exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, &op, terms)));
         }
         if !exchanges.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {

@@ -3,14 +3,16 @@
 use std::fmt::Write;
 
 use ordeal_core::Verdict;
-use ordeal_core::sorting::sort_by_key;
+use ordeal_core::internal::rules::RuleOutcome;
 
-use crate::{Judged, driver, format, pairs, sentence};
+use crate::rule_list::{ListedRule, RuleList};
+use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period};
+use crate::{Judged, driver, format, pairs, sentence, text};
 
-/// The most events shown of the first violation.
-const EVENTS: usize = 12;
-/// The most findings shown, and the most characters of each text. GitHub rejects a summary of more than 1 MiB.
-const FINDINGS: usize = 60;
+/// The most rules and remarks shown, the most lines of the examples of a rule, and the most characters of each text.
+/// GitHub rejects a summary of more than 1 MiB.
+const ENTRIES: usize = 60;
+const EXAMPLE_LINES: usize = 12;
 const CHARS: usize = 1_000;
 
 /// The verdict as Markdown.
@@ -26,30 +28,18 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     let seed = judged.plan.map_or_else(String::new, |plan| format!(" (seed {})", plan.seed));
     let what = driver::subject(judged) + &seed;
     writeln!(out, "## {verdict}: {}\n", code(&what))?;
-    for why in sentence::lead(judged.judgement).into_iter().take(FINDINGS) {
+    writeln!(out, "{}.\n", prose(&text::extent(judged)))?;
+    if let Some(faults) = format::faults_in_words(judged) {
+        writeln!(out, "Faults: {}.\n", prose(&faults))?;
+    }
+    if judged.judgement.verdict != Verdict::Invalid
+        && let Some(why) = sentence::headline(judged.judgement)
+    {
         writeln!(out, "{}\n", code(&why))?;
     }
-    writeln!(out, "| verdict | checker | finding |\n|---|---|---|")?;
-    let mut findings: Vec<_> = judged.judgement.findings.iter().collect();
-    if findings.len() > FINDINGS {
-        sort_by_key(&mut findings, |finding| {
-            (finding.verdict != Verdict::Invalid, finding.verdict == Verdict::Valid)
-        });
-    }
-    for finding in findings.iter().take(FINDINGS) {
-        let [checker, summary] = [&finding.checker, &finding.summary].map(|text| cell(text));
-        writeln!(out, "| {} | {checker} | {summary} |", finding.verdict.as_str())?;
-    }
-    if findings.len() > FINDINGS {
-        writeln!(out, "| | | and {} more |", findings.len() - FINDINGS)?;
-    }
-    let cited = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies).next();
-    let cited = cited.filter(|_| !driver::is_without_clients(judged));
-    let events =
-        Vec::from_iter(cited.into_iter().flat_map(|anomaly| format::cited(judged, anomaly)).take(EVENTS));
-    if !events.is_empty() {
-        writeln!(out)?;
-        events.iter().try_for_each(|event| writeln!(out, "- {}", code(event)))?;
+    out.push_str(&rule_markdown(&RuleList::of(judged)));
+    for remark in sentence::remarks(judged).iter().take(ENTRIES) {
+        writeln!(out, "\n{}", prose(remark))?;
     }
     if let Some(dir) = judged.dir {
         writeln!(out, "\nRun again: {}", code(&driver::run_again(judged, dir)))?;
@@ -57,9 +47,47 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     Ok(())
 }
 
-/// Code in a table cell, where `|` must be escaped.
-fn cell(text: &str) -> String {
-    code(text).replace('|', "\\|")
+/// The list of rules.
+pub fn rule_markdown(list: &RuleList) -> String {
+    let mut lines =
+        Vec::from_iter(list.standstills.iter().map(|it| format!("- ! {}", prose(&format::capitalised(it)))));
+    for rule in list.rules.iter().take(ENTRIES) {
+        let sentence = prose(&rule.result.rule);
+        lines.push(match &rule.result.outcome {
+            RuleOutcome::Held { evidence } => format!("- ✓ {sentence}: {}", prose(evidence)),
+            RuleOutcome::Broken { .. } => format!("- ✗ **{sentence}**: {}", code(&label(rule))),
+            RuleOutcome::NotTested { reason } => format!("- ? {sentence}. Not tested: {}", prose(reason)),
+        });
+        lines.extend(examples(rule).iter().take(EXAMPLE_LINES).map(|line| format!("  - {line}")));
+    }
+    if list.rules.len() > ENTRIES {
+        lines.push(format!("- and {} more", list.rules.len() - ENTRIES));
+    }
+    lines.iter().map(|line| format!("{line}\n")).collect()
+}
+
+fn examples(rule: &ListedRule) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (nth, example) in rule.examples.iter().enumerate() {
+        for request in &example.requests {
+            let exchange = request.exchange.text(REQUEST_COLUMNS);
+            lines.push(code(
+                format!("{} {} {exchange} {}", period(request), request.place, mark(request)).trim_end(),
+            ));
+        }
+        lines.extend(example.explanation.iter().map(|line| code(line)));
+        lines.push(prose(&circumstances(example, if nth == 0 { rule.cause() } else { "" })));
+    }
+    lines.retain(|line| !line.is_empty());
+    lines
+}
+
+/// Plain words as they are, and any other text as code.
+fn prose(text: &str) -> String {
+    let is_plain = |word: &str| {
+        word.trim_end_matches(['.', ':']).chars().all(|c| c.is_alphanumeric() || ",;'-()%".contains(c))
+    };
+    if text.len() <= CHARS && text.split(' ').all(is_plain) { text.to_owned() } else { code(text) }
 }
 
 /// Text as code, so that nothing in it becomes markup, a link or a mention.
@@ -79,13 +107,16 @@ mod tests {
 
     #[test]
     fn long_and_many_findings_fit_into_a_step_summary() {
-        let mut findings = vec![Finding::new("check", Verdict::Valid, "`".repeat(2_000)); 1_000];
+        let valid = |nth| Finding::new(format!("check {nth}"), Verdict::Valid, "`".repeat(2_000));
+        let mut findings = Vec::from_iter((0..1_000).map(valid));
         findings.push(Finding::new("last", Verdict::Invalid, "x".repeat(1_200_000)));
         let (history, judgement) = (History::parse("").unwrap(), Judgement::of(findings));
         let judged = Judged::of_file(&history, &judgement);
         let page = markdown(&judged);
         assert!(
-            page.len() < 1 << 19 && page.contains("| invalid | ` last ` |") && page.contains("and 941 more")
+            page.len() < 1 << 19
+                && page.contains("✗ **`` The check `last` passes ``**")
+                && page.contains("and 941 more")
         );
         assert!(crate::junit(&judged).len() < 1 << 19);
     }
@@ -98,7 +129,10 @@ mod tests {
         let history = History::parse("").unwrap();
         let judged = Judged::of_file(&history, &judgement);
         let page = markdown(&judged);
-        assert!(page.contains("| `` <script> `x` \\| @somebody \\u{1b}[31m `` |"), "{page}");
+        assert!(page.contains("  - ` \"</failure>\" \\u{1b}[31m `\n"), "{page}");
+        for text in ["@somebody", "<b>", "www.example.org", "[a](b)", "#12", "*a*", "a\nb"] {
+            assert!(prose(text).starts_with("` "), "{text}");
+        }
         let xml = crate::junit(&judged);
         assert!(xml.contains("tests=\"2\" failures=\"1\" errors=\"1\""), "{xml}");
         assert!(xml.contains("message=\"Panic: &quot;&lt;/failure&gt;&quot; \\u{1b}[31m\""), "{xml}");

@@ -1,19 +1,17 @@
-//! The report of a run as one self-contained HTML file: the verdict, a drawing of the first violation, the timeline,
+//! The report of a run as one self-contained HTML file: the rules, a drawing of the first broken one, the timeline,
 //! the history, and all findings. It loads nothing, and opens without a server.
 
-use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use ordeal_core::internal::suite;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names};
 
 use crate::picture::Scene;
 use crate::{
-    Judged, Operations, Totals, anomalies, axis, driver, execution_table, executions, format, outages,
-    plain_json, sentence,
+    Judged, Operations, axis, broken_rules, driver, execution_table, executions, format, outages, plain_json,
+    rule_html, sentence, text,
 };
 
 /// The style that all pages share.
@@ -31,6 +29,9 @@ const STYLE: &str = "\
 svg{width:100%;min-width:800px;height:auto;font:11px system-ui,sans-serif}\
 svg text{fill:currentColor;paint-order:stroke;stroke:var(--page);stroke-width:3px;stroke-linejoin:round}.lane,.time{opacity:.8}\
 svg.cycle{min-width:0;max-width:640px;font-size:13px}.cycle .edge{fill:none;stroke:currentColor}.cycle .head{fill:currentColor}.back{fill:var(--page)}\
+svg.narrow{display:none;min-width:0;max-width:480px}@media(max-width:840px){svg.narrow{display:block}svg.broad{display:none}h1{font-size:1.2rem}body{margin-top:.5rem}}\
+#first h2{margin:1rem 0 .3rem}#first p{margin:.4rem 0}#rows tbody tr{cursor:pointer}#rows tr[aria-selected=true]{outline:2px solid var(--open)}\
+#logs pre{white-space:pre-wrap;overflow-wrap:anywhere;max-height:20rem}\
 svg.sequence{font-size:13px}.sequence path{stroke:currentColor;fill:none;stroke-width:1.5}.sequence .line{opacity:.2}\
 :is(.answer,.unmade) .shaft{stroke-dasharray:4 3}.sequence .unmade{opacity:.55}\
 .ok{stroke:var(--good)}.fail{stroke:var(--doubt)}.info{stroke:var(--open)}.impossible{stroke:var(--bad);stroke-width:2.5}\
@@ -54,12 +55,6 @@ tr:target{background:var(--block)}#brief:checked~div [data-outcome=passed]:not(:
 #pick{position:absolute;bottom:0;background:var(--open);opacity:.25;pointer-events:none}\
 #tip{position:absolute;top:0;max-width:30rem;padding:.3rem .5rem;white-space:pre-wrap;overflow-wrap:anywhere;font-size:12px;background:var(--page);border:1px solid;pointer-events:none}";
 
-/// Scrolls each drawing to its violation, if there is no room for all of it.
-const SCRIPT: &str = "\
-for(const wide of document.querySelectorAll('.wide')){\
-const wrong=wide.querySelector('.box.impossible')?.parentNode.getBoundingClientRect(),room=wide.getBoundingClientRect();\
-if(wrong)wide.scrollLeft=Math.min(wrong.left-room.left-8,wrong.right-room.right+8)}";
-
 /// The report as HTML, with these operations on the timeline.
 pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let (word, verdict) = driver::verdict_word(judged.judgement);
@@ -67,36 +62,21 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let timeline = Timeline::of(&judged.history.events);
     let executions = executions::of(judged, &timeline);
     let has_clients = !driver::is_without_clients(judged);
-    let reasons = if has_clients { Vec::new() } else { sentence::after_headline(judged.judgement) };
-    let anomalies = axis::anomalies(judged).collect::<Vec<_>>();
-    // Only needed if there is something to draw.
-    let scene = LazyCell::new(|| Scene::of(judged, &timeline.faults));
     let mut findings: Vec<&Finding> = judged.judgement.findings.iter().collect();
     sort_by_key(&mut findings, |finding| Reverse(finding.verdict));
-    let mut lead = sentence::lead(judged.judgement);
-    // What a suite has left out must not come between its violation and the picture.
-    let is_failed_suite = verdict == Verdict::Invalid && judged.plan.is_some_and(suite::is_suite);
-    let remarks = lead.split_off(if is_failed_suite { lead.len().min(1) } else { lead.len() });
-    let further = html! {
-        @for (nth, (id, anomaly)) in anomalies.iter().enumerate() {
-            (anomalies::section(judged, operations, &scene, id, anomaly, nth))
-        }
-    };
+    let is_violated = judged.judgement.verdict == Verdict::Invalid;
+    let headline = if is_violated { None } else { sentence::headline(judged.judgement) };
     let title = html! { (word.to_lowercase()) ": " (what) };
     let body = html! {
         h1 { span class=(verdict.as_str()) { (word) } " " (what) }
+        p.note {
+            (text::extent(judged)) "."
+            @if let Some(faults) = format::faults_in_words(judged) { " Faults: " (faults) "." }
+        }
         @if let Some(meaning) = driver::verdict_meaning(judged.judgement) { p.note { (meaning) } }
-        @for why in &lead { p.lead { (format::with_code(why)) } }
-        @for finding in findings.iter().filter(|it| verdict == Verdict::Valid && it.checker == suite::WORKLOAD) {
-            p { (format::with_code(&finding.summary)) "." }
-        }
-        @if !reasons.is_empty() { pre.reasons { (reasons.join("\n")) } }
-        @for (id, anomaly) in anomalies.iter().take(1) {
-            (anomalies::drawn(&scene, anomaly))
-            (anomalies::links(judged, operations, id, anomaly))
-        }
-        @if is_failed_suite { (further) }
-        @for remark in &remarks { p { (format::with_code(remark)) } }
+        @if let Some(headline) = headline { p.lead { (format::with_code(&headline)) } }
+        (broken_rules::section(judged, operations, &Scene::of(judged, &timeline.faults)))
+        @for remark in sentence::remarks(judged) { p { (format::with_code(&remark)) } }
         @if let Some(outage) = outages::unexcused(judged) { p.unknown { "Outage: " (outage) "." } }
         (facts(judged))
         (axis::axis(judged, &timeline, operations, &executions))
@@ -112,11 +92,9 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
                 }
             }
         }
-        @if !is_failed_suite { (further) }
         (outages::table(judged, &timeline.faults))
         (events(judged.history))
         (measurements(&judged.judgement.findings))
-        script { (PreEscaped(SCRIPT)) }
     };
     document(&title, &html! {}, STYLE, &body)
 }
@@ -131,7 +109,7 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
                 meta name="viewport" content="width=device-width";
                 (more)
                 title { (title) }
-                style { (PreEscaped(BASE)) (PreEscaped(style)) }
+                style { (PreEscaped(BASE)) (PreEscaped(rule_html::STYLE)) (PreEscaped(style)) }
             }
             body { (body) }
         }
@@ -140,20 +118,10 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
     plain_json(&page.into_string()).into_owned()
 }
 
-/// Totals, settings and files of the run.
+/// Settings and files of the run.
 fn facts(judged: &Judged<'_>) -> Markup {
-    let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
-    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(format::thousands);
-    let has_clients = !driver::is_without_clients(judged);
     html! {
-        p {
-            @if has_clients { (all) " operations: " (ok) " ok, " (fail) " failed, " (info) " unknown." }
-            @if let Some(plan) = judged.plan {
-                " " (format::seconds(time_ns_max)) " s, " (format::nodes(plan, judged.history))
-                @if has_clients { ", " (format::count(plan.concurrency as u64, "client")) }
-                ", seed " (plan.seed) ", ordeal " (crate::release::RELEASE) "."
-            }
-        }
+        @if let Some(plan) = judged.plan { p { "Seed " (plan.seed) ", ordeal " (crate::release::RELEASE) "." } }
         @if let Some(began) = judged.dir.and_then(format::began) { p { "Began " (began) " UTC." } }
         @for warning in judged.history.events.iter().filter(|it| it.process == Process::nemesis() && it.f == "warning") {
             p.unknown { "Warning: " (format::with_code(&format::unquoted(&warning.value))) }
@@ -245,8 +213,8 @@ mod tests {
         let judged = Judged::of_file(&history, &judgement);
         let page = page(&judged, &Operations::of(&history));
         assert!(page.contains("<td><code>&lt;b&gt;</code> and `</td>"), "{page}");
-        // The page has four scripts: the data, the operations, what draws them, and what scrolls.
-        assert_eq!((page.matches("<script").count(), page.matches("</script").count()), (4, 4));
+        // The page has three scripts: the data, the operations, and what draws them.
+        assert_eq!((page.matches("<script").count(), page.matches("</script").count()), (3, 3));
         assert!(!page.contains("<b>") && !page.contains("<i>") && !page.contains('\u{1b}'));
         assert!(
             page.contains("&lt;script&gt;") && page.contains(r"\u003c/script>\u003cscript>\\u001b"),

@@ -12,18 +12,30 @@ use serde_json::Value;
 
 use crate::blamed::blamed;
 use crate::during::Faults;
+use crate::example::{DRAWN_MAX, noted_exchange};
 use crate::format::seconds;
 use crate::layout::wrap;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
 use crate::request::Wording;
 use crate::{Judged, format};
 
-const WIDTH: f64 = 960.0;
-/// Room for the names of clients.
-const LEFT: f64 = 140.0;
+/// The measures of a picture. A page has both, and shows the one that fits its window.
+#[derive(Clone, Copy, PartialEq)]
+struct Frame {
+    class: &'static str,
+    width: f64,
+    /// Room for the names of clients.
+    left: f64,
+    /// Room for the words of the last operation.
+    last: f64,
+    /// The length of a line of a caption.
+    line_chars: usize,
+}
 
-/// Operations and faults drawn at most.
-const OPERATIONS: usize = 16;
+const BROAD: Frame = Frame { class: "broad", width: 960.0, left: 140.0, last: 200.0, line_chars: 110 };
+const NARROW: Frame = Frame { class: "narrow", width: 360.0, left: 0.0, last: 20.0, line_chars: 52 };
+
+/// Faults drawn at most.
 const FAULTS: usize = 6;
 const ROW: f64 = 36.0;
 /// The height of an operation. Its label stands above it, because it is often longer.
@@ -32,22 +44,20 @@ const FAULT_ROW: f64 = 16.0;
 /// Room for times below the rows, each as wide as this at least.
 const TIMES: f64 = 20.0;
 const TIME_WIDTH: f64 = 64.0;
-/// Room for the words of the last operation.
-const LAST: f64 = 200.0;
 /// About the width of a letter.
 const LETTER: f64 = 6.5;
-/// The height and the length of a line of a caption.
+/// The height of a line of a caption.
 const LINE: f64 = 14.0;
-const LINE_CHARS: usize = 110;
 
 /// Places times, which are sorted, at equal distances.
 struct Axis {
     times: Vec<u64>,
+    frame: Frame,
 }
 
 impl Axis {
     fn step(&self) -> f64 {
-        (WIDTH - LEFT - LAST) / self.times.len().max(2) as f64
+        (self.frame.width - self.frame.left - self.frame.last) / self.times.len().max(2) as f64
     }
 
     fn x(&self, time: u64) -> f64 {
@@ -60,7 +70,8 @@ impl Axis {
             }
         };
         // Times outside the picture are drawn at its edge.
-        (LEFT + 20.0 + place * self.step()).clamp(LEFT, WIDTH - 4.0)
+        let Frame { left, width, .. } = self.frame;
+        (left + 20.0 + place * self.step()).clamp(left, width - 4.0)
     }
 }
 
@@ -99,7 +110,7 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     let all = operations.len();
     let impossible = blamed(anomaly);
     // Keep the latest operations, and the impossible one.
-    let mut earlier = all.saturating_sub(OPERATIONS);
+    let mut earlier = all.saturating_sub(DRAWN_MAX);
     operations.retain(|op| {
         let drop = earlier > 0 && impossible != Some(op.index());
         earlier -= usize::from(drop);
@@ -110,19 +121,41 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     times.retain(|time| *time != Operation::OPEN);
     times.sort_unstable();
     times.dedup();
-    let axis = Axis { times };
-    let faults = during(&scene.faults, &operations);
+    html! {
+        div.wide {
+            @for frame in [BROAD, NARROW] { (svg(scene, anomaly, &operations, &Axis { times: times.clone(), frame })) }
+        }
+        p.note {
+            @if operations.len() < all { (operations.len()) " of " (all) " operations. " }
+            @if !is_whole && operations.iter().any(|op| op.complete.is_none()) {
+                "Of operations drawn as a dashed line, this report knows only the start. "
+            }
+            @if stamped { "Time is not to scale." } @else { "The history has no times, only an order." }
+        }
+    }
+}
+
+fn svg(scene: &Scene<'_>, anomaly: &Anomaly, operations: &[Operation<'_>], axis: &Axis) -> Markup {
+    let frame = axis.frame;
+    let faults = during(&scene.faults, operations);
     let has_requests = operations.iter().any(|op| Wording::of(anomaly, op.invoke).is_some());
-    let missed = missed(anomaly, &operations, has_requests);
+    let missed = missed(anomaly, operations, has_requests);
     // All reads that lack a lost element are wrong.
     let is_lost =
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
-    let impossible = impossible.filter(|_| !is_lost);
-    let captions =
-        Vec::from_iter(operations.iter().map(|op| caption(op, anomaly, without(op, &missed).as_deref())));
-    // Requests have long captions, so each gets a row of its own.
+    let impossible = if is_lost { None } else { blamed(anomaly) };
+    let lines = |op: &Operation<'_>| {
+        let mut caption = caption(op, anomaly, without(op, &missed).as_deref());
+        if frame == NARROW {
+            caption = format!("{}: {caption}", who(scene, row(op)));
+        }
+        wrap(&caption, frame.line_chars)
+    };
+    let captions = Vec::from_iter(operations.iter().map(lines));
+    // Where captions are long or room is short, each operation gets a row of its own.
+    let has_own_rows = has_requests || frame == NARROW || captions.iter().any(|lines| lines.len() > 1);
     let share_row =
-        |one: usize, other: usize| !has_requests && row(&operations[one]) == row(&operations[other]);
+        |one: usize, other: usize| !has_own_rows && row(&operations[one]) == row(&operations[other]);
     let mut bottom = 6.0 + faults.len() as f64 * FAULT_ROW;
     let mut ys: Vec<f64> = Vec::new();
     let mut rows = Vec::new();
@@ -137,41 +170,38 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     // The text of an operation ends where the client's next one begins.
     let room = |nth: usize| {
         let next = (nth + 1..operations.len()).find(|other| share_row(nth, *other));
-        next.map_or(WIDTH, |next| axis.x(operations[next].call))
+        next.map_or(frame.width, |next| axis.x(operations[next].call))
     };
     html! {
-        div.wide {
-            svg viewBox=(format!("0 0 {WIDTH} {}", bottom + TIMES)) xmlns="http://www.w3.org/2000/svg" {
-                @for (nth, fault) in faults.iter().enumerate() {
-                    (fault_bar(&axis, fault, &scene.names, nth as f64 * FAULT_ROW, bottom))
-                }
-                @for ((client, node), y) in rows {
-                    text x="4" y=(y + 29.0) {
-                        "client " (client) @if !node.is_empty() { " on " (scene.names.get(node)) }
-                    }
-                }
-                @for (nth, op) in operations.iter().enumerate() {
-                    @let lacks = without(op, &missed);
-                    @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
-                    @let class = if is_wrong { "impossible" } else { format::kind(op.kind()) };
-                    @let last = op.complete.unwrap_or(op.invoke);
-                    @let from = if has_requests { axis.x(op.call).min(latest_start(&captions[nth])) } else { axis.x(op.call) };
-                    g {
-                        title { (format::event_line(last, true, &format::action(last, Wording::of(anomaly, last), None))) }
-                        (interval(&axis, op, ys[nth] + 19.0, class, is_whole))
-                        (label(from, room(nth), ys[nth], &captions[nth]))
-                    }
-                }
-                @if stamped { (times_below(&axis, bottom + 14.0)) }
+        svg class=(frame.class) viewBox=(format!("0 0 {} {}", frame.width, bottom + TIMES)) xmlns="http://www.w3.org/2000/svg" {
+            @for (nth, fault) in faults.iter().enumerate() {
+                (fault_bar(axis, fault, &scene.names, nth as f64 * FAULT_ROW, bottom))
             }
-        }
-        p.note {
-            @if operations.len() < all { (operations.len()) " of " (all) " operations. " }
-            @if !is_whole && operations.iter().any(|op| op.complete.is_none()) {
-                "Of operations drawn as a dashed line, this report knows only the start. "
+            @if frame == BROAD {
+                @for (row, y) in rows { text x="4" y=(y + 29.0) { (who(scene, row)) } }
             }
-            @if stamped { "Time is not to scale." } @else { "The history has no times, only an order." }
+            @for (nth, op) in operations.iter().enumerate() {
+                @let lacks = without(op, &missed);
+                @let is_wrong = impossible.map_or(lacks.is_some(), |index| index == op.index());
+                @let class = if is_wrong { "impossible" } else { format::kind(op.kind()) };
+                @let last = op.complete.unwrap_or(op.invoke);
+                @let from = if has_own_rows { axis.x(op.call).min(latest_start(frame, &captions[nth])) } else { axis.x(op.call) };
+                g {
+                    title { (format::event_line(last, true, &format::action(last, Wording::of(anomaly, last), None))) }
+                    (interval(axis, op, ys[nth] + 19.0, class, scene.is_whole))
+                    (label(from, room(nth), ys[nth], &captions[nth]))
+                }
+            }
+            @if scene.stamped { (times_below(axis, bottom + 14.0)) }
         }
+    }
+}
+
+fn who(scene: &Scene<'_>, (client, node): (u64, &str)) -> String {
+    if node.is_empty() {
+        format!("client {client}")
+    } else {
+        format!("client {client} on {}", scene.names.get(node))
     }
 }
 
@@ -179,25 +209,26 @@ fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
     (op.process(), op.node().unwrap_or_default())
 }
 
-/// The lines above an operation. `lacks`: the values that it should have read.
-fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> Vec<String> {
+/// The text above an operation. `lacks`: the values that it should have read.
+fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
     let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.text(EventKind::Invoke));
     if let Some(lacks) = lacks {
-        return vec![format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()))];
+        return format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()));
     }
     let Some(sent) = sent else {
         // The key of the anomaly is in its title.
-        return vec![if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) }];
+        return cut(
+            &if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) },
+            BROAD.line_chars,
+        );
     };
-    let success = op.complete.filter(|end| end.kind == EventKind::Ok);
-    let received = success.and_then(|end| Wording::of(anomaly, end)).filter(|it| !it.body.is_empty());
-    wrap(&(sent + &received.map_or_else(String::new, |it| format!(" → {}", it.body))), LINE_CHARS)
+    noted_exchange(anomaly, op).map_or(sent, |exchange| exchange.text(BROAD.line_chars))
 }
 
 /// Where a caption must begin to fit into the picture.
-fn latest_start(lines: &[String]) -> f64 {
+fn latest_start(frame: Frame, lines: &[String]) -> f64 {
     let chars = lines.iter().map(|line| line.chars().count()).max().unwrap_or(0);
-    (WIDTH - (chars + 2) as f64 * LETTER).max(LEFT)
+    (frame.width - (chars + 2) as f64 * LETTER).max(frame.left)
 }
 
 /// Values that reads should have returned, each from some time on: the elements that the anomaly names, and the values
@@ -239,14 +270,14 @@ fn fault_bar(axis: &Axis, fault: &FaultWindow, names: &NodeNames, y: f64, bottom
                 title { (words) }
             }
         }
-        text.faultname x=(px(from + 3.0)) y=(px(y + 13.0)) { (fitted(&words, WIDTH - from)) }
+        text.faultname x=(px(from + 3.0)) y=(px(y + 13.0)) { (fitted(&words, axis.frame.width - from)) }
     }
 }
 
 /// An operation from its start to its end; only its start if the end may have been left out.
 fn interval(axis: &Axis, op: &Operation<'_>, y: f64, class: &str, is_whole: bool) -> Markup {
     let from = axis.x(op.call);
-    let to = if op.complete.is_some() { axis.x(op.ret) } else { WIDTH - 4.0 };
+    let to = if op.complete.is_some() { axis.x(op.ret) } else { axis.frame.width - 4.0 };
     html! {
         @if op.complete.is_some() || is_whole {
             rect class=(format!("box {class}")) x=(px(from)) y=(px(y)) width=(px((to - from).max(4.0))) height=(BAR) rx="3" {}
@@ -312,7 +343,10 @@ mod tests {
     fn picture(history: &History, totals: Option<Totals>, anomaly: Anomaly) -> String {
         let judgement = Judgement::of(vec![invalid("x", "", anomaly)]);
         let judged = Judged { totals, ..Judged::of_file(history, &judgement) };
-        drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string()
+        let both = drawn(&Scene::of(&judged, &[]), &judgement.findings[0].anomalies[0]).into_string();
+        let (broad, narrow) = both.split_once("<svg class=\"narrow\"").unwrap();
+        assert_eq!(broad.matches("<rect").count(), narrow.matches("<rect").count());
+        broad.to_owned() + narrow.split_once("</svg>").unwrap().1
     }
 
     const ADD_AND_READ: [(u64, u64, &str, &str); 4] = [

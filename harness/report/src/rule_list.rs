@@ -36,6 +36,14 @@ impl ListedRule {
     pub fn is_broken(&self) -> bool {
         matches!(self.result.outcome, RuleOutcome::Broken { .. })
     }
+
+    /// The usual cause of a broken rule; empty if none is known.
+    pub(crate) fn cause(&self) -> &str {
+        match &self.result.outcome {
+            RuleOutcome::Broken { cause, .. } => cause,
+            RuleOutcome::Held { .. } | RuleOutcome::NotTested { .. } => "",
+        }
+    }
 }
 
 impl RuleList {

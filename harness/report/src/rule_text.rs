@@ -18,6 +18,8 @@ const EXAMPLES_MAX: usize = 5;
 /// The longest evidence or reason, and the longest line of an explanation, in characters.
 const NOTE_CHARS: usize = 600;
 const EXPLANATION_CHARS: usize = 4_000;
+/// The room for a request where lines have no fixed width.
+pub(crate) const REQUEST_COLUMNS: usize = 130;
 
 /// How much of a list is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +28,8 @@ pub enum Length {
     Short,
     /// Every rule, and an example of each broken one.
     Full,
+    /// Every rule in a line, where the proofs follow.
+    WithoutExamples,
 }
 
 /// The list as lines of text, each with its newline.
@@ -37,10 +41,16 @@ pub fn rule_text(list: &RuleList, length: Length, style: Style) -> String {
         out.gap();
     }
     for (nth, rule) in broken.iter().enumerate() {
-        out.broken(rule, length == Length::Full || nth < EXAMPLES_MAX);
+        let has_examples = match length {
+            // The causes of a suite are all different.
+            Length::Short => nth < EXAMPLES_MAX || rule.examples.len() > 1,
+            Length::Full => true,
+            Length::WithoutExamples => false,
+        };
+        out.broken(rule, has_examples);
     }
-    if length == Length::Short && !broken.is_empty() {
-        out.counted(&others);
+    if length == Length::Short && !broken.is_empty() && !others.is_empty() {
+        out.push(RULE_INDENT, &others_in_words(&others));
     } else {
         out.unbroken(&others);
     }
@@ -55,6 +65,19 @@ pub(crate) fn label(rule: &ListedRule) -> String {
         label += &format!(" × {}", thousands(*count));
     }
     label
+}
+
+/// How the rules have fared that are not broken: `9 other rules held, and 2 were not tested.`
+pub(crate) fn others_in_words(rules: &[&ListedRule]) -> String {
+    let is_held = |rule: &&&ListedRule| matches!(rule.result.outcome, RuleOutcome::Held { .. });
+    let held = rules.iter().filter(is_held).count() as u64;
+    match (held, rules.len() as u64 - held) {
+        (held, 0) => format!("{} held.", count(held, "other rule")),
+        (0, untested) => format!("{} could not be tested.", count(untested, "other rule")),
+        (held, untested) => {
+            format!("{} held, and {untested} could not be tested.", count(held, "other rule"))
+        }
+    }
 }
 
 /// The faults of an example, and the usual cause of its rule, in sentences.
@@ -131,7 +154,6 @@ impl Lines {
     }
 
     fn broken(&mut self, rule: &ListedRule, has_examples: bool) {
-        let RuleOutcome::Broken { cause, .. } = &rule.result.outcome else { return };
         let sentence = &rule.result.rule;
         let mut label = label(rule);
         if let [Example { key: Some(key), .. }] = &rule.examples[..]
@@ -141,9 +163,8 @@ impl Lines {
         }
         self.title('✗', Verdict::Invalid, sentence, &label);
         for (nth, example) in rule.examples.iter().enumerate() {
-            // The causes of a suite are all different.
-            if has_examples || rule.examples.len() > 1 {
-                self.example(example, if nth == 0 { cause } else { "" });
+            if has_examples {
+                self.example(example, if nth == 0 { rule.cause() } else { "" });
                 self.gap();
             }
         }
@@ -205,19 +226,6 @@ impl Lines {
                 }
                 RuleOutcome::Broken { .. } => {}
             }
-        }
-    }
-
-    fn counted(&mut self, rules: &[&ListedRule]) {
-        let is_held = |rule: &&&ListedRule| matches!(rule.result.outcome, RuleOutcome::Held { .. });
-        let held = rules.iter().filter(is_held).count() as u64;
-        let untested = rules.len() as u64 - held;
-        if held > 0 {
-            self.title('✓', Verdict::Valid, &format!("{} held", count(held, "other rule")), "");
-        }
-        if untested > 0 {
-            let sentence = format!("{} could not be tested", count(untested, "rule"));
-            self.title('?', Verdict::Unknown, &sentence, "");
         }
     }
 }

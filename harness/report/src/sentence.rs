@@ -102,6 +102,27 @@ pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
     lacking
 }
 
+/// What a page says below the list of rules.
+pub(crate) fn remarks(judged: &Judged<'_>) -> Vec<String> {
+    let judgement = judged.judgement;
+    let of_suite =
+        judgement.findings.iter().filter(|it| it.checker == WORKLOAD && it.verdict != Verdict::Unknown);
+    let labelled = [
+        ("Tried", of_suite.map(|finding| finding.summary.clone()).collect()),
+        ("Not tested", not_tested(judged)),
+        ("Not counted", not_counted(judgement)),
+        ("Note", phrases(judgement, NOTES)),
+    ];
+    let mut remarks = Vec::new();
+    if judgement.verdict == Verdict::Valid {
+        remarks.extend(caveats(judgement));
+    }
+    for (label, phrases) in labelled {
+        remarks.extend(phrases.iter().map(|phrase| format!("{label}: {phrase}.")));
+    }
+    remarks
+}
+
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.
 pub(crate) fn lead(judgement: &Judgement) -> Vec<String> {
     let left_out = left_out(judgement).into_iter().map(|phrase| format!("Left out: {phrase}."));

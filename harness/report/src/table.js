@@ -3,6 +3,7 @@
 // `rows`: see rows.rs. `ops`: the columns of all operations. `timeline`: what axis.js offers.
 function historyTable(rows, ops, data, timeline) {
   const PAGE = 100, SUGGESTED_KEYS = 500, CLASSES = ['valid', 'unknown', 'open'];
+  const LOGS_AROUND_NS = 3e8;
   const [form, table, status, earlier, later] = ['filters', 'rows', 'listed', 'earlier', 'later'].map(id => document.getElementById(id));
   const fields = form.elements;
   // `at` is the place of a row in `ops`.
@@ -13,7 +14,7 @@ function historyTable(rows, ops, data, timeline) {
   });
   rows = rows.filter(row => row.at !== undefined).sort((a, b) => a.at - b.at);
   const rowsOf = anomaly => anomaly.events.map(index => byEvent.get(index)).filter(Boolean);
-  let passing = null, matching = [], start = 0, linked = null;
+  let passing = null, matching = [], start = 0, linked = null, selected = -1;
 
   // Control characters could hide or reorder text.
   const plain = text => String(text).replace(/[\p{Cc}\p{Bidi_Control}]/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`);
@@ -81,7 +82,32 @@ function historyTable(rows, ops, data, timeline) {
     ];
     for (const text of cells) line.insertCell().textContent = plain(text);
     line.lastChild.previousSibling.className = CLASSES[ops.outcome[at]];
+    line.tabIndex = 0;
+    line.ariaSelected = at === selected;
+    line.dataset.at = at;
+    line.onclick = () => select(at);
+    line.onkeydown = event => event.key === 'Enter' && select(at);
     return line;
+  }
+
+  // Shows what the nodes have logged around the operation at this place in `ops`.
+  function select(at) {
+    const panel = document.getElementById('logs');
+    if (!panel) return;
+    selected = at;
+    for (const line of table.tBodies[0].rows) line.ariaSelected = Number(line.dataset.at) === at;
+    const from = Math.max(ops.from[at] - LOGS_AROUND_NS, 0);
+    const to = ops.from[at] + Math.max(ops.took[at], 0) + LOGS_AROUND_NS;
+    const lines = data.logs.filter(([, time]) => from <= time && time <= to).sort((a, b) => a[1] - b[1]);
+    const name = id => data.labels[data.nodes.indexOf(id)] || id;
+    const period = `from ${timeline.moment(from)} to ${timeline.moment(to)}, around operation #${ops.index[at]}`;
+    const [title, text, note] = panel.children;
+    title.textContent = lines.length ? `The nodes logged this ${period}:` : `This page has no log lines ${period}.`;
+    text.textContent = lines.map(([node, time, line]) => plain(`${timeline.moment(time)}  ${name(node)}  ${line}`)).join('\n');
+    text.hidden = !lines.length;
+    const seconds = ns => (ns / 1e9).toFixed(3);
+    note.textContent = `Of long logs, the page has only a part. For all lines: ${panel.dataset.command} --since ${seconds(from)} --until ${seconds(to)}`;
+    panel.scrollIntoView({block: 'nearest'});
   }
 
   function choose(values, anomaly) {
@@ -115,5 +141,5 @@ function historyTable(rows, ops, data, timeline) {
     const row = byInvocation.get(index);
     return row && [row.key && row.key + ':', row.operation, row.request.trim(), row.response && '→ ' + row.response].filter(Boolean).join(' ');
   }
-  return {update, words};
+  return {update, words, select};
 }

@@ -10,6 +10,8 @@ use crate::escape::{line, without_commands};
 use crate::keys::shows;
 use crate::layout::{Style, wrap};
 use crate::request::Request;
+use crate::rule_list::RuleList;
+use crate::rule_text::{Length, rule_text};
 use crate::{Judged, Totals, driver, format, pairs, sentence};
 
 /// Anomalies and events shown of each finding; the rest is in `verdict.json`.
@@ -46,6 +48,7 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
     write_verdict(out, judged, style)?;
     writeln!(out)?;
     write_overview(out, judged, style)?;
+    writeln!(out, "{}", rule_text(&RuleList::of(judged), Length::WithoutExamples, style))?;
     let mut findings: Vec<&Finding> = judged.judgement.findings.iter().collect();
     sort_by_key(&mut findings, |f| std::cmp::Reverse(f.verdict));
     for finding in findings {

@@ -43,6 +43,9 @@ info:
     balance is linearizable and never negative, a transfer changes both accounts or neither, and `/balances` of all
     accounts always has the same total. The response to a transfer may omit any field; those that it has are checked.
     Only the load of the core has concurrent transfers that a balance covers singly, but not together.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

@@ -44,6 +44,9 @@ info:
 
     **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice. `request_id` may
     then be ignored, except that a sibling repeats it.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     variables:

@@ -38,6 +38,9 @@ info:
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about the log and
     the events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each machine
     is linearizable and follows the rules above, and a retry has no further effect and returns the same `state`.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

@@ -70,6 +70,9 @@ info:
     - 4xx: no effect. The body gives the reason.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

@@ -41,6 +41,9 @@ info:
 
     **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice. The business core
     may then ignore `request_id`.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any clinic

@@ -35,6 +35,9 @@ info:
     match is linearizable, and its events have every acknowledged goal once, in an order that never changes. `events` is
     always read from the beginning (`from=0`, then each `next`). The response to a goal needs no body, and 404 means that a
     match has no goal.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

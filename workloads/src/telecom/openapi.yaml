@@ -49,6 +49,9 @@ info:
     - 4xx: no effect, now or later. The body gives the reason.
     - 307, and 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

@@ -44,6 +44,9 @@ info:
 
     **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice: each correlation
     id is submitted once, and settled at most once.
+
+    <!-- rules: begin -->
+    <!-- rules: end -->
 servers:
   - url: http://{node}:8080
     description: any node

@@ -54,6 +54,12 @@ impl Browser {
         });
         let session = browser.post("", &json!({ "capabilities": { "alwaysMatch": wanted } }));
         browser.session = format!("{}/{}", browser.session, session["sessionId"].as_str().unwrap());
+        // A window is at least 500 pixels wide.
+        let metrics = json!({ "width": width, "height": 844, "deviceScaleFactor": 1, "mobile": false });
+        browser.post(
+            "/goog/cdp/execute",
+            &json!({ "cmd": "Emulation.setDeviceMetricsOverride", "params": metrics }),
+        );
         browser
     }
 
@@ -187,7 +193,7 @@ fn a_violation_is_drawn_and_found_on_the_time_axis() {
 #[test]
 fn long_runs_are_displayed_in_a_narrow_window() {
     let dir = Folder::new();
-    let browser = Browser::start(400, true);
+    let browser = Browser::start(390, true);
     let page = run(&dir, "long", "--for 3s --rate max", 0);
     let bytes = page.metadata().unwrap().len();
     assert!(bytes < 10_000_000, "{bytes} bytes");
@@ -202,13 +208,19 @@ fn long_runs_are_displayed_in_a_narrow_window() {
     browser.is_in_order();
     assert_eq!(browser.ask("return getComputedStyle(document.body).backgroundColor"), "rgb(13, 17, 23)");
 
-    // The drawing is wider than the window, but begins at the impossible read.
+    // The first screen has the broken rule, and all operations of its picture.
     let page = run(&dir, "bad", "--for 1s --rate 2000 --bug stale-read", 1);
     browser.open(&page);
     browser.wait_for(AXIS_IS_THERE);
-    let seen = "const {left} = document.querySelector('rect.impossible').getBoundingClientRect(); \
-                return left >= 0 && left < innerWidth";
-    assert_eq!(browser.ask(seen), true);
+    assert_eq!(browser.ask("return innerWidth"), 390);
+    for parts in [".rules .broken", "#first mark", "#first svg.narrow .box"] {
+        let seen = format!(
+            "const boxes = [...document.querySelectorAll('{parts}')].map(one => one.getBoundingClientRect()); \
+             return boxes.length > 0 && boxes.every(box => \
+                 box.width > 0 && box.left >= 0 && box.right <= innerWidth && box.bottom <= innerHeight)"
+        );
+        assert_eq!(browser.ask(&seen), true, "{parts}");
+    }
     // The timeline is redrawn when its width changes, even if nothing fits.
     browser.ask("document.querySelector('.axis').style.width = '40px'");
     browser.wait_for("document.querySelector('#axis').width <= 40 * devicePixelRatio");

@@ -1,5 +1,6 @@
 //! Tests that the manual agrees with the program, and with itself.
 
+mod checks;
 mod tutorial;
 
 use std::fs;

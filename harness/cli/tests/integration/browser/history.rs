@@ -27,6 +27,12 @@ fn open(browser: &Browser, dir: &Folder, operations: u64, stale: u64) {
     }
     dir.write("run/history.jsonl", history);
     dir.write("run/plan.json", ordeal_core::Plan::nothing("register", "memory").to_json());
+    let early = format!("elected {MARKUP}\n");
+    dir.write("run/nodes/n1/stdout.log", format!("{early}much later\n"));
+    let written =
+        |time: u64, bytes| json!({ "time": time, "node": "n1", "log": "stdout.log", "bytes": bytes });
+    let times = [written(1_000_000, early.len()), written(399_000_000, early.len() + 11)];
+    dir.write("run/log-times.jsonl", format!("{}\n{}\n", times[0], times[1]));
     dir.call("check run").exits(1);
     browser.open(&dir.path("run/report.html"));
     browser.wait_for(AXIS_IS_THERE);
@@ -50,6 +56,8 @@ fn the_history_is_filtered_with_the_timeline_and_linked_from_violations() {
     let click = |selector: &str| browser.ask(&format!("document.querySelector('{selector}').click()"));
     open(&browser, &dir, 200, 151);
     assert_eq!(text(&browser, "#partial"), "");
+    click("#rows tbody tr");
+    assert_eq!(text(&browser, "#logs pre"), format!("0.001 s  n1  elected {MARKUP}"));
     click("#later");
     assert_eq!(text(&browser, "#listed"), "101 to 200 of 200");
     for (filters, count) in [
@@ -70,10 +78,9 @@ fn the_history_is_filtered_with_the_timeline_and_linked_from_violations() {
     }
     assert_eq!(column(&browser, "tr", RESPONSE), json!(vec![MARKUP; 20]));
 
-    // These are the links below the table, in the violation's own section.
-    click("#a1 ~ p [data-rows]");
+    click("#a1 [data-rows]");
     assert_eq!(column(&browser, "tr", EVENT), json!(["#282 #283", "#292 #293", "#302 #303"]));
-    click("#a1 ~ p [data-key]");
+    click("#a1 [data-key]");
     assert_eq!(column(&browser, "tr", KEY), json!(vec!["1"; 40]));
     click("[data-do=in]");
     assert_eq!(text(&browser, "#listed"), "1 to 20 of 20");
