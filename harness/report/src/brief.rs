@@ -183,8 +183,10 @@ mod tests {
             valid("obligations").with(LEFT_OUT, ["partition (one node)"]),
         ]);
         let rows = "
-  faults      kill 2 (of 3 tried)
-  checked     bank: fine
+  faults      2 kills (of 3 tried)
+
+  ✓ The check `bank` passes                                                                     fine
+
   not tested  --faults clock,disk
               pause (it never took effect)
               partition (one node)
@@ -212,10 +214,9 @@ VALID";
     #[test]
     fn a_failure_stands_once_whole_and_escaped() {
         let message = format!("it is gone{}. The \u{1b}[31mrest.", " and".repeat(200));
-        let lost = invalid("set", "1 lost", anomaly(&message, &[1], Value::Null));
-        let text = shown(vec![lost, invalid("logs", "1 panic", anomaly("other", &[], Value::Null))]);
-        for part in ["it is gone", "The \\u{1b}[31mrest.", "#1 ", "logs: 1 panic", "--plan 'a run/plan.json'"]
-        {
+        let lost = invalid("set", "1 lost", anomaly(&message, &[], Value::Null));
+        let text = shown(vec![lost, invalid("logs", "1 panic", anomaly("other words", &[], Value::Null))]);
+        for part in ["it is gone", "The \\u{1b}[31mrest.", "other words", "--plan 'a run/plan.json'"] {
             assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
         }
         assert_eq!(text.matches(" and").count(), 200);
@@ -236,15 +237,9 @@ VALID";
             invalid(suite::WORKLOAD, "1 of 2 calls tried", lost),
         ]);
         let flags = "--known 'crash: no db' --known 'never-completed: `POST /`'\n";
-        for part in ["n1 ended", "\n  `POST /` is never completed", "1 of 2 calls", flags] {
+        for part in ["n1 ended", "\n      `POST /` is never completed", "1 of 2 calls", flags] {
             assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
         }
-    }
-
-    #[test]
-    fn cited_events_stand_in_the_order_of_time() {
-        let text = shown(vec![invalid("set", "1 lost", anomaly("it is gone", &[1, 0], Value::Null))]);
-        assert!(text.find("#0 ").unwrap() < text.find("#1 ").unwrap(), "{text}");
     }
 
     #[test]

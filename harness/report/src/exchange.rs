@@ -50,12 +50,13 @@ impl Exchange {
             (None, Some(key)) => (format!("{} {key}", op.f()), op.input(), op.output()),
             (None, None) => (op.f().to_owned(), op.input(), op.output()),
         };
+        let node = op.node().unwrap_or_default();
         let error = op.complete.and_then(|end| end.error.as_deref());
         let with_error =
             |outcome: &str| error.map_or(outcome.to_owned(), |error| format!("{outcome}: {error}"));
         let result = match op.kind() {
             EventKind::Ok => {
-                let news = output.and_then(|output| without_echo(output, input, &line));
+                let news = output.and_then(|output| without_echo(output, input, &format!("{line} {node}")));
                 // Without a contract, null is what a read has found.
                 let is_read = request.is_none() && input.is_null();
                 match news {
@@ -125,7 +126,7 @@ impl Gist {
     }
 }
 
-/// An output without the fields that repeat its request; `None` if nothing remains.
+/// An output without the fields that repeat its request or the words of `line`; `None` if nothing remains.
 fn without_echo(output: &Value, input: &Value, line: &str) -> Option<Value> {
     if output.is_null() || output == input {
         return None;
@@ -156,10 +157,11 @@ fn ranked(fields: &serde_json::Map<String, Value>, focus: Focus<'_>) -> Vec<Stri
         let mut words =
             text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
         let is_named = words.any(|word| shows(focus.text, word));
-        ranked.push((!is_named, text.len(), text));
+        let has_id = focus.ids.iter().any(|id| mentions(value, id));
+        ranked.push((!is_named, !has_id, value.is_null(), text.len(), text));
     }
     ranked.sort_unstable();
-    ranked.into_iter().map(|(_, _, text)| text).collect()
+    ranked.into_iter().map(|(.., text)| text).collect()
 }
 
 fn written(value: &Value, focus: Focus<'_>) -> String {

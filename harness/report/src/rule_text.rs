@@ -157,7 +157,7 @@ impl Lines {
         let sentence = &rule.result.rule;
         let mut label = label(rule);
         if let [Example { key: Some(key), .. }] = &rule.examples[..]
-            && columns(&format!("{sentence}  {label}, key {key}")) <= self.style.room(RULE_INDENT)
+            && has_examples
         {
             label += &format!(", key {key}");
         }
@@ -227,5 +227,109 @@ impl Lines {
                 RuleOutcome::Broken { .. } => {}
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS, rule_results};
+    use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan};
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::Judged;
+    use crate::rule_list::RULE_RESULTS;
+    use crate::testing::{anomaly, history};
+
+    const fn rule(sentence: &'static str, anomalies: &'static [&'static str]) -> Rule {
+        Rule { sentence, anomalies, cause: "a cache", evidence: "read(s)" }
+    }
+
+    const FRESH: Rule = rule("A read is fresh", &["wrong"]);
+    const WHOLE: Rule = rule("A read is whole", &["torn"]);
+    const QUICK: Rule = rule("A read is quick", &["slow"]);
+    const RULES: CheckerRules =
+        CheckerRules { checker: "reads", always: &[FRESH, WHOLE], optional: &[QUICK] };
+
+    /// The list for two pairs of a write and a read. A fault begins between them.
+    fn text(mut findings: Vec<Finding>, length: Length) -> String {
+        let ms = 1_000_000;
+        let pair = |at: u64| {
+            [
+                (at, 0, "invoke", "write"),
+                (at + ms, 0, "ok", "write"),
+                (at + 2 * ms, 1, "invoke", "read"),
+                (at + 3 * ms, 1, "ok", "read"),
+            ]
+        };
+        let mut history = history(&[pair(ms), pair(10 * ms)].concat());
+        let fault = HarnessEvent::Inject { fault: "kill".to_owned(), args: json!({}) }.at(7 * ms);
+        let report =
+            ordeal_core::FaultReport { fault: "kill".to_owned(), proved: true, ..Default::default() };
+        for (index, event) in [(8, fault), (9, HarnessEvent::Injected(report).at(8 * ms))] {
+            history.events.push(ordeal_core::Event { index, ..event });
+        }
+        for finding in &mut findings {
+            let results = json!(rule_results(finding, Some(&RULES)));
+            finding.measurements.insert(RULE_RESULTS.to_owned(), results);
+        }
+        let judgement = Judgement::of(findings);
+        let plan = Plan::nothing("register", "memory");
+        let judged = Judged { plan: Some(&plan), ..Judged::of_file(&history, &judgement) };
+        rule_text(&RuleList::of(&judged), length, Style { colours: false, width: Some(70) })
+    }
+
+    fn stale(first: u64) -> Anomaly {
+        anomaly("It is stale.", &[first, first + 1, first + 2, first + 3], Value::Null).blaming(first + 2)
+    }
+
+    fn invalid(anomalies: Vec<Anomaly>) -> Finding {
+        Finding { anomalies, ..Finding::new("reads", Verdict::Invalid, "") }
+    }
+
+    #[test]
+    fn a_broken_rule_stands_once_with_an_example_that_took_no_fault() {
+        let twice = [4, 0].map(|first| invalid(vec![stale(first).marking("not 100")]).tested(&WHOLE, 2));
+        let expected = "  ✗ A read is fresh                                          wrong × 2
+      0.001–0.002 s  n1  write 100 → 101
+      0.003–0.004 s  n1  read 102 → 103  ← not 100
+      It took no fault. Usual cause: a cache.
+
+    1 other rule held.
+";
+        assert_eq!(text(twice.to_vec(), Length::Short), expected);
+    }
+
+    #[test]
+    fn an_example_after_a_fault_names_it() {
+        let text = text(vec![invalid(vec![stale(4)])], Length::Short);
+        assert!(text.contains("← wrong\n      It is stale\n      During kill."), "{text}");
+    }
+
+    #[test]
+    fn only_a_rule_with_evidence_has_held() {
+        let valid = Finding::new("reads", Verdict::Valid, "fine");
+        let counted = text(vec![valid.tested(&FRESH, 1_200).tested(&WHOLE, 0)], Length::Short);
+        let expected = "  ✓ A read is fresh                                        1,200 reads
+  ? A read is whole
+      Not tested: there were no reads; a longer run may have some
+";
+        assert_eq!(counted, expected);
+        let hidden = text(vec![invalid(vec![stale(0)])], Length::Full);
+        assert!(hidden.contains("? A read is whole") && !hidden.contains("quick"), "{hidden}");
+        let undecided = Finding::new("reads", Verdict::Unknown, "out of time").tested(&FRESH, 9);
+        assert!(!text(vec![undecided], Length::Full).contains('✓'));
+    }
+
+    #[test]
+    fn a_standstill_comes_before_the_violations() {
+        let finding = invalid(vec![stale(0)]).with(STANDSTILLS, ["no write succeeded in the last 75 s"]);
+        assert!(text(vec![finding], Length::Short).starts_with("  ! No write succeeded in the last 75 s\n"));
+    }
+
+    #[test]
+    fn a_violation_without_a_rule_is_still_listed() {
+        let other = Anomaly { name: "new".to_owned(), ..stale(0) };
+        assert!(text(vec![invalid(vec![other])], Length::Short).contains("✗ The check `reads` passes"));
     }
 }
