@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EarlyAnomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
@@ -14,11 +15,19 @@ use crate::About;
 use crate::format::{count, cut, listed, of_key, quoted};
 use crate::models::Atom;
 use crate::phases::FINAL_READS;
-use crate::recall::{OpRecord, Witnesses};
+use crate::recall::{OpRecord, Witnesses, distinct};
 use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "convergence", about: "the final reads of all nodes agree" };
+
+const AGREE: Rule = Rule {
+    sentence: "After healing, all nodes give the same answers",
+    anomalies: &["divergence"],
+    cause: "a node never catches up on the writes that it missed",
+    evidence: "compared object(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[AGREE]);
 
 /// The number of divergent keys that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
@@ -28,6 +37,9 @@ const IN_MESSAGE: usize = 10;
 const NAMED: usize = 3;
 /// Answers of at most this many characters are shown in full.
 const SHORT: usize = 80;
+/// The most characters of an answer, and of a difference, in a mark.
+const MARKED_ANSWER: usize = 20;
+const MARKED_DIFFERENCE: usize = 40;
 
 /// Checks that the final reads of all nodes agree.
 #[derive(Clone, Debug)]
@@ -235,12 +247,16 @@ impl Convergence {
             let nodes = count(answering.len(), "node");
             (Verdict::Valid, format!("{nodes} agree on {}", count(compared, "object")))
         };
-        let finding = Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&AGREE, compared)
             .with("objects_compared", compared)
             .with("objects_changed_meanwhile", skipped)
             .with("objects_divergent", divergent)
             .with("nodes_answering", answering.len())
             .with("objects_not_answered_by_all", missing.len());
+        if divergent > REPORTED {
+            finding = finding.with(COUNTS, json!({ "divergence": divergent }));
+        }
         Finding { anomalies, ..finding }
     }
 }
@@ -272,10 +288,11 @@ fn divergence(
         |nodes: &[&str]| nodes.first().and_then(|node| answers.get(*node)).map_or(&Value::Null, |a| &a.value);
     let reference = answer_of(majority);
     let others = || groups.values().filter(|nodes| **nodes != majority);
-    let first = others().next().and_then(|nodes| {
-        let answer = answers.get(*nodes.first()?)?;
+    let usual = majority.first().and_then(|node| answers.get(*node));
+    let odd = others().next().and_then(|nodes| answers.get(*nodes.first()?));
+    let first = odd.map(|answer| {
         let answered = who.asked(&answer.op).did("answered", f);
-        Some(match is_short(reference) && is_short(&answer.value) {
+        match is_short(reference) && is_short(&answer.value) {
             true => format!(
                 "{answered} with {}, but {} with {reference}",
                 quoted(&answer.value),
@@ -286,7 +303,7 @@ fn divergence(
                 let what = difference(reference, &answer.value, NAMED);
                 format!("{answered} differently from {}: it {}", majority.join(", "), cut(&what, SHORT))
             }
-        })
+        }
     });
     let differing = others().map(|nodes| {
         let what = difference(reference, answer_of(nodes), IN_MESSAGE);
@@ -300,11 +317,11 @@ fn divergence(
         cut(&reference.to_string(), SHORT),
         differing.collect::<Vec<_>>().join("; "),
     );
-    Anomaly {
+    let anomaly = Anomaly {
         name: "divergence".to_owned(),
         message,
         key: key.cloned(),
-        events: answers.values().flat_map(|answer| answer.op.cite()).collect(),
+        events: distinct(usual.into_iter().chain(odd).chain(answers.values()).flat_map(|it| it.op.cite())),
         details: json!({
             "function": f,
             "answers": answers
@@ -312,6 +329,22 @@ fn divergence(
                 .map(|(node, a)| json!({"node": node, "answer": a.value, "invoked": a.op.index()}))
                 .collect::<Vec<_>>(),
         }),
+    };
+    match (odd, majority.first()) {
+        (Some(odd), Some(node)) => anomaly.blaming(odd.op.index()).marking(mark(node, reference, &odd.value)),
+        _ => anomaly,
+    }
+}
+
+/// How `answer` differs from the answer `reference` of another node, in a few words.
+fn mark(node: &str, reference: &Value, answer: &Value) -> String {
+    let text = reference.to_string();
+    if text.chars().count() <= MARKED_ANSWER {
+        return format!("{node} answered {text}");
+    }
+    match difference_in_parts(reference, answer, 1) {
+        Some(what) => format!("unlike {node}, {}", cut(&what, MARKED_DIFFERENCE)),
+        None => format!("differs from {node}"),
     }
 }
 
@@ -322,14 +355,22 @@ fn is_short(answer: &Value) -> bool {
 /// How `answer` differs from `reference`: the answer itself, or for long arrays and maps e.g. `lacks 3, 4`, with at
 /// most `named` elements.
 fn difference(reference: &Value, answer: &Value, named: usize) -> String {
+    let whole = || format!("answered {answer}");
+    if is_short(reference) && is_short(answer) {
+        return whole();
+    }
+    difference_in_parts(reference, answer, named).unwrap_or_else(whole)
+}
+
+/// The same by elements; `None` unless both are arrays, or both are maps.
+fn difference_in_parts(reference: &Value, answer: &Value, named: usize) -> Option<String> {
     let (lacks, besides, other) = match (reference, answer) {
-        _ if is_short(reference) && is_short(answer) => return format!("answered {answer}"),
         (Value::Array(a), Value::Array(b)) => {
             let lacks = only_in(a, b);
             let besides = only_in(b, a);
             if lacks.is_empty() && besides.is_empty() {
                 let at = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-                return format!("has the same elements in another order or number, from position {at}");
+                return Some(format!("has the same elements in another order or number, from position {at}"));
             }
             (lacks, besides, Vec::new())
         }
@@ -340,12 +381,12 @@ fn difference(reference: &Value, answer: &Value, named: usize) -> String {
             let other = other.map(|(k, v, there)| format!("{k} = {v} instead of {there}"));
             (lacks.collect(), besides.collect(), other.collect())
         }
-        _ => return format!("answered {answer}"),
+        _ => return None,
     };
     let parts = [("lacks", lacks, ""), ("has", besides, " besides"), ("has", other, "")];
     let parts = parts.iter().filter(|(_, items, _)| !items.is_empty());
     let parts = parts.map(|(verb, items, end)| format!("{verb} {}{end}", listed(items, named, ", ")));
-    parts.collect::<Vec<_>>().join(" and ")
+    Some(parts.collect::<Vec<_>>().join(" and "))
 }
 
 /// The distinct elements of one array that the other lacks, in order.

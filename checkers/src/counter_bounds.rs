@@ -10,12 +10,14 @@
 
 use std::borrow::Cow;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed, of_key};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of, with_counts};
+use crate::reported::Reported;
 use crate::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::sort_by_number;
 
@@ -25,8 +27,23 @@ pub(crate) const ABOUT: About = About {
     about: "every read of a counter lies between the least and the greatest possible sum",
 };
 
-/// The number of reads out of bounds that get an anomaly; the rest are only counted.
-const REPORTED: usize = 50;
+const TOO_LOW: &str = "read-too-low";
+const TOO_HIGH: &str = "read-too-high";
+
+const NOT_LOWER: Rule = Rule {
+    sentence: "A counter is never lower than its additions allow",
+    anomalies: &[TOO_LOW],
+    cause: "an addition is lost, or a node answers from an old copy",
+    evidence: "read(s)",
+};
+const NOT_HIGHER: Rule = Rule {
+    sentence: "A counter is never higher than its additions allow",
+    anomalies: &[TOO_HIGH],
+    cause: "a retried or failed addition is counted",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[NOT_LOWER, NOT_HIGHER]);
+
 /// The number of additions that an anomaly cites.
 const CITED: usize = 8;
 
@@ -84,6 +101,13 @@ struct Read {
     high: i128,
 }
 
+impl Read {
+    /// The name of its anomaly, given that it is out of bounds.
+    fn anomaly_name(&self) -> &'static str {
+        if i128::from(self.value) < self.low { TOO_LOW } else { TOO_HIGH }
+    }
+}
+
 impl Streaming for CounterBounds {
     type Kept = Keyed<Counter>;
 
@@ -103,8 +127,9 @@ impl Streaming for CounterBounds {
     }
 
     fn conclude(&self, work: CheckState<Keyed<Counter>>) -> Finding {
-        let (mut adds, mut reads, mut out) = (0, 0, 0);
-        let (mut windows, mut unread, mut anomalies) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut adds, mut reads) = (0, 0);
+        let (mut windows, mut unread) = (Vec::new(), Vec::new());
+        let mut reported = Reported::default();
         let mut undecided = None;
         for (key, mut counter) in work.kept.sorted() {
             counter.bound(self.initial.into());
@@ -120,19 +145,17 @@ impl Streaming for CounterBounds {
                 if is_wrong && read.is_null {
                     undecided.get_or_insert_with(|| ambiguous_null(&read.op));
                 } else if is_wrong {
-                    out += 1;
-                    if anomalies.len() < REPORTED {
-                        let (who, f) = (&work.who, &self.read);
-                        anomalies.push(anomaly(who, f, key.as_ref(), &counter.adds, read));
-                    }
+                    let describe = || anomaly(&work.who, &self.read, key.as_ref(), &counter.adds, read);
+                    reported.note(read.anomaly_name(), describe);
                 }
             }
         }
+        let out = reported.total();
         let checked = format!("{}, {}", count(adds, "addition"), count(reads, "read"));
         let (verdict, summary) = if out > 0 {
             (Verdict::Invalid, format!("{} out of bounds ({checked})", count(out, "read")))
-        } else if let Some(why) = undecided {
-            (Verdict::Unknown, why)
+        } else if let Some(why) = &undecided {
+            (Verdict::Unknown, why.clone())
         } else if reads == 0 || adds == 0 {
             let what = if reads == 0 { "no read succeeded" } else { "nothing was added" };
             (Verdict::Vacuous, format!("{what} ({checked})"))
@@ -143,11 +166,16 @@ impl Streaming for CounterBounds {
             (Verdict::Valid, format!("every read is within bounds: {checked}"))
         };
         let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&NOT_LOWER, reads)
+            .tested(&NOT_HIGHER, reads)
             .with("additions", adds)
             .with("reads", reads)
             .with("reads_out_of_bounds", out);
         finding = with_counts(finding, "width_of_bounds", windows);
-        Finding { anomalies, ..finding }
+        if let (Verdict::Invalid, Some(why)) = (verdict, undecided) {
+            finding = finding.with(INCOMPLETE, why);
+        }
+        reported.add_to(finding)
     }
 }
 
@@ -204,16 +232,17 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
         true => add.ret < read.op.call,
         false => add.call < read.op.ret,
     };
-    let (name, says) = match low {
-        true => ("read-too-low", format!("was at least {} when it was asked", read.low)),
-        false => ("read-too-high", format!("was at most {} by then", read.high)),
+    let (bound, when) = if low {
+        (format!("at least {}", read.low), "when it was asked")
+    } else {
+        (format!("at most {}", read.high), "by then")
     };
     let cited = adds.iter().rev().filter(|add| add.amount != 0 && counts(add));
     let cited = cited.take(CITED).map(|add| add.index);
     Anomaly {
-        name: name.to_owned(),
+        name: read.anomaly_name().to_owned(),
         message: format!(
-            "{}{} with {}, but the counter {says}.",
+            "{}{} with {}, but the counter was {bound} {when}.",
             of_key(key),
             who.asked(&read.op).did("answered", f),
             read.value
@@ -229,4 +258,5 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
         }),
     }
     .blaming(read.op.index())
+    .marking(format!("the additions make {bound}"))
 }

@@ -7,6 +7,7 @@ mod describe;
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::internal::{NodeNames, finding_names};
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
@@ -24,6 +25,14 @@ pub(crate) const ABOUT: About = About {
     name: finding_names::CRASHES,
     about: "no node exited unexpectedly; the finding `logs` of a run says whether one logged a panic",
 };
+
+const STAYS_UP: Rule = Rule {
+    sentence: "No node crashes",
+    anomalies: &["crash"],
+    cause: "an error is not handled; the node's log shows which",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);
 
 /// The harness records SIGKILL as the exit status 128 + 9.
 const SIGKILLED: &str = "137";

@@ -14,12 +14,14 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
 use crate::About;
 use crate::format::{count, listed};
 use crate::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, anomaly_of, name_of};
+use crate::reported::Reported;
 use crate::streaming::{CheckState, Streaming, impl_checker};
 
 /// Registry entry.
@@ -28,8 +30,23 @@ pub(crate) const ABOUT: About = About {
     about: "the final reads of a counter include every acknowledged addition, and nothing else",
 };
 
-/// The number of wrong reads that get an anomaly; the rest are only counted.
-const REPORTED: usize = 50;
+const NOT_CONVERGED: &str = "not-converged";
+const IMPOSSIBLE_SUM: &str = "impossible-sum";
+
+const CONVERGES: Rule = Rule {
+    sentence: "In the end, a counter is the sum of its additions",
+    anomalies: &[NOT_CONVERGED],
+    cause: "a merge of two copies drops or repeats additions",
+    evidence: "final read(s)",
+};
+const POSSIBLE: Rule = Rule {
+    sentence: "A counter stays within what its additions can make",
+    anomalies: &[IMPOSSIBLE_SUM],
+    cause: "a retry or a merge counts an addition twice",
+    evidence: "earlier read(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[CONVERGES, POSSIBLE]);
+
 /// With more possible sums than this, only the least and the greatest are kept.
 const SUMS_MAX: usize = 100_000;
 
@@ -66,6 +83,13 @@ struct Read {
     is_null: bool,
     /// Whether it is in the phase `final-reads`.
     last: bool,
+}
+
+impl Read {
+    /// The name of its anomaly, given that it is wrong.
+    fn anomaly_name(&self) -> &'static str {
+        if self.last { NOT_CONVERGED } else { IMPOSSIBLE_SUM }
+    }
 }
 
 /// The sums that additions of unknown outcome can make.
@@ -121,8 +145,9 @@ impl Streaming for EventualCounter {
     }
 
     fn conclude(&self, work: CheckState<Keyed<Counter>>) -> Finding {
-        let (mut adds, mut last, mut wrong) = (0, 0, 0);
-        let (mut unread, mut anomalies) = (Vec::new(), Vec::new());
+        let (mut adds, mut last, mut earlier) = (0, 0, 0);
+        let mut unread = Vec::new();
+        let mut reported = Reported::default();
         let has_phases = work.phases.lasted().next().is_some();
         let mut undecided = None;
         for (key, mut counter) in work.kept.sorted() {
@@ -136,6 +161,7 @@ impl Streaming for EventualCounter {
             }
             let finals = counter.reads.iter().filter(|read| read.last).count();
             last += finals;
+            earlier += counter.reads.len() - finals;
             if finals == 0 {
                 unread.push(name_of(key.as_ref(), "counter"));
             }
@@ -145,18 +171,16 @@ impl Streaming for EventualCounter {
                 if read.is_null {
                     undecided.get_or_insert_with(|| ambiguous_null(&read.op));
                 } else {
-                    wrong += 1;
-                    if anomalies.len() < REPORTED {
-                        anomalies.push(anomaly(&work.who, key.as_ref(), read, &why));
-                    }
+                    reported.note(read.anomaly_name(), || anomaly(&work.who, key.as_ref(), read, &why));
                 }
             }
         }
+        let wrong = reported.total();
         let checked = format!("{}, {}", count(adds, "addition"), count(last, "final read"));
         let (verdict, summary) = if wrong > 0 {
             (Verdict::Invalid, format!("{} wrong ({checked})", count(wrong, "read")))
-        } else if let Some(why) = undecided {
-            (Verdict::Unknown, why)
+        } else if let Some(why) = &undecided {
+            (Verdict::Unknown, why.clone())
         } else if adds == 0 {
             (Verdict::Vacuous, "nothing was added".to_owned())
         } else if !unread.is_empty() {
@@ -164,11 +188,18 @@ impl Streaming for EventualCounter {
         } else {
             (Verdict::Valid, format!("the final reads include every acknowledged addition: {checked}"))
         };
-        let finding = Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&POSSIBLE, earlier)
             .with("additions", adds)
             .with("final_reads", last)
             .with("reads_wrong", wrong);
-        Finding { anomalies, ..finding }
+        if unread.is_empty() {
+            finding = finding.tested(&CONVERGES, last);
+        }
+        if let (Verdict::Invalid, Some(why)) = (verdict, undecided) {
+            finding = finding.with(INCOMPLETE, why);
+        }
+        reported.add_to(finding)
     }
 }
 
@@ -236,11 +267,10 @@ impl Additions {
 }
 
 fn anomaly(who: &Witnesses, key: Option<&Key>, read: &Read, why: &str) -> Anomaly {
-    let name = if read.last { "not-converged" } else { "impossible-sum" };
     let which = if read.last { "the final " } else { "" };
     let message =
         format!("{which}{} returned {}, but {why}.", who.asked(&read.op).named_at("read"), read.value);
-    anomaly_of(name, key, &message, &[read.op], json!({ "value": read.value.to_string() }))
+    anomaly_of(read.anomaly_name(), key, &message, &[read.op], json!({ "value": read.value.to_string() }))
 }
 
 #[cfg(test)]

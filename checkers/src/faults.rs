@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::internal::{Reach, finding_names};
 use ordeal_core::{
     Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Verdict,
@@ -24,6 +25,8 @@ pub(crate) const ABOUT: About = About {
     name: finding_names::FAULTS,
     about: "every planned fault was verified to have taken effect, and was healed",
 };
+
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[]);
 
 /// Checks that planned faults took effect and were healed.
 #[derive(Clone, Debug, Default)]

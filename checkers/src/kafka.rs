@@ -6,21 +6,13 @@
 //! - `["send", log, message]` returns `["send", log, [offset, message]]`;
 //! - `["poll"]` returns `["poll", {log: [[offset, message], …]}]`.
 //!
-//! `assign` and `subscribe` set the logs that a consumer gets. Each client is one consumer. For each log:
+//! `assign` and `subscribe` set the logs that a consumer gets. Each client is one consumer.
 //!
-//! - *inconsistent-offsets*: one offset holds two messages; *duplicate*: a message is at more offsets than there were
-//!   attempts to send it;
-//! - *lost-write*: a committed message was never polled, although one at a later offset was, and it cannot have been in
-//!   an answer that was lost. A transaction of unknown outcome is committed if any of its messages was polled;
-//! - *unseen*: a committed message was never polled, although a consumer was assigned the log after the last send, got
-//!   earlier messages, and polled until nothing came. Without such a consumer the verdict is unknown, unless the
-//!   message was sent after the last poll;
-//! - *G1a*: a message was polled whose `send` had failed; *unwritten-read*: nobody sent it;
-//! - *precommitted-read*: a transaction polled its own message; *G1c*: transactions polled each other's messages;
-//! - *int-poll-skip*, *int-nonmonotonic-poll*: one answer skips a message that others got, or goes back;
-//! - *poll-skip*, *nonmonotonic-poll*: the same between two consecutive answers of a consumer. This is allowed after
-//!   `subscribe`, since logs may be reassigned to other consumers at any time;
-//! - *nonmonotonic-send*: of two messages of a client, the later one has the smaller offset.
+//! A committed message that was never polled is lost if one at a later offset was polled, and it cannot have been in an
+//! answer that was lost; or if a consumer was assigned the log after the last send, got earlier messages, and polled
+//! until nothing came. Otherwise the verdict is unknown, unless the message was sent after the last poll. A transaction
+//! of unknown outcome is committed if any of its messages was polled. After `subscribe`, a consumer may skip or go back
+//! between two answers, since logs may be reassigned to other consumers at any time.
 //!
 //! Time O(n log n) and memory O(n) in the messages.
 
@@ -30,6 +22,7 @@ mod transactions;
 mod unseen;
 mod violations;
 
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{Finding, Operation, Verdict, sorting};
 
 use self::effects::{OpEffects, key};
@@ -44,6 +37,53 @@ pub(crate) const ABOUT: About = About {
     name: "kafka",
     about: "logs of messages with offsets: no message is lost, duplicated, reordered or skipped by polls",
 };
+
+const ONE_MESSAGE: Rule = Rule {
+    sentence: "An offset always holds the same message",
+    anomalies: &["inconsistent-offsets"],
+    cause: "two nodes assign offsets, or a new leader lacks the log's end",
+    evidence: "polled message(s)",
+};
+const ONE_OFFSET: Rule = Rule {
+    sentence: "A message is stored only as often as it was sent",
+    anomalies: &["duplicate"],
+    cause: "a retry appends the message again",
+    evidence: "polled message(s)",
+};
+const DELIVERED: Rule = Rule {
+    sentence: "Every committed message can be polled",
+    anomalies: &["lost-write", "unseen"],
+    cause: "a send is acknowledged before it is synced and replicated",
+    evidence: "polled message(s)",
+};
+const SENT: Rule = Rule {
+    sentence: "A poll returns only messages that were sent",
+    anomalies: &["unwritten-read"],
+    cause: "logs are mixed up, or damaged data is accepted",
+    evidence: "polled message(s)",
+};
+const COMMITTED: Rule = Rule {
+    sentence: "A poll returns only committed messages",
+    anomalies: &["G1a", "precommitted-read", "G1c"],
+    cause: "messages are visible before their transaction commits",
+    evidence: "polled message(s)",
+};
+const IN_ORDER: Rule = Rule {
+    sentence: "A consumer gets the messages in order, without gaps",
+    anomalies: &["poll-skip", "int-poll-skip", "nonmonotonic-poll", "int-nonmonotonic-poll"],
+    cause: "a consumer's position is lost, or moves past missing messages",
+    evidence: "polled message(s)",
+};
+const SEND_ORDER: Rule = Rule {
+    sentence: "A producer's later message gets a later offset",
+    anomalies: &["nonmonotonic-send"],
+    cause: "a retry is overtaken, or a new leader reuses offsets",
+    evidence: "sent message(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(
+    ABOUT.name,
+    &[ONE_MESSAGE, ONE_OFFSET, DELIVERED, SENT, COMMITTED, IN_ORDER, SEND_ORDER],
+);
 
 /// Checks `send`, `poll` and `txn`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -132,9 +172,19 @@ impl Streaming for Kafka {
             (Verdict::Valid, format!("nothing lost, duplicated or skipped: {what}"))
         };
         let sent: usize = logs.values().map(|log| log.sent.len()).sum();
-        let finding = Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&SEND_ORDER, sent)
             .with("messages_sent", sent)
             .with("messages_polled", polled);
+        for rule in [ONE_MESSAGE, ONE_OFFSET, SENT, COMMITTED, IN_ORDER] {
+            finding = finding.tested(&rule, polled);
+        }
+        if unseen.undecided == 0 {
+            finding = finding.tested(&DELIVERED, polled);
+        }
+        if verdict == Verdict::Invalid {
+            finding = finding.with(COUNTS, serde_json::json!(violations.found));
+        }
         Finding { anomalies: violations.anomalies, ..finding }
     }
 }

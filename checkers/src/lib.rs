@@ -36,6 +36,7 @@ mod phases;
 mod recall;
 mod recovery;
 mod registry;
+mod reported;
 mod rules;
 pub mod series;
 mod set_durability;

@@ -17,6 +17,7 @@
 //! Sweeps in order of time: O(n log n) time, O(n) memory.
 
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -24,6 +25,7 @@ use crate::About;
 use crate::format::{count, ms, seconds};
 use crate::models::{Atom, was_declined};
 use crate::recall::{Keyed, OpRecord, Witnesses, anomaly_of, with_quantiles};
+use crate::reported::Reported;
 use crate::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
@@ -33,8 +35,24 @@ pub(crate) const ABOUT: About = About {
     about: "no lock has two certain holders at once, and fencing tokens increase",
 };
 
-/// The number of violations of one kind that get an anomaly; the rest are only counted.
-const REPORTED: usize = 50;
+const TWO_HOLDERS: &str = "two-holders";
+const TOKEN_NOT_GROWING: &str = "token-not-growing";
+const TOKEN_REPEATED: &str = "token-repeated";
+
+const EXCLUSIVE: Rule = Rule {
+    sentence: "A lock has one holder at a time",
+    anomalies: &[TWO_HOLDERS],
+    cause: "two nodes grant the lock, or a restart forgets its holder",
+    evidence: "holding(s)",
+};
+const TOKENS: Rule = Rule {
+    sentence: "Each holder gets a greater fencing token",
+    anomalies: &[TOKEN_NOT_GROWING, TOKEN_REPEATED],
+    cause: "the counter of tokens is not durable, or not replicated",
+    evidence: "token(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[EXCLUSIVE], optional: &[TOKENS] };
 
 /// Checks `acquire` and `release` of locks.
 #[derive(Clone, Copy, Debug, Default)]
@@ -187,11 +205,9 @@ impl<'a, K: Ord> Ends<'a, K> {
 struct Total {
     acquired: usize,
     holdings: usize,
-    overlaps: usize,
     tokens: usize,
-    bad_tokens: usize,
     held_ns: Vec<u64>,
-    anomalies: Vec<Anomaly>,
+    reported: Reported,
 }
 
 impl Total {
@@ -206,10 +222,7 @@ impl Total {
             let rival =
                 if longest.is_some_and(|h| h.by.process == holding.by.process) { other } else { longest };
             if let Some(rival) = rival.filter(|rival| holding.from < rival.to) {
-                self.overlaps += 1;
-                if self.overlaps <= REPORTED {
-                    self.anomalies.push(overlap(who, key, rival, holding));
-                }
+                self.reported.note(TWO_HOLDERS, || overlap(who, key, rival, holding));
             }
             match longest {
                 Some(top) if top.by.process == holding.by.process => {
@@ -241,38 +254,38 @@ impl Total {
             }
             // Equal tokens are reported below, once, whether the acquisitions overlap or not.
             if let Some(before) = greatest.filter(|&before| token(before) > token(i)) {
-                self.bad_token(who, key, "token-not-growing", act(before), act(i));
+                self.bad_token(who, key, TOKEN_NOT_GROWING, act(before), act(i));
             }
         }
         order.sort_unstable_by_key(|&i| (token(i), op(i).call, op(i).index()));
         for pair in order.windows(2).filter(|pair| token(pair[0]) == token(pair[1])) {
-            self.bad_token(who, key, "token-repeated", act(pair[0]), act(pair[1]));
+            self.bad_token(who, key, TOKEN_REPEATED, act(pair[0]), act(pair[1]));
         }
     }
 
-    fn bad_token(&mut self, who: &Witnesses, key: Option<&Key>, name: &str, first: &Act, then: &Act) {
-        self.bad_tokens += 1;
-        if self.bad_tokens > REPORTED {
-            return;
-        }
+    fn bad_token(&mut self, who: &Witnesses, key: Option<&Key>, name: &'static str, first: &Act, then: &Act) {
         let describe = |act: &Act| format!("got fencing token {}{}", act.token, who.asked(&act.op).at_time());
-        let one = who.asked(&first.op).client();
-        let other = who.asked(&then.op).client();
-        let message = format!("{other} {}, but {one} had {}.", describe(then), describe(first));
-        let details = json!({ "tokens": [first.token.as_int(), then.token.as_int()] });
-        self.anomalies.push(anomaly_of(name, key, &message, &[first.op, then.op], details));
+        self.reported.note(name, || {
+            let one = who.asked(&first.op).client();
+            let other = who.asked(&then.op).client();
+            let message = format!("{other} {}, but {one} had {}.", describe(then), describe(first));
+            let details = json!({ "tokens": [first.token.as_int(), then.token.as_int()] });
+            anomaly_of(name, key, &message, &[first.op, then.op], details)
+                .marking(format!("not greater than {}", first.token))
+        });
     }
 
-    fn conclude(mut self) -> Finding {
-        sort_by_number(&mut self.anomalies, |a| u64::from(a.name != "two-holders"));
+    fn conclude(self) -> Finding {
+        let overlaps = self.reported.count(TWO_HOLDERS);
+        let bad_tokens = self.reported.total() - overlaps;
         let checked = count(self.acquired, "acquisition");
-        let (verdict, summary) = if self.overlaps + self.bad_tokens > 0 {
+        let (verdict, summary) = if overlaps + bad_tokens > 0 {
             let mut wrong = Vec::new();
-            if self.overlaps > 0 {
-                wrong.push(format!("a lock had two holders {}", count(self.overlaps, "time")));
+            if overlaps > 0 {
+                wrong.push(format!("a lock had two holders {}", count(overlaps, "time")));
             }
-            if self.bad_tokens > 0 {
-                wrong.push(format!("{} repeated or too low", count(self.bad_tokens, "fencing token")));
+            if bad_tokens > 0 {
+                wrong.push(format!("{} repeated or too low", count(bad_tokens, "fencing token")));
             }
             (Verdict::Invalid, format!("{} ({checked})", wrong.join("; ")))
         } else if self.acquired == 0 {
@@ -283,13 +296,19 @@ impl Total {
             (Verdict::Valid, format!("never two holders at once: {checked}"))
         };
         let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&EXCLUSIVE, self.holdings)
             .with("acquisitions", self.acquired)
             .with("certain_holdings", self.holdings)
-            .with("overlaps", self.overlaps)
+            .with("overlaps", overlaps)
             .with("fencing_tokens", self.tokens)
-            .with("bad_fencing_tokens", self.bad_tokens);
+            .with("bad_fencing_tokens", bad_tokens);
         finding = with_quantiles(finding, "held", self.held_ns);
-        Finding { anomalies: self.anomalies, ..finding }
+        if self.tokens > 0 {
+            finding = finding.tested(&TOKENS, self.tokens);
+        }
+        let mut finding = self.reported.add_to(finding);
+        sort_by_number(&mut finding.anomalies, |a| u64::from(a.name != TWO_HOLDERS));
+        finding
     }
 }
 
@@ -304,7 +323,10 @@ fn overlap(who: &Witnesses, key: Option<&Key>, first: &Holding, then: &Holding) 
     );
     let cited = Vec::from_iter([first.by.op, then.by.op].into_iter().chain(first.end).chain(then.end));
     let details = json!({ "holders": [holder(first), holder(then)] });
-    anomaly_of("two-holders", key, &message, &cited, details).blaming(then.by.op.index()).time_bound()
+    anomaly_of(TWO_HOLDERS, key, &message, &cited, details)
+        .blaming(then.by.op.index())
+        .marking(format!("{} still held it", who.asked(&first.by.op).client()))
+        .time_bound()
 }
 
 fn holder(holding: &Holding) -> Value {

@@ -1,18 +1,14 @@
 //! A log that is polled by offset: offsets keep their entries, and polls skip no acknowledged entry.
 //!
 //! `append` adds its argument and may return its offset; `poll` of an offset returns some entries from there on as
-//! `[[offset, entry], …]`. Offsets may have gaps, but they increase. For each key:
-//!
-//! - *offset-reused*: two answers show different entries at one offset;
-//! - *entry-skipped*: a poll skipped an offset whose append had been acknowledged before the poll began, and showed a
-//!   later one;
-//! - *poll-disordered*: the offsets of a poll do not increase, or begin before the requested one.
+//! `[[offset, entry], …]`. Offsets may have gaps, but they increase.
 //!
 //! Time O(n log n) in the entries shown, memory O(different offsets + gaps).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
@@ -20,7 +16,9 @@ use crate::About;
 use crate::format::{count, quoted};
 use crate::models::{Atom, items, whole_number};
 use crate::recall::{Keyed, OpRecord, anomaly_of};
+use crate::reported::Reported;
 use crate::streaming::{CheckState, Streaming, impl_checker};
+use crate::violations::marked;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
@@ -28,8 +26,29 @@ pub(crate) const ABOUT: About = About {
     about: "polls of a log by offset: offsets keep their entries, and no acknowledged entry is skipped",
 };
 
-/// The number of violations that get an anomaly; the rest are only counted.
-const REPORTED: usize = 50;
+const REUSED: &str = "offset-reused";
+const SKIPPED: &str = "entry-skipped";
+const DISORDERED: &str = "poll-disordered";
+
+const ONE_ENTRY: Rule = Rule {
+    sentence: "An offset always holds the same entry",
+    anomalies: &[REUSED],
+    cause: "two nodes assign offsets, or a new leader lacks the log's end",
+    evidence: "offset(s)",
+};
+const COMPLETE: Rule = Rule {
+    sentence: "A poll skips no acknowledged entry",
+    anomalies: &[SKIPPED],
+    cause: "a later entry is served before an earlier one has arrived",
+    evidence: "poll(s)",
+};
+const ORDERED: Rule = Rule {
+    sentence: "A poll returns growing offsets, from the requested one",
+    anomalies: &[DISORDERED],
+    cause: "entries are returned unsorted, or from the wrong offset",
+    evidence: "poll(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[ONE_ENTRY, COMPLETE, ORDERED]);
 
 /// Checks `append` and `poll` of logs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -132,14 +151,8 @@ impl Streaming for LogOffsets {
     }
 
     fn conclude(&self, work: CheckState<Keyed<Log>>) -> Finding {
-        let (mut found, mut anomalies) = (0, Vec::new());
+        let mut reported = Reported::default();
         let (mut polls, mut offsets) = (0, 0);
-        let mut report = |anomaly: Anomaly| {
-            found += 1;
-            if anomalies.len() < REPORTED {
-                anomalies.push(anomaly);
-            }
-        };
         for (key, mut log) in work.kept.sorted() {
             polls += log.polls;
             offsets += log.entries.len();
@@ -154,7 +167,8 @@ impl Streaming for LogOffsets {
                         work.who.asked(append).did("acknowledged", format!("append {}", entry(*offset))),
                         work.who.asked(poll).named_at("poll")
                     );
-                    report(anomaly("entry-skipped", key, &message, &[append, poll], *offset));
+                    let skipped = anomaly(SKIPPED, key, &message, &[append, poll], *offset);
+                    reported.note(SKIPPED, || skipped.marking(format!("skips offset {offset}")));
                 }
             }
             sorting::sort_by_key(&mut log.reused, |(offset, _, op)| (op.index(), *offset));
@@ -164,24 +178,32 @@ impl Streaming for LogOffsets {
                     |entry: &Atom, op| format!("{} for {}", quoted(entry), work.who.asked(op).client_at());
                 let message =
                     format!("offset {offset} holds {}, but {}.", shown(first, by), shown(other, op));
-                report(anomaly("offset-reused", key, &message, &[by, op], *offset));
+                let mark = format!("offset {offset} also holds {}", marked(*first));
+                reported.note(REUSED, || anomaly(REUSED, key, &message, &[by, op], *offset).marking(mark));
             }
             sorting::sort_by_number(&mut log.disordered, OpRecord::index);
             for poll in &log.disordered {
-                let message =
-                    work.who.asked(poll).did("answered", "poll") + " with offsets that do not grow.";
-                report(anomaly("poll-disordered", key, &message, &[poll], 0));
+                let message = work.who.asked(poll).did("answered", "poll")
+                    + " with offsets that do not grow from the requested one.";
+                reported.note(DISORDERED, || anomaly(DISORDERED, key, &message, &[poll], 0));
             }
         }
+        let found = reported.total();
         let checked = format!("{} showed {}", count(polls, "poll"), count(offsets, "offset"));
         let (verdict, summary) = match (found, polls) {
             (0, 0) => (Verdict::Vacuous, "no `poll` succeeded".to_owned()),
             (0, _) => (Verdict::Valid, checked),
             _ => (Verdict::Invalid, format!("{} ({checked})", count(found, "contradiction"))),
         };
-        let finding =
-            Finding::new(ABOUT.name, verdict, summary).with("polls", polls).with("offsets", offsets);
-        Finding { anomalies, ..finding }
+        let finding = Finding::new(ABOUT.name, verdict, summary)
+            .with("polls", polls)
+            .with("offsets", offsets)
+            .tested(&ORDERED, polls);
+        if reported.count(DISORDERED) > 0 {
+            // The entries of such polls were left out.
+            return reported.add_to(finding);
+        }
+        reported.add_to(finding.tested(&ONE_ENTRY, offsets).tested(&COMPLETE, polls))
     }
 }
 

@@ -1,16 +1,10 @@
 //! Agreement on a replicated log: every read is a prefix of every longer one.
 //!
-//! `append` adds its argument and may return a position, `read` returns the whole log of the node that was asked. For
-//! each key:
+//! `append` adds its argument and may return a position, `read` returns the whole log of the node that was asked.
+//! A node's log must not shrink even if the node restarts. An entry that occurs twice need not be at its position.
 //!
-//! - *fork*: two reads have different entries at one position;
-//! - *shrunk*: a read is shorter than one that the same node had answered before it began, even if the node restarted
-//!   in between;
-//! - *moved*: the order of entries in the log contradicts the positions returned by their appends, or two appends
-//!   returned the same position (entries that occur twice in the log are exempt from the former);
-//! - *unequal end*: among the reads of the phase `final-reads`, after healing and settling, the last one of a node is
-//!   shorter than that of another node. Keys are exempt if an append began or ended after that phase had begun. If all
-//!   missing entries are from appends of unknown outcome, the verdict is `unknown`.
+//! The ends of the logs are compared in the phase `final-reads`, except for keys on which an append began or ended after
+//! that phase had begun. If all missing entries are from appends of unknown outcome, the verdict is `unknown`.
 //!
 //! The checker keeps the longest log so far with the reads that first showed each part of it, and compares every read
 //! with it. Reads that agree with one log agree with one another, so this finds a fork if there is one. Time O(total
@@ -21,6 +15,7 @@ mod log;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
@@ -29,12 +24,40 @@ use crate::format::{count, listed, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses, anomaly_of, name_of};
 use crate::streaming::{CheckState, Streaming, impl_checker};
+use crate::violations::marked;
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "log-prefix", about: "reads of a replicated log agree, at every node and over time" };
+
+const AGREE: Rule = Rule {
+    sentence: "All reads of a log have the same entry at each position",
+    anomalies: &["log-fork"],
+    cause: "two leaders append, or a node serves uncommitted entries",
+    evidence: "read(s)",
+};
+const PLACED: Rule = Rule {
+    sentence: "An entry keeps the position that its append was given",
+    anomalies: &["entry-moved", "position-repeated"],
+    cause: "an append is acknowledged before a majority has it",
+    evidence: "positioned append(s)",
+};
+const GROWS: Rule = Rule {
+    sentence: "A node's log never gets shorter",
+    anomalies: &["log-shrunk"],
+    cause: "a node serves entries that it has not synced or committed",
+    evidence: "read(s)",
+};
+const SAME_END: Rule = Rule {
+    sentence: "After healing, every node has the whole log",
+    anomalies: &["unequal-end"],
+    cause: "a node never catches up on the entries that it missed",
+    evidence: "compared log(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[AGREE], optional: &[PLACED, GROWS, SAME_END] };
 
 /// The number of violations of one kind that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
@@ -81,6 +104,9 @@ impl Streaming for LogPrefix {
         for (key, mut log) in logs.sorted() {
             let key = key.as_ref();
             total.reads += log.reads.len();
+            total.reads_at_nodes +=
+                log.reads.iter().filter(|read| total.who.node_of(&read.0).is_some()).count();
+            total.placed += log.placed.len();
             total.longest = total.longest.max(log.entries.len());
             if log.reads.is_empty() {
                 total.unread.push(name_of(key, "log"));
@@ -130,6 +156,13 @@ impl Wrong {
     }
 }
 
+/// What an anomaly says.
+struct Description {
+    message: String,
+    mark: String,
+    details: Value,
+}
+
 /// The totals of all logs.
 #[derive(Default)]
 struct Total<'c> {
@@ -137,6 +170,10 @@ struct Total<'c> {
     who: Witnesses,
     phases: Phases,
     reads: usize,
+    /// The reads whose node is known.
+    reads_at_nodes: usize,
+    /// The appends that returned a position.
+    placed: usize,
     longest: usize,
     unread: Vec<String>,
     ends_compared: usize,
@@ -152,13 +189,13 @@ impl Total<'_> {
         wrong: Wrong,
         key: Option<&Key>,
         ops: &[OpRecord],
-        message: impl FnOnce(&Self) -> (String, Value),
+        describe: impl FnOnce(&Self) -> Description,
     ) {
         let found = self.found.entry(wrong).or_default();
         *found += 1;
         if *found <= REPORTED {
-            let (message, details) = message(self);
-            self.anomalies.push((wrong, anomaly_of(wrong.name(), key, &message, ops, details)));
+            let Description { message, mark, details } = describe(self);
+            self.anomalies.push((wrong, anomaly_of(wrong.name(), key, &message, ops, details).marking(mark)));
         }
     }
 
@@ -178,7 +215,8 @@ impl Total<'_> {
                 );
                 let details =
                     json!({ "position": at, "entries": [there, entry.to_string()], "reads": fork.reads });
-                (message, details)
+                let mark = format!("{} at position {at}, not {there}", marked(*entry));
+                Description { message, mark, details }
             });
         }
     }
@@ -209,7 +247,8 @@ impl Total<'_> {
                             then.did("answered", this.read),
                             first.at_time()
                         );
-                        (message, json!({ "was": was, "is": length }))
+                        let mark = format!("length {length}, after {was}");
+                        Description { message, mark, details: json!({ "was": was, "is": length }) }
                     });
                 }
             }
@@ -232,7 +271,8 @@ impl Total<'_> {
                         of(b, &then),
                         of(a, &first)
                     );
-                    (message, json!({ "position": position }))
+                    let mark = format!("{} has this position too", marked(a));
+                    Description { message, mark, details: json!({ "position": position }) }
                 });
             }
         }
@@ -262,7 +302,12 @@ impl Total<'_> {
                         other = quoted(other)
                     );
                     let entries = [other.to_string(), value.to_string()];
-                    (message, json!({ "entries": entries, "positions": [first, position] }))
+                    let mark = format!("has {} before {}", marked(value), marked(other));
+                    Description {
+                        message,
+                        mark,
+                        details: json!({ "entries": entries, "positions": [first, position] }),
+                    }
                 });
             }
             if before.is_none_or(|(there, _)| there < at) {
@@ -308,7 +353,8 @@ impl Total<'_> {
                     quoted(listed(&lacks, 5, ", ")),
                     longest.named(this.read)
                 );
-                (message, json!({ "lengths": [length, short] }))
+                let mark = format!("lacks {}", listed(&lacks, 1, ", "));
+                Description { message, mark, details: json!({ "lengths": [length, short] }) }
             });
         }
     }
@@ -344,6 +390,22 @@ impl Total<'_> {
             .with("final_ends_compared", self.ends_compared);
         for wrong in WRONGS {
             finding = finding.with(wrong.measurement(), self.found.get(&wrong).copied().unwrap_or(0));
+        }
+        if self.found.values().any(|found| *found > REPORTED) {
+            let counts = BTreeMap::from_iter(self.found.iter().map(|(wrong, found)| (wrong.name(), *found)));
+            finding = finding.with(COUNTS, json!(counts));
+        }
+        finding = finding.tested(&AGREE, self.reads);
+        // After a fork, positions and ends were compared with one branch only.
+        let has_one_log = !self.found.contains_key(&Wrong::Fork);
+        if self.placed > 0 && has_one_log {
+            finding = finding.tested(&PLACED, self.placed);
+        }
+        if self.ends_compared > 0 && self.late.is_empty() && has_one_log {
+            finding = finding.tested(&SAME_END, self.ends_compared);
+        }
+        if self.reads_at_nodes > 0 {
+            finding = finding.tested(&GROWS, self.reads_at_nodes);
         }
         finding.anomalies = self.anomalies.into_iter().map(|a| a.1).collect();
         finding

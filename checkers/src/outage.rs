@@ -14,6 +14,7 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::{TimeBound, finding_names};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
@@ -51,6 +52,14 @@ pub(crate) const ABOUT: About = About {
     name: finding_names::OUTAGE,
     about: "how long clients could not use the system, by fault; invalid beyond --max-outage",
 };
+
+const SHORT: Rule = Rule {
+    sentence: "No outage lasts longer than --max-outage",
+    anomalies: &["outage-too-long"],
+    cause: "a failure is detected late, or the election takes long",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules { checker: ABOUT.name, always: &[], optional: &[SHORT] };
 
 /// The number of bad operations cited for an outage.
 const CITED_MAX: usize = 3;
@@ -175,7 +184,10 @@ impl Intake for AvailabilityLog<'_> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        self.conclude()
+        let has_limit = self.limit_ms.is_some();
+        let operations = self.operations.len();
+        let finding = self.conclude();
+        if has_limit { finding.tested(&SHORT, operations) } else { finding }
     }
 }
 

@@ -4,6 +4,7 @@ use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 
+use ordeal_core::internal::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
@@ -193,8 +194,8 @@ pub(crate) struct Attempts {
     /// first to begin.
     pub(crate) best: OpRecord,
     best_kind: EventKind,
-    /// When the first one began, as a position.
-    pub(crate) first_call: u64,
+    /// The first to begin.
+    pub(crate) first: OpRecord,
     /// When the first one began that did not certainly fail.
     pub(crate) first_live_call: u64,
     /// How many may have taken effect.
@@ -209,7 +210,7 @@ impl Attempts {
         let mut attempts = Attempts {
             best: op,
             best_kind: EventKind::Fail,
-            first_call: op.call,
+            first: op,
             first_live_call: u64::MAX,
             live: 0,
             acknowledged: 0,
@@ -220,7 +221,9 @@ impl Attempts {
 
     /// Adds another attempt.
     pub(crate) fn add(&mut self, op: OpRecord, kind: EventKind) {
-        self.first_call = self.first_call.min(op.call);
+        if (op.call, op.index) < (self.first.call, self.first.index) {
+            self.first = op;
+        }
         if kind != EventKind::Fail {
             self.first_live_call = self.first_live_call.min(op.call);
             self.live = self.live.saturating_add(1);
@@ -236,6 +239,11 @@ impl Attempts {
         if rank(kind, &op) < rank(self.best_kind, &self.best) {
             (self.best, self.best_kind) = (op, kind);
         }
+    }
+
+    /// Whether the first to begin has certainly failed.
+    pub(crate) fn began_with_failure(&self) -> bool {
+        self.first.call < self.first_live_call
     }
 
     /// The first acknowledged one to end.
@@ -354,9 +362,10 @@ impl MalformedOps {
 
     /// The finding on the other operations if it is a violation, or if none was skipped; otherwise `unknown`.
     pub(crate) fn qualify(&self, finding: Finding) -> Finding {
-        match finding.verdict {
-            ordeal_core::Verdict::Invalid => finding,
-            _ => self.finding(&finding.checker).unwrap_or(finding),
+        match (self.finding(&finding.checker), finding.verdict) {
+            (None, _) => finding,
+            (Some(unknown), ordeal_core::Verdict::Invalid) => finding.with(INCOMPLETE, unknown.summary),
+            (Some(unknown), _) => unknown,
         }
     }
 

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::finding_names;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline, Verdict};
 use serde_json::json;
 
@@ -20,6 +21,15 @@ mod throughput;
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: finding_names::RECOVERY, about: "every node became ready again after healing" };
+
+/// Only the judge of a whole run reports these anomalies.
+const RECOVERS: Rule = Rule {
+    sentence: "After healing, every node serves requests again",
+    anomalies: &["unusable-node", "unusable-system"],
+    cause: "a node cannot start from its files, or never reconnects",
+    evidence: "fault(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[RECOVERS]);
 
 /// Checks that every node became ready again.
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,7 +66,8 @@ impl Intake for RecoveryLog {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let throughput = Throughput::of(&Timeline::of(&self.events), &self.ok_ns.ranked());
+        let timeline = Timeline::of(&self.events);
+        let throughput = Throughput::of(&timeline, &self.ok_ns.ranked());
         let mut late: BTreeMap<String, Option<u64>> = BTreeMap::new();
         for event in &self.events {
             if let Some(HarnessEvent::NodeNotReady { node, after_ms }) = HarnessEvent::of(event) {
@@ -79,7 +90,12 @@ impl Intake for RecoveryLog {
         };
         let nodes: Vec<String> = late.into_keys().collect();
         let back_ms: Vec<f64> = throughput.back_ns.iter().map(|&ns| ms(ns)).collect();
-        Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary);
+        let faults = timeline.faults.iter().filter(|fault| !fault.failed).count();
+        if faults > 0 {
+            finding = finding.tested(&RECOVERS, faults);
+        }
+        finding
             .with("nodes_not_ready", json!(nodes))
             .with("throughput_back_ms", json!(back_ms))
             .with("throughput_not_back_in_10_s", json!(throughput.not_back))

@@ -11,6 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 
@@ -20,7 +21,7 @@ use crate::models::Atom;
 use crate::phases::FINAL_READS;
 use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on};
+use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on, with_failed_writes};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
@@ -34,6 +35,34 @@ pub(crate) const ABOUT_LAST: About = About {
     name: "set-final",
     about: "the last read contains every acknowledged element, and none that was never added",
 };
+
+pub(crate) const LOST: Rule = Rule {
+    sentence: "An element that was added is never lost",
+    anomalies: &["lost-element"],
+    cause: "a write is acknowledged before it is synced and replicated",
+    evidence: "acknowledged element(s)",
+};
+pub(crate) const FAILED: Rule = Rule {
+    sentence: "An addition that failed has no effect",
+    anomalies: &["resurrected-element"],
+    cause: "a write that may still succeed is reported as a definite failure",
+    evidence: "failed addition(s)",
+};
+pub(crate) const UNEXPECTED: Rule = Rule {
+    sentence: "A read shows only elements that were added",
+    anomalies: &["unexpected-element"],
+    cause: "keys are mixed up, or damaged data is accepted",
+    evidence: "read(s)",
+};
+pub(crate) const DUPLICATE: Rule = Rule {
+    sentence: "A read shows each element once",
+    anomalies: &["duplicate-element"],
+    cause: "a retry or a replayed log adds the element again",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[LOST, FAILED, UNEXPECTED, DUPLICATE]);
+pub(crate) const RULES_LAST: CheckerRules =
+    CheckerRules::new(ABOUT_LAST.name, &[LOST, FAILED, UNEXPECTED, DUPLICATE]);
 
 /// Checks the final reads of sets.
 #[derive(Clone, Debug)]
@@ -71,7 +100,7 @@ impl SetDurability {
 
     /// Describes a flawed element, given the final reads that show the flaw.
     fn says(&self, who: &Witnesses, wrong: Wrong, element: Atom, set: &Set, reads: &[OpRecord]) -> String {
-        let add = set.adds.get(&element).map(|adds| who.asked(&adds.best));
+        let add = set.adds.get(&element).map(|adds| who.asked(wrong.attempt(adds)));
         let read = who.asked(&reads[0]);
         let (added, final_read) =
             (format!("{} {element}", self.add), format!("the final {}", read.named_at(&self.read)));
@@ -199,6 +228,8 @@ impl Set {
 #[derive(Default)]
 struct Total {
     acknowledged: usize,
+    /// Elements of sets with a final read whose first addition failed.
+    failed: usize,
     reads: usize,
     unread: Vec<String>,
     violations: Violations,
@@ -210,13 +241,15 @@ impl Total {
         self.reads += set.reads.len();
         if set.reads.is_empty() {
             self.unread.push(name_of(key, "set"));
+        } else {
+            self.failed += set.adds.values().filter(|adds| adds.began_with_failure()).count();
         }
         let faults: Vec<_> = set.faults().into_iter().collect();
         for found in faults.chunk_by(|a, b| a.0.0 == b.0.0) {
             let ((wrong, element), reads) = &found[0];
             let flaw = |((_, element), reads): &((Wrong, Atom), Vec<OpRecord>)| {
-                let add = set.adds.get(element).map(|adds| adds.best);
-                Flaw { value: *element, ops: add.into_iter().chain(reads.iter().copied()).collect() }
+                let add = set.adds.get(element).map(|adds| wrong.attempt(adds));
+                Flaw { value: *element, ops: add.into_iter().chain(reads.first()).copied().collect() }
             };
             let flaws: Vec<Flaw> = found.iter().take(LISTED).map(flaw).collect();
             let says = checker.says(who, *wrong, *element, set, reads);
@@ -249,7 +282,14 @@ impl Total {
         let finding = Finding::new(checker.about().name, verdict, summary)
             .with("elements_acknowledged", self.acknowledged)
             .with("final_reads", self.reads)
-            .with("keys_without_final_read", self.unread.len());
+            .with("keys_without_final_read", self.unread.len())
+            .tested(&UNEXPECTED, self.reads)
+            .tested(&DUPLICATE, self.reads);
+        let finding = match self.unread.first() {
+            Some(set) => finding.not_tested(&LOST, &format!("no final read succeeded of {set}")),
+            None => finding.tested(&LOST, self.acknowledged),
+        };
+        let finding = with_failed_writes(finding, &FAILED, self.failed);
         self.violations.add_to(finding, "element")
     }
 }

@@ -29,20 +29,31 @@ mod promises;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::About;
 use crate::format::{count, listed, quoted};
 use crate::models::{Atom, items};
 use crate::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
+use crate::set_durability::{DUPLICATE, FAILED, LOST, UNEXPECTED};
 use crate::streaming::{CheckState, Streaming, impl_checker};
-use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on};
+use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on, with_failed_writes};
 use fate::{Fate, Set, Sight};
 pub use promises::{SetPromises, SetReads};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "set-full", about: "the fate of every element of a set over time: stable, stale, lost" };
+
+const STALE: Rule = Rule {
+    sentence: "A read shows every element that was added before it began",
+    anomalies: &["stale-element"],
+    cause: "a node answers from a copy that lacks an acknowledged write",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[LOST, FAILED, UNEXPECTED, DUPLICATE], optional: &[STALE] };
 
 /// Ends the sentence about a lost element that only reads have shown.
 const NEVER_ACKNOWLEDGED: &str =
@@ -147,7 +158,7 @@ impl Streaming for SetFull {
         for (key, set) in work.kept.by_key.sorted() {
             total.add(self, &work.who, &work.phases, key.as_ref(), &set);
         }
-        total.conclude()
+        total.conclude(self.promises)
     }
 }
 
@@ -157,6 +168,8 @@ struct Total {
     reads: usize,
     attempted: usize,
     acknowledged: usize,
+    /// Elements of sets that were read whose first addition failed.
+    failed: usize,
     stable: usize,
     never_read: usize,
     /// Elements that are lost or late.
@@ -182,6 +195,7 @@ impl Total {
         for (at, adds) in set.adds.iter().enumerate() {
             self.attempted += usize::from(adds.is_some());
             acknowledged += usize::from(adds.is_some_and(|a| a.acknowledged > 0));
+            self.failed += usize::from(!set.reads.is_empty() && adds.is_some_and(|a| a.began_with_failure()));
             let fate = sight.fate(at);
             seen += usize::from(matches!(fate, Fate::Stable | Fate::Late { .. } | Fate::Stale { .. }));
             self.late += usize::from(matches!(fate, Fate::Late { .. }));
@@ -228,7 +242,20 @@ impl Total {
         }
     }
 
-    fn conclude(self) -> Finding {
+    fn with_evidence(&self, finding: Finding, promises: SetPromises) -> Finding {
+        let mut finding = finding.tested(&UNEXPECTED, self.reads).tested(&DUPLICATE, self.reads);
+        if promises.reads != SetReads::Stale && self.violations.of(Wrong::Lost) == 0 {
+            finding = finding.tested(&STALE, self.reads);
+        }
+        let finding = match self.unread.first() {
+            Some(set) => finding.not_tested(&LOST, &format!("no read succeeded of {set}")),
+            None if self.missing > 0 => finding.not_tested(&LOST, "no final read tells lost from late"),
+            None => finding.tested(&LOST, self.acknowledged),
+        };
+        with_failed_writes(finding, &FAILED, self.failed)
+    }
+
+    fn conclude(self, promises: SetPromises) -> Finding {
         let stale = self.late + self.violations.of(Wrong::Stale);
         let checked =
             format!("{} acknowledged, {}", count(self.acknowledged, "element"), count(self.reads, "read"));
@@ -262,6 +289,7 @@ impl Total {
             .with("elements_stable", self.stable)
             .with("elements_never_read", self.never_read)
             .with("stale_elements", stale);
+        let finding = self.with_evidence(finding, promises);
         let finding = with_quantiles(finding, "stable_latency", self.stable_ns);
         let mut finding = with_quantiles(finding, "lost_latency", self.lost_ns);
         let latency = |quantile| finding.measurements.get(&format!("stable_latency_ms_{quantile}"))?.as_f64();
@@ -279,7 +307,7 @@ impl SetFull {
     /// Describes the flaw of an element.
     fn says(&self, who: &Witnesses, sight: &Sight<'_>, wrong: Wrong, number: u32) -> String {
         let element = sight.set.names[number as usize];
-        let add = sight.set.adds[number as usize].as_ref().map(|adds| &adds.best);
+        let add = sight.set.adds[number as usize].as_ref().map(|adds| wrong.attempt(adds));
         let added = format!("{} {element}", self.add);
         let read = |op: &OpRecord| who.asked(op).named_at(&self.read);
         let known_by = |known: &OpRecord| match add.filter(|add| add.index() == known.index()) {
@@ -320,7 +348,7 @@ impl SetFull {
 /// The operations that show the flaw of an element.
 fn flaw(sight: &Sight<'_>, wrong: Wrong, number: u32) -> Flaw {
     let adds = &sight.set.adds[number as usize];
-    let mut ops: Vec<OpRecord> = adds.iter().map(|adds| adds.best).collect();
+    let mut ops: Vec<OpRecord> = adds.iter().map(|adds| *wrong.attempt(adds)).collect();
     match (wrong, sight.fate(number as usize)) {
         (Wrong::Duplicate, _) => {
             let shown = sight.set.duplicated.get(&number).and_then(|(_, at)| sight.read(*at));

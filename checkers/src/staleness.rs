@@ -19,11 +19,13 @@ mod accesses;
 mod reads;
 mod register;
 mod report;
+mod rules;
 #[cfg(test)]
 mod tests;
 mod versions;
 mod zones;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation};
 use serde_json::Value;
 
@@ -34,6 +36,7 @@ use crate::streaming::{CheckState, Streaming, start};
 use accesses::{Access, Register};
 use ordeal_core::sorting::sort_by_number;
 use report::{Bounds, Report};
+use rules::{FAILED, IN_TIME, IN_VERSIONS, ONE_VALUE, WRITTEN};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
@@ -44,6 +47,11 @@ pub(crate) const ABOUT_VERSIONED: About = About {
     name: "versioned-staleness",
     about: "how stale reads of registers are that return [version, value]",
 };
+
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[WRITTEN, FAILED], optional: &[IN_VERSIONS, IN_TIME] };
+pub(crate) const RULES_VERSIONED: CheckerRules =
+    CheckerRules { checker: ABOUT_VERSIONED.name, always: &[ONE_VALUE], optional: &[IN_VERSIONS, IN_TIME] };
 
 /// Measures the staleness of reads, and checks it against bounds if there are any.
 #[derive(Clone, Debug, Default)]
@@ -172,12 +180,13 @@ impl Streaming for Staleness {
             sort_by_number(&mut register.writes, |write| write.op.index());
             sort_by_number(&mut register.reads, |read| read.op.index());
             report.writes += register.writes.iter().filter(|w| !w.failed).count();
+            report.failed_writes += register.writes.iter().filter(|w| w.failed).count();
             report.reads += register.reads.len();
             match self.versioned {
                 true => versions::check(key.as_ref(), &register, &mut report),
                 false => register::check(key.as_ref(), &register, Atom::from(&self.initial), &mut report),
             }
         }
-        report.conclude()
+        report.conclude(self.versioned)
     }
 }

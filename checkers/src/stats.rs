@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::finding_names;
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{
     CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
 };
@@ -22,6 +23,8 @@ pub(crate) const ABOUT: About = About {
     name: finding_names::STATS,
     about: "success rates, latencies and the most frequent errors; vacuous where nothing succeeded",
 };
+
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[]);
 
 /// The number of different errors listed.
 const ERRORS: usize = 10;

@@ -2,6 +2,7 @@
 //!
 //! Such a checker implements [`Streaming`], and [`start`] makes its [`Intake`], from which [`Checker::check`] follows.
 
+use ordeal_core::internal::rules::INCOMPLETE;
 use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, Intake, Operation, Phases, Verdict};
 
 use crate::recall::{MalformedOps, Witnesses};
@@ -85,7 +86,11 @@ impl<C: Streaming> Intake for Check<'_, C> {
             Some(unknown) if work.malformed.may_explain => unknown,
             Some(unknown) => {
                 let finding = checker.conclude(work);
-                if finding.verdict == Verdict::Invalid { finding } else { unknown }
+                if finding.verdict == Verdict::Invalid {
+                    finding.with(INCOMPLETE, unknown.summary)
+                } else {
+                    unknown
+                }
             }
             None => checker.conclude(work),
         }

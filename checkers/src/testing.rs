@@ -2,12 +2,14 @@
 
 mod histories;
 mod reference;
+mod rules;
 
 use ordeal_core::{Answer, Model, Operation, Rng, Timed};
 
 use crate::verify::{Proof, verify};
 pub(crate) use histories::{event, numbered, record, text};
 pub(crate) use reference::{Bare, brute_force};
+pub(crate) use rules::assert_has_rules;
 
 /// Random times of `n` calls, sorted by begin time, all distinct, with at most `width` calls at once. With probability
 /// `p_open` a call's end is unknown.

@@ -19,9 +19,12 @@
 //!
 //! Time O(operations), memory O(values).
 
+mod standstill;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS};
 use ordeal_core::{Event, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 
@@ -31,12 +34,40 @@ use crate::format::{count, listed, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of, no_array};
 use crate::streaming::{CheckState, Streaming, impl_checker};
-use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong};
+use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, marked, with_failed_writes};
 use ordeal_core::sorting::sort_by_numbers;
+use standstill::Progress;
 
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "total-queue", about: "everything put into a queue comes out, and nothing else" };
+
+const LOST: Rule = Rule {
+    sentence: "Every acknowledged value is delivered",
+    anomalies: &["lost-value"],
+    cause: "a value is not synced and replicated, or a consumer has stopped",
+    evidence: "acknowledged value(s)",
+};
+const FAILED: Rule = Rule {
+    sentence: "An enqueue that failed has no effect",
+    anomalies: &["resurrected-value"],
+    cause: "a write that may still succeed is reported as a definite failure",
+    evidence: "failed enqueue(s)",
+};
+const UNEXPECTED: Rule = Rule {
+    sentence: "Only values that were enqueued are delivered",
+    anomalies: &["unexpected-value"],
+    cause: "queues are mixed up, or damaged data is accepted",
+    evidence: "delivered value(s)",
+};
+const DUPLICATE: Rule = Rule {
+    sentence: "No value is delivered more often than promised",
+    anomalies: &["duplicate-value"],
+    cause: "a retry enqueues it again, or its removal is not durable",
+    evidence: "delivered value(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[LOST, FAILED, UNEXPECTED], optional: &[DUPLICATE] };
 
 /// Checks that queues lose nothing and invent nothing.
 #[derive(Clone, Debug)]
@@ -90,6 +121,7 @@ pub fn with_explained_repeats(checker: TotalQueue) -> TotalQueue {
 pub(crate) struct Queues {
     queues: Keyed<Queue>,
     disturbances: Disturbances,
+    progress: Progress,
 }
 
 /// One queue.
@@ -164,6 +196,17 @@ impl Queue {
         })
     }
 
+    fn note_progress(&self, progress: &mut Progress) {
+        self.again.iter().for_each(|(_, op)| progress.delivered(op));
+        for content in &self.values {
+            match (&content.out, content.enqueued.as_ref().and_then(Attempts::first_acknowledged)) {
+                (Some(out), _) => progress.delivered(out),
+                (None, Some(enqueue)) => progress.undelivered(enqueue),
+                (None, None) => {}
+            }
+        }
+    }
+
     fn empty(&mut self, op: OpRecord) {
         if self.emptied.is_none_or(|last| (last.call, last.index()) < (op.call, op.index())) {
             self.emptied = Some(op);
@@ -182,6 +225,7 @@ impl Streaming for TotalQueue {
         if self.repeats_need_cause {
             work.kept.disturbances.take(op);
         }
+        work.kept.progress.take(op);
         let f = op.f();
         if f == self.enqueue {
             let seen = work.who.remember(op);
@@ -218,6 +262,7 @@ impl Streaming for TotalQueue {
     fn conclude(&self, work: CheckState<Queues>) -> Finding {
         let mut total = Total::default();
         let explains = work.kept.disturbances.explains();
+        let mut progress = work.kept.progress;
         for (key, mut queue) in work.kept.queues.sorted() {
             sort_by_numbers(&mut queue.again, |(number, op)| (u64::from(*number), op.index()));
             let may_repeat = |number| {
@@ -225,8 +270,13 @@ impl Streaming for TotalQueue {
                 !self.exactly_once && (!self.repeats_need_cause || is_explained())
             };
             total.add(self, &work.who, key.as_ref(), &queue, may_repeat);
+            queue.note_progress(&mut progress);
         }
-        total.conclude()
+        let finding = total.conclude(self);
+        match progress.standstill() {
+            Some(phrase) if finding.verdict == Verdict::Invalid => finding.with(STANDSTILLS, vec![phrase]),
+            _ => finding,
+        }
     }
 }
 
@@ -236,6 +286,8 @@ struct Total {
     attempted: u64,
     acknowledged: u64,
     came_out: u64,
+    /// Values whose first enqueue failed.
+    failed: usize,
     recovered: usize,
     left: usize,
     open_dequeues: usize,
@@ -276,6 +328,7 @@ impl Total {
             let acks = content.enqueued.map_or(0, |e| e.acknowledged);
             acknowledged += u64::from(acks);
             self.attempted += u64::from(content.live());
+            self.failed += usize::from(content.enqueued.is_some_and(|e| e.began_with_failure()));
             self.came_out += u64::from(content.times_out);
             self.recovered += usize::from(acks == 0 && content.live() > 0 && content.times_out > 0);
             if content.times_out < acks {
@@ -314,6 +367,13 @@ impl Total {
                 let says = checker.says(who, queue, wrong, values[0]);
                 let fault = Fault { key, wrong, noun: "value" };
                 let mut anomaly = fault.anomaly(&flaws, values.len(), &says);
+                let value = marked(flaws[0].value);
+                anomaly = match wrong {
+                    Wrong::Lost => anomaly.marking(format!("nobody ever got {value}")),
+                    Wrong::Duplicate if checker.exactly_once => anomaly.marking(format!("{value} again")),
+                    Wrong::Duplicate => anomaly.marking(format!("{value} again; no fault explains it")),
+                    Wrong::Resurrected | Wrong::Unexpected | Wrong::Stale => anomaly,
+                };
                 if wrong == Wrong::Lost && !queue.open_dequeues.is_empty() {
                     let open = count(queue.open_dequeues.len(), "dequeue");
                     anomaly.message += &format!(
@@ -328,7 +388,22 @@ impl Total {
         }
     }
 
-    fn conclude(self) -> Finding {
+    fn with_evidence(&self, finding: Finding, checker: &TotalQueue) -> Finding {
+        let mut finding = finding.tested(&UNEXPECTED, self.came_out as usize);
+        if checker.exactly_once || checker.repeats_need_cause {
+            finding = finding.tested(&DUPLICATE, self.came_out as usize);
+        }
+        let finding = match (self.undrained.first(), self.undecided.first()) {
+            (Some(queue), _) => finding.not_tested(&LOST, &format!("{queue} was never seen empty")),
+            (_, Some(values)) => {
+                finding.not_tested(&LOST, &format!("a drain of unknown outcome may have taken {values}"))
+            }
+            (None, None) => finding.tested(&LOST, (self.acknowledged as usize).saturating_sub(self.left)),
+        };
+        with_failed_writes(finding, &FAILED, self.failed)
+    }
+
+    fn conclude(self, checker: &TotalQueue) -> Finding {
         let checked = format!(
             "{} acknowledged, {} taken out",
             count(self.acknowledged as usize, "value"),
@@ -366,6 +441,7 @@ impl Total {
             .with("values_taken_without_answer", self.unanswered)
             .with("dequeues_of_unknown_outcome", self.open_dequeues)
             .with("drains_of_unknown_outcome", self.open_drains);
+        let finding = self.with_evidence(finding, checker);
         self.violations.add_to(finding, "value")
     }
 }
@@ -374,7 +450,7 @@ impl TotalQueue {
     /// Describes the flaw of a value.
     fn says(&self, who: &Witnesses, queue: &Queue, wrong: Wrong, number: u32) -> String {
         let Content { value, enqueued, out, times_out } = &queue.values[number as usize];
-        let put_in = enqueued.as_ref().map(|attempts| who.asked(&attempts.best));
+        let put_in = enqueued.as_ref().map(|attempts| who.asked(wrong.attempt(attempts)));
         let enqueue = format!("{} {value}", self.enqueue);
         let out = out.as_ref().map(|out| who.asked(out));
         let taken = || {
@@ -391,19 +467,28 @@ impl TotalQueue {
                 format!("{}, though {} had certainly failed", taken(), put_in.named(enqueue))
             }
             (Wrong::Duplicate, Some(_)) => format!(
-                "{}, as it was {times_out} times, though it can have been put in only {} times",
+                "{}, and it came out {} in all, though it can have been put in only {}",
                 taken(),
-                queue.values[number as usize].live(),
+                times(*times_out),
+                times(queue.values[number as usize].live()),
             ),
             _ => format!("{}, which nobody had begun to put in", taken()),
         }
     }
 }
 
+fn times(n: u32) -> String {
+    match n {
+        1 => "once".to_owned(),
+        2 => "twice".to_owned(),
+        _ => format!("{n} times"),
+    }
+}
+
 /// The operations that show the flaw of a value.
 fn flaw(queue: &Queue, wrong: Wrong, number: u32) -> Flaw {
     let content = &queue.values[number as usize];
-    let mut ops: Vec<OpRecord> = content.enqueued.iter().map(|attempts| attempts.best).collect();
+    let mut ops: Vec<OpRecord> = content.enqueued.iter().map(|attempts| *wrong.attempt(attempts)).collect();
     ops.extend(content.out);
     match wrong {
         Wrong::Lost => ops.extend(queue.emptied),

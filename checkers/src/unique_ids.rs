@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 
@@ -13,11 +14,19 @@ use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::recall::{AtomMap, Keyed, OpRecord, Witnesses};
 use crate::streaming::{CheckState, Streaming, impl_checker};
-use crate::violations::{Fault, Flaw, LISTED, Wrong};
+use crate::violations::{Fault, Flaw, LISTED, Wrong, marked};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "unique-ids", about: "no identifier is handed out twice" };
+
+const UNIQUE: Rule = Rule {
+    sentence: "No identifier is handed out twice",
+    anomalies: &["duplicate-identifier"],
+    cause: "a restart resets the counter, or two nodes share a range",
+    evidence: "identifier(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[UNIQUE]);
 
 /// Checks that identifiers are unique.
 #[derive(Clone, Debug)]
@@ -95,6 +104,7 @@ impl Streaming for UniqueIds {
         };
         let bound = |id: Option<Atom>| id.map_or(Value::Null, |id| Value::String(id.to_string()));
         let finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&UNIQUE, answers)
             .with("identifiers_asked_for", asked)
             .with("identifiers", answers)
             .with("duplicate_identifiers", duplicated)
@@ -127,5 +137,6 @@ fn repeated(who: &Witnesses, generate: &str, key: Option<&Key>, ids: Ids) -> (us
         who.asked(one).named_at(generate),
     );
     let fault = Fault { key, wrong: Wrong::Duplicate, noun: "identifier" };
-    (repeats.len(), Some(fault.anomaly(&flaws, repeats.len(), &says)))
+    let anomaly = fault.anomaly(&flaws, repeats.len(), &says);
+    (repeats.len(), Some(anomaly.marking(format!("{} again", marked(flaws[0].value)))))
 }

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::rules::{Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
-use crate::format::{listed, of_key};
+use crate::format::{cut, listed, of_key};
 use crate::models::Atom;
 use crate::recall::{Attempts, OpRecord, Witnesses, blaming_last, distinct};
 use ordeal_core::sorting::sort_by_number;
@@ -14,6 +15,8 @@ use ordeal_core::sorting::sort_by_number;
 pub(crate) const LISTED: usize = 50;
 /// The number of values that a message names besides the first.
 const IN_MESSAGE: usize = 10;
+/// The most characters of a value in a mark.
+const MARKED_CHARS: usize = 24;
 
 /// What can be wrong with a value, most severe first. With the noun it names the anomaly, e.g. `lost-element`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,8 +35,24 @@ impl Wrong {
     pub(crate) fn shown(op: &OpRecord, adds: Option<&Attempts>) -> Option<Wrong> {
         match adds {
             Some(adds) if adds.first_live_call < op.ret => None,
-            Some(adds) if adds.first_call < op.ret => Some(Wrong::Resurrected),
+            Some(adds) if adds.first.call < op.ret => Some(Wrong::Resurrected),
             _ => Some(Wrong::Unexpected),
+        }
+    }
+
+    /// The attempt to cite for this flaw. A value that was shown too early may have been added later.
+    pub(crate) fn attempt(self, adds: &Attempts) -> &OpRecord {
+        if self == Wrong::Resurrected { &adds.first } else { &adds.best }
+    }
+
+    /// What is wrong with an answer that has this flaw.
+    fn mark(self, value: Atom) -> String {
+        let value = marked(value);
+        match self {
+            Wrong::Lost | Wrong::Stale => format!("lacks {value}"),
+            Wrong::Resurrected => format!("has {value}, whose write failed"),
+            Wrong::Unexpected => format!("nobody had sent {value}"),
+            Wrong::Duplicate => format!("has {value} more than once"),
         }
     }
 
@@ -50,6 +69,19 @@ impl Wrong {
             Wrong::Duplicate => "duplicate",
             Wrong::Stale => "stale",
         }
+    }
+}
+
+/// A value as a mark names it.
+pub(crate) fn marked(value: Atom) -> String {
+    cut(&value.to_string(), MARKED_CHARS).into_owned()
+}
+
+/// Records the evidence for a rule that only failed writes can break.
+pub(crate) fn with_failed_writes(finding: Finding, rule: &Rule, failed: usize) -> Finding {
+    match failed {
+        0 => finding.not_tested(rule, "no write failed; faults such as kills and partitions make some fail"),
+        _ => finding.tested(rule, failed),
     }
 }
 
@@ -94,7 +126,10 @@ impl Fault<'_> {
             events: distinct(flaws.iter().take(LISTED).flat_map(cited)),
             details: json!({ "total": total, format!("{}s", self.noun): values }),
         };
-        blaming_last(anomaly, flaws.first().map_or(&[][..], |flaw| &flaw.ops))
+        match flaws.first() {
+            Some(first) => blaming_last(anomaly, &first.ops).marking(self.wrong.mark(first.value)),
+            None => anomaly,
+        }
     }
 }
 

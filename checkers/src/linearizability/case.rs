@@ -5,6 +5,7 @@ use ordeal_core::Key;
 use super::cause::Cause;
 use super::cite::{Citations, Cite};
 use super::decide::Violation;
+use super::suspects::Suspects;
 use super::taken::Subject;
 use super::trial::Change;
 use super::variants::{Source, Variants};
@@ -19,6 +20,7 @@ pub(super) struct Case<'a> {
     pub(super) subject: &'a Subject<'a>,
     pub(super) variants: &'a dyn Variants,
     pub(super) citations: &'a Citations,
+    pub(super) suspects: &'a Suspects,
     /// States are as the object [keeps](super::object::Object::kept) them.
     pub(super) violation: &'a Violation<u32>,
     pub(super) cause: &'a Cause<'a>,

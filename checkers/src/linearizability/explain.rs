@@ -1,19 +1,20 @@
 //! Describes a violation in words and as data.
 
 use ordeal_core::Anomaly;
+use ordeal_core::internal::rules::Marked;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};
-use super::headline::{headline, story};
+use super::headline::{headline, shown, story};
+use super::mark::mark;
 use super::object::States;
+use super::refused::refused_write;
+use super::rules::NAME;
 use super::trial::Change;
 use super::verify::{Gone, gone};
 use crate::format::{listed, of_key};
 use crate::models::members::change;
 use crate::recall::distinct;
-
-/// The name of the anomaly.
-pub(super) const NAME: &str = "nonlinearizable";
 
 /// The number of operations of the core that a message lists.
 const IN_MESSAGE: usize = 6;
@@ -156,7 +157,7 @@ impl Case<'_> {
     }
 
     /// The indices of the events that the anomaly cites.
-    fn events(&self, gone: Option<&Gone>) -> Vec<u64> {
+    fn events(&self, change: Option<&Change<'_>>, gone: Option<&Gone>) -> Vec<u64> {
         let failing = [self.violation.failing, self.cause.witness, self.cause.wrong_answer];
         let cited = match (self.core(), gone) {
             (Some(core), _) => core.to_vec(),
@@ -170,7 +171,7 @@ impl Case<'_> {
             cited.push(0);
         }
         let mut events = Vec::new();
-        if let Some(change) = self.cause.story.first() {
+        if let Some(change) = change {
             events.extend(self.citations.events(self.changed(change).0));
             if let Change::Twice(_, Some(resent)) = change {
                 events.push(resent.index);
@@ -195,12 +196,19 @@ impl Case<'_> {
                  never",
             })
         });
-        let (lead, blamed) = headline(self, gone);
-        let anomaly = Anomaly {
+        let shown = shown(self, gone);
+        let blamed = shown.map(|shown| self.cause.wrong_answer.unwrap_or(shown));
+        let refused = match self.cause.story[..] {
+            [] => shown.and_then(|shown| refused_write(self, shown)).map(Change::Despite),
+            _ => None,
+        };
+        let change = self.cause.story.first().or(refused.as_ref());
+        let lead = headline(self, shown, change, gone);
+        let mut anomaly = Anomaly {
             name: NAME.to_owned(),
             message: self.message(&lead, blamed, gone),
             key: self.key.cloned(),
-            events: self.events(gone),
+            events: self.events(change, gone),
             details: json!({
                 "cannot_be_placed": violation.failing.map(|at| self.datum(at)),
                 "possible_states": self.states(),
@@ -212,8 +220,15 @@ impl Case<'_> {
                 "legal_with": Value::from_iter(self.cause.story.iter().map(|change| self.change(change))),
             }),
         };
-        match blamed {
-            Some(at) => anomaly.blaming(self.cite(at).index()),
+        if let Some(refused) = &refused {
+            anomaly.details["failed_write"] = self.change(refused);
+        }
+        let Some(blamed) = blamed else { return anomaly };
+        let anomaly = anomaly.blaming(self.cite(blamed).index());
+        // A change explains the answer that shows the violation, and no other.
+        let change = if shown == Some(blamed) { change } else { None };
+        match mark(self, blamed, change) {
+            Some(mark) => anomaly.marking(mark),
             None => anomaly,
         }
     }

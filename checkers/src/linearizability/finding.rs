@@ -3,6 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::rules::Evidence;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, Verdict};
 use serde_json::{Value, json};
@@ -13,14 +14,15 @@ use super::cause::{self, Cause};
 use super::cite::Cite;
 use super::decide::{Found, Gap, Monitor, Ruling, explain};
 use super::object::Object;
+use super::rules::ONE_ORDER;
 use super::taken::{Subject, Taken};
 use super::variants::Variants;
-use super::work::{Plan, check_all};
+use super::work::{Plan, check_all, check_skipped};
 use crate::format::{count, listed, of_key};
 
 /// The number of violating objects that are shrunk and explained in full.
 const EXPLAINED: usize = 5;
-/// The number of violating objects that get an anomaly; the rest are only counted.
+/// The number of violating objects that get an anomaly if all are checked; the rest are only counted.
 const REPORTED: usize = 50;
 
 /// Settings that do not depend on the model.
@@ -62,7 +64,9 @@ pub(super) fn report(
         memory_bytes: settings.budget.memory_bytes,
         all: settings.all,
     };
-    let found = check_all(&objects, plan);
+    let mut found = check_all(&objects, plan);
+    let time = Duration::from_millis(settings.budget.shrink_ms / 2);
+    check_skipped(&objects, plan, time, &mut found);
     Results { model, settings, taken, subjects, found: &found }.conclude(variants)
 }
 
@@ -94,6 +98,7 @@ impl Results<'_> {
         let found_by = |outcome| found.iter().flatten().filter(|f| f.monitor == outcome).count();
         let rejected = found_by(Monitor::Rejected);
         let mut finding = Finding::new(name(self.model), verdict, summary)
+            .tested(&ONE_ORDER, operations)
             .with("operations", operations)
             .with("operations_ok", taken.ok)
             .with("keys", taken.keys.len())
@@ -151,7 +156,8 @@ impl Results<'_> {
         };
         let mut violating = violating.to_vec();
         sort_by_number(&mut violating, |&at| self.evident_at(at).unwrap_or(u64::MAX));
-        for (nth, &at) in violating.iter().take(REPORTED).enumerate() {
+        let reported = if self.settings.all { REPORTED } else { 1 };
+        for (nth, &at) in violating.iter().take(reported).enumerate() {
             let subject = &self.subjects[at];
             let Some(Ok(Ruling::Illegal { core, refutation })) = self.found[at].as_ref().map(|f| &f.result)
             else {
@@ -177,7 +183,9 @@ impl Results<'_> {
             violation.core = violation.core.or_else(|| core.clone());
             let key = self.taken.keys[subject.key as usize].as_ref();
             let citations = &self.taken.citations;
-            let case = Case { key, subject, variants, citations, violation: &violation, cause: &cause };
+            let suspects = &self.taken.suspects;
+            let case =
+                Case { key, subject, variants, citations, suspects, violation: &violation, cause: &cause };
             finding.anomalies.push(case.anomaly());
         }
     }

@@ -13,8 +13,8 @@ const LISTED: usize = 3;
 /// The lengths to which quotations are cut, in characters, until the sentence is short enough.
 const QUOTED: [usize; 5] = [60, 45, 32, 22, 12];
 
-/// What is wrong, and the call to blame.
-pub(super) fn headline(case: &Case<'_>, gone: Option<&Gone>) -> (String, Option<u32>) {
+/// The call whose answer shows the violation.
+pub(super) fn shown(case: &Case<'_>, gone: Option<&Gone>) -> Option<u32> {
     let object = case.subject.object;
     let core = case.core().unwrap_or_default();
     let in_core = |at: &u32| core.contains(at);
@@ -23,26 +23,33 @@ pub(super) fn headline(case: &Case<'_>, gone: Option<&Gone>) -> (String, Option<
         .or(case.cause.witness)
         .or(case.violation.failing)
         .or(gone.map(|gone| gone.needy))
-        .or_else(|| ended.max_by_key(|&at| object.time(at).end));
-    let Some(shown) = shown else {
-        return (
-            format!("no order of all operations explains what was answered to these {}", object.len()),
-            None,
-        );
-    };
+        .or_else(|| ended.max_by_key(|&at| object.time(at).end))?;
     // A call that is impossible by itself also makes those fail that see its effect before it ends.
-    let shown = match *core {
-        [alone] if object.time(alone).start <= object.time(shown).end => alone,
-        _ => shown,
+    match *core {
+        [alone] if object.time(alone).start <= object.time(shown).end => Some(alone),
+        _ => Some(shown),
+    }
+}
+
+/// What is wrong. `change`: a change of effects that would explain the answer of the call `shown`.
+pub(super) fn headline(
+    case: &Case<'_>,
+    shown: Option<u32>,
+    change: Option<&Change<'_>>,
+    gone: Option<&Gone>,
+) -> String {
+    let Some(shown) = shown else {
+        let calls = case.subject.object.len();
+        return format!("no order of all operations explains what was answered to these {calls}");
     };
     let mut sentence = String::new();
     for chars in QUOTED {
-        sentence = Sentence { case, shown, chars }.text(gone);
+        sentence = Sentence { case, shown, chars }.text(change, gone);
         if sentence.chars().count() <= LONGEST {
             break;
         }
     }
-    (sentence, Some(case.cause.wrong_answer.unwrap_or(shown)))
+    sentence
 }
 
 struct Sentence<'a> {
@@ -53,14 +60,15 @@ struct Sentence<'a> {
 }
 
 impl Sentence<'_> {
-    fn text(&self, gone: Option<&Gone>) -> String {
+    fn text(&self, change: Option<&Change<'_>>, gone: Option<&Gone>) -> String {
         let Sentence { case, shown, .. } = *self;
         let expected = self.expected();
         let did = self.did() + expected.as_deref().unwrap_or_default();
         // An answer that is wrong, but only shows through a later one.
         let earlier_answer = case.cause.wrong_answer.filter(|&at| at != shown).map(Change::WrongAnswer);
-        if let Some(change) = earlier_answer.as_ref().or(case.cause.story.first()) {
-            return format!("{did}, as if {}", self.change(change));
+        let as_if = earlier_answer.map(|it| self.change(&it)).or_else(|| change.map(|it| self.change(it)));
+        if let Some(as_if) = as_if {
+            return format!("{did}, as if {as_if}");
         }
         if expected.is_some() {
             return did;

@@ -6,9 +6,8 @@
 //! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
 //! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
 //! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
-//! reduces a violation to a core, `cause` looks for its cause, `finding`, `explain` and `headline` describe it.
-//! During a run, `window` checks the latest calls of
-//! an object and forgets the others.
+//! reduces a violation to a core, `cause` looks for its cause, `finding`, `explain`, `headline` and `mark` describe it.
+//! During a run, `window` checks the latest calls of an object and forgets the others.
 
 mod bits;
 mod board;
@@ -26,12 +25,15 @@ mod frontier;
 mod guesses;
 mod headline;
 mod intake;
+mod mark;
 mod object;
 mod order;
 mod outcome;
 mod pairing;
 mod problem;
+mod refused;
 mod replay;
+pub(crate) mod rules;
 mod search;
 mod shrink;
 mod steps;

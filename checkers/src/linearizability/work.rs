@@ -3,9 +3,10 @@
 //!
 //! Unless all objects are to be checked, the first violation ends the check: first in the order of checking, not in
 //! time. Objects before it in that order are still finished, so that the same history gets the same finding.
+//! In a short history the others then get a little time, since an earlier violation is likely to be a simpler one.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::budget::{Limits, Stop};
 use super::decide::{Found, Gap, Monitor, Ruling, decide_object};
@@ -14,6 +15,9 @@ use ordeal_core::sorting::sort_by_number;
 
 /// With fewer calls than this, threads cost more than they save.
 const PARALLEL_CALLS_MIN: usize = 2_000;
+
+/// With more calls than this, the objects that were skipped after a violation stay unchecked.
+const SKIPPED_CALLS_MAX: usize = 100_000;
 
 /// Settings for checking a set of objects.
 #[derive(Clone, Copy)]
@@ -53,6 +57,28 @@ pub(super) fn check_all(objects: &[Option<&dyn Object>], plan: Plan) -> Vec<Opti
         }
     }
     checked
+}
+
+/// Adds the results of the objects that were skipped after a violation, as far as they can be decided in this time.
+pub(super) fn check_skipped(
+    objects: &[Option<&dyn Object>],
+    plan: Plan,
+    time: Duration,
+    checked: &mut [Option<Found>],
+) {
+    let is_skipped = |&at: &usize| objects[at].is_some() && checked[at].is_none();
+    let skipped = Vec::from_iter((0..objects.len()).filter(is_skipped));
+    let calls: usize = skipped.iter().map(|&at| objects[at].map_or(0, Object::len)).sum();
+    if skipped.is_empty() || calls > SKIPPED_CALLS_MAX {
+        return;
+    }
+    let deadline = [plan.deadline, Instant::now().checked_add(time)].into_iter().flatten().min();
+    let plan = Plan { deadline, all: true, ..plan };
+    for (object, found) in check_in_order(objects, plan, &skipped, FIRST_ROUND_CONFIGS) {
+        if found.result.is_ok() {
+            checked[object] = Some(found);
+        }
+    }
 }
 
 /// Checks these objects in this order, with this many configurations each, and more for long ones. Omits those that were skipped

@@ -18,6 +18,9 @@ use crate::monitors::log;
 pub const ABOUT: About =
     About { name: "list", about: "an append-only list or log: append one value, read all" };
 
+/// Stands between the value and the position in the description of an append.
+pub(crate) const AT_POSITION: &str = ", at position ";
+
 /// The model.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AppendList;
@@ -72,7 +75,7 @@ impl Model for AppendList {
     fn describe(&self, call: &ListCall) -> String {
         match call {
             ListCall::Append(value, None) => format!("append {value}"),
-            ListCall::Append(value, Some(position)) => format!("append {value}, at position {position}"),
+            ListCall::Append(value, Some(position)) => format!("append {value}{AT_POSITION}{position}"),
             ListCall::Read(values) => {
                 format!("read {}, {}", bracketed(values), count(values.len(), "value"))
             }

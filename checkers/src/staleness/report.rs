@@ -1,17 +1,19 @@
 //! Combines the results of all registers into one finding.
 
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{Evidence, INCOMPLETE, Marked};
 use ordeal_core::{Anomaly, Finding, Key, Verdict};
 use serde_json::{Value, json};
 
 use super::accesses::{Access, Register};
 use super::reads::Stale;
+use super::rules::{FAILED, IN_TIME, IN_VERSIONS, ONE_VALUE, WRITTEN};
 use crate::format::{count, lasting, listed, ms, of_key, quoted, seconds};
 use crate::models::Atom;
 use crate::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles};
+use crate::reported::Reported;
+use crate::violations::{marked, with_failed_writes};
 
-/// The number of violations that get an anomaly; the rest are only counted.
-const REPORTED: usize = 50;
 /// The number of the stalest reads that are listed.
 const STALEST: usize = 8;
 
@@ -39,6 +41,14 @@ impl Unexplained {
         }
     }
 
+    fn mark(self) -> &'static str {
+        match self {
+            Unexplained::Nothing => "nobody wrote this",
+            Unexplained::Failed => "its write had failed",
+            Unexplained::Future => "not written yet",
+        }
+    }
+
     fn reason(self) -> &'static str {
         match self {
             Unexplained::Nothing => "which nobody wrote",
@@ -57,6 +67,7 @@ pub(super) struct Report {
     /// The function that reads.
     read: String,
     pub(super) writes: usize,
+    pub(super) failed_writes: usize,
     pub(super) reads: usize,
     versions_low: Vec<u64>,
     versions_high: Vec<u64>,
@@ -67,8 +78,7 @@ pub(super) struct Report {
     k: (u64, u64),
     delta_ns: Option<u64>,
     undecided: Vec<String>,
-    found: usize,
-    anomalies: Vec<Anomaly>,
+    reported: Reported,
 }
 
 impl Report {
@@ -78,7 +88,7 @@ impl Report {
 
     /// The number of violations found so far.
     pub(super) fn anomalies(&self) -> usize {
-        self.found
+        self.reported.total()
     }
 
     pub(super) fn undecided(&mut self, key: Option<&Key>, why: &str) {
@@ -138,11 +148,10 @@ impl Report {
     }
 
     /// Counts a violation, and describes it if it is among the first.
-    fn note(&mut self, describe: impl FnOnce(&Self) -> Anomaly) {
-        self.found += 1;
-        if self.found <= REPORTED {
-            self.anomalies.push(describe(self));
-        }
+    fn note(&mut self, name: &'static str, describe: impl FnOnce(&Self, &str) -> Anomaly) {
+        let mut reported = std::mem::take(&mut self.reported);
+        reported.note(name, || describe(self, name));
+        self.reported = reported;
     }
 
     /// `` n2 answered `read 3` at 20.775 s ``.
@@ -164,23 +173,24 @@ impl Report {
         read: &Access,
         write: Option<&Access>,
     ) {
-        self.note(|this| {
+        self.note(why.name(), |this, name| {
             let by = write.map(|write| format!(" The write: {}.", this.who.asked(&write.op).client_when()));
             let read_this = this.answered(&read.op, Some(read.value));
             let message = format!("{read_this}, {}.{}", why.reason(), by.unwrap_or_default());
             let ops = Vec::from_iter(write.into_iter().chain([read]).map(|access| access.op));
-            anomaly_of(why.name(), key, &message, &ops, Value::Null)
+            anomaly_of(name, key, &message, &ops, Value::Null).marking(why.mark())
         });
     }
 
     pub(super) fn two_values(&mut self, key: Option<&Key>, first: &Access, then: &Access) {
-        self.note(|this| {
+        self.note("version-repeated", |this, name| {
             let describe = |access: &Access| {
                 format!("{} for {}", quoted(access.value), this.who.asked(&access.op).client_at())
             };
             let version = first.version.unwrap_or(0);
             let message = format!("version {version} is {}, but {}.", describe(first), describe(then));
-            anomaly_of("version-repeated", key, &message, &[first.op, then.op], Value::Null)
+            anomaly_of(name, key, &message, &[first.op, then.op], Value::Null)
+                .marking(format!("version {version} is also {}", marked(first.value)))
         });
     }
 
@@ -192,7 +202,7 @@ impl Report {
         versions: u64,
         evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
-        self.note(|this| {
+        self.note("too-stale", |this, name| {
             let mut ops = evidence();
             let message = format!(
                 "{}, although at least {} had replaced that value before it was asked.{}",
@@ -201,7 +211,8 @@ impl Report {
                 this.replaced(&ops),
             );
             ops.push(*op);
-            anomaly_of("too-stale", key, &message, &ops, Value::Null)
+            let mark = format!("stale by at least {}", count(versions as usize, "version"));
+            anomaly_of(name, key, &message, &ops, Value::Null).marking(mark)
         });
     }
 
@@ -213,7 +224,7 @@ impl Report {
         ns: u64,
         evidence: impl FnOnce() -> Vec<OpRecord>,
     ) {
-        self.note(|this| {
+        self.note("stale-too-long", |this, name| {
             let mut ops = evidence();
             let message = format!(
                 "{}, although that value had been replaced {} before it was asked{}.{}",
@@ -223,7 +234,8 @@ impl Report {
                 this.replaced(&ops),
             );
             ops.push(*op);
-            anomaly_of("stale-too-long", key, &message, &ops, Value::Null).time_bound()
+            let mark = format!("stale for {}{}", lasting(ns), this.allowed_ms(", not at most ", ""));
+            anomaly_of(name, key, &message, &ops, Value::Null).marking(mark).time_bound()
         });
     }
 
@@ -235,16 +247,16 @@ impl Report {
     /// No single read is certainly too stale, but in every order one of them is.
     pub(super) fn not_atomic(&mut self, key: Option<&Key>, low: u64, ops: &[OpRecord]) {
         let stale = format!("{} stale", count(low.saturating_sub(1) as usize, "version"));
-        self.note(|this| {
-            anomaly_of("not-k-atomic", key, &this.in_every_order(&stale, ops), ops, Value::Null)
+        self.note("not-k-atomic", |this, name| {
+            anomaly_of(name, key, &this.in_every_order(&stale, ops), ops, Value::Null)
         });
     }
 
     /// No single read is certainly stale for too long, but one of them must be.
     pub(super) fn not_in_time(&mut self, key: Option<&Key>, ops: &[OpRecord]) {
         let stale = format!("stale for longer than allowed{}", self.allowed_ms(" (", ")"));
-        self.note(|this| {
-            anomaly_of("not-in-time", key, &this.in_every_order(&stale, ops), ops, Value::Null).time_bound()
+        self.note("not-in-time", |this, name| {
+            anomaly_of(name, key, &this.in_every_order(&stale, ops), ops, Value::Null).time_bound()
         });
     }
 
@@ -264,7 +276,24 @@ impl Report {
         )
     }
 
-    pub(super) fn conclude(self) -> Finding {
+    fn with_evidence(&self, mut finding: Finding, is_versioned: bool) -> Finding {
+        if let (Verdict::Invalid, Some(why)) = (finding.verdict, self.undecided.first()) {
+            finding = finding.with(INCOMPLETE, why.as_str());
+        }
+        if self.bounds.max_versions.is_some() {
+            finding = finding.tested(&IN_VERSIONS, self.versions_low.len());
+        }
+        if self.bounds.max_ns.is_some() {
+            finding = finding.tested(&IN_TIME, self.versions_low.len());
+        }
+        if is_versioned {
+            return finding.tested(&ONE_VALUE, self.versions_low.len());
+        }
+        with_failed_writes(finding.tested(&WRITTEN, self.reads), &FAILED, self.failed_writes)
+    }
+
+    pub(super) fn conclude(self, is_versioned: bool) -> Finding {
+        let found = self.reported.total();
         let stale = self.versions_low.iter().filter(|versions| **versions > 0).count();
         let (low, high) = self.k;
         let k = if low == high { low.to_string() } else { format!("{low} to {high}") };
@@ -273,8 +302,8 @@ impl Report {
             count(self.writes, "write"),
             count(self.reads, "read")
         );
-        let (verdict, summary) = if self.found > 0 {
-            (Verdict::Invalid, format!("{} ({checked})", count(self.found, "violation")))
+        let (verdict, summary) = if found > 0 {
+            (Verdict::Invalid, format!("{} ({checked})", count(found, "violation")))
         } else if !self.undecided.is_empty() {
             (Verdict::Unknown, listed(&self.undecided, 5, "; "))
         } else if self.reads == 0 || self.writes == 0 {
@@ -283,8 +312,8 @@ impl Report {
         } else {
             (Verdict::Valid, checked)
         };
-        let stalest: Value = self.stalest.into_iter().map(|s| s.2).collect();
-        let mut finding = Finding::new(self.checker, verdict, summary)
+        let stalest: Value = self.stalest.iter().map(|s| s.2.clone()).collect();
+        let mut finding = Finding::new(self.checker.clone(), verdict, summary)
             .with("writes", self.writes)
             .with("reads", self.reads)
             .with("reads_stale_for_certain", stale)
@@ -293,10 +322,11 @@ impl Report {
             .with("k_atomic_at_most", high)
             .with("delta_atomic_ms", self.delta_ns.map(ms))
             .with("stalest_reads", stalest);
+        finding = self.with_evidence(finding, is_versioned);
         finding = with_counts(finding, "versions_stale_at_least", self.versions_low);
         finding = with_counts(finding, "versions_stale_at_most", self.versions_high);
         finding = with_quantiles(finding, "stale_at_least", self.ns_low);
         finding = with_quantiles(finding, "stale_at_most", self.ns_high);
-        Finding { anomalies: self.anomalies, ..finding }
+        self.reported.add_to(finding)
     }
 }

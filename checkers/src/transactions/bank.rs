@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict};
 use serde_json::Value;
 
@@ -21,6 +22,27 @@ use ordeal_core::sorting::sort_by_numbers;
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "bank", about: "every read of all accounts has the same total, and no negative balance" };
+
+const TOTAL: Rule = Rule {
+    sentence: "The balances always add up to the same total",
+    anomalies: &["wrong-total"],
+    cause: "a transfer is applied in part, or a read takes no snapshot",
+    evidence: "read(s)",
+};
+const COVERED: Rule = Rule {
+    sentence: "No account is overdrawn",
+    anomalies: &["negative-value"],
+    cause: "two transfers check the balance before either has changed it",
+    evidence: "read(s)",
+};
+const ACCOUNTS: Rule = Rule {
+    sentence: "A read shows each opened account with a balance, and no other",
+    anomalies: &["missing-account", "unexpected-account", "no-number"],
+    cause: "an account is not durable, or a read sees it while it is rewritten",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: ABOUT.name, always: &[TOTAL, ACCOUNTS], optional: &[COVERED] };
 
 /// The number of anomalies reported per kind.
 const REPORTED: usize = 8;
@@ -143,9 +165,17 @@ impl Streaming for Bank {
             (Verdict::Valid, format!("every total is {total} ({what})"))
         };
         let mut finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&TOTAL, reads.len())
+            .tested(&ACCOUNTS, reads.len())
             .with("reads", reads.len())
             .with("accounts", accounts.len())
             .with("total", total.to_string());
+        if !self.overdraft {
+            finding = finding.tested(&COVERED, reads.len());
+        }
+        if counts.iter().any(|found| *found > REPORTED) {
+            finding = finding.with(COUNTS, Value::from_iter(KINDS.into_iter().zip(counts)));
+        }
         finding.anomalies = described.into_iter().flatten().collect();
         finding
     }
@@ -225,9 +255,11 @@ fn more_or_less(difference: i128) -> String {
     if difference > 0 { format!("{difference} more") } else { format!("{} less", -difference) }
 }
 
-fn anomaly(kind: usize, txn: &Txn, message: &str) -> Anomaly {
-    let message = format!("{} read {message},{}.", txn.client(), txn.at_time());
-    keyless_anomaly(KINDS[kind], message, txn.events().collect(), Value::Null).blaming(txn.index)
+fn anomaly(kind: usize, txn: &Txn, wrong: &str) -> Anomaly {
+    let message = format!("{} read {wrong},{}.", txn.client(), txn.at_time());
+    keyless_anomaly(KINDS[kind], message, txn.events().collect(), Value::Null)
+        .blaming(txn.index)
+        .marking(wrong)
 }
 
 #[cfg(test)]

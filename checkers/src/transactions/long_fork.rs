@@ -9,6 +9,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::{sort_by, sort_by_numbers};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::json;
@@ -23,6 +24,14 @@ use crate::recall::MalformedOps;
 /// Registry entry.
 pub(crate) const ABOUT: About =
     About { name: "long-fork", about: "reads of several keys agree on the order in which they were written" };
+
+const ONE_ORDER: Rule = Rule {
+    sentence: "All reads agree on which of two writes came first",
+    anomalies: &[ABOUT.name],
+    cause: "copies apply the writes to different keys in different orders",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[ONE_ORDER]);
 
 /// The number of forks reported.
 const REPORTED: usize = 8;
@@ -136,6 +145,7 @@ impl Intake for GroupReads {
             _ => (Verdict::Invalid, format!("{} ({what})", count(forks, "long fork"))),
         };
         let finding = Finding::new(ABOUT.name, verdict, summary)
+            .tested(&ONE_ORDER, reads)
             .with("groups", groups.len())
             .with("reads", reads)
             .with("reads_before_all_writes", early)

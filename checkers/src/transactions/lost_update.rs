@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict, sorting};
 use serde_json::Value;
@@ -17,12 +18,21 @@ use crate::About;
 use crate::format::{count, quoted};
 use crate::models::Atom;
 use crate::streaming::{CheckState, Streaming, impl_checker};
+use crate::violations::marked;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {
     name: "lost-update",
     about: "no two transactions read the same version of a key and both write the key",
 };
+
+const ONE_UPDATER: Rule = Rule {
+    sentence: "Only one transaction updates each version of a key",
+    anomalies: &[ABOUT.name],
+    cause: "a commit does not check that what it read is unchanged",
+    evidence: "update(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[ONE_UPDATER]);
 
 /// The number of lost updates reported.
 const REPORTED: usize = 8;
@@ -79,7 +89,8 @@ impl Streaming for LostUpdate {
         if work.kept.is_empty() {
             return Finding::new(ABOUT.name, Verdict::Vacuous, "nothing was written");
         }
-        let updates = count(work.kept.values().map(|version| version.updaters.len()).sum(), "update");
+        let updaters = work.kept.values().map(|version| version.updaters.len()).sum();
+        let updates = count(updaters, "update");
         let mut lost: Vec<_> = work.kept.into_iter().collect();
         lost.retain(|((_, value), version)| {
             version.updaters.len() > (version.writes + usize::from(*value == self.initial)).max(1)
@@ -92,7 +103,7 @@ impl Streaming for LostUpdate {
         let reported = lost.into_iter().take(REPORTED);
         let anomalies =
             reported.map(|((key, value), version)| describe(key, value, version.updaters)).collect();
-        Finding { anomalies, ..Finding::new(ABOUT.name, verdict, summary) }
+        Finding { anomalies, ..Finding::new(ABOUT.name, verdict, summary).tested(&ONE_UPDATER, updaters) }
     }
 }
 
@@ -106,5 +117,5 @@ fn describe(key: Atom, value: Atom, mut updaters: Vec<Txn>) -> Anomaly {
         last.at_time(),
         first.full_name()
     );
-    anomaly(ABOUT.name, key, &message, &[first, last])
+    anomaly(ABOUT.name, key, &message, &[first, last]).marking(format!("both replaced {}", marked(value)))
 }

@@ -23,6 +23,7 @@ pub(crate) mod long_fork;
 pub(crate) mod lost_update;
 mod order;
 mod recorded_order;
+mod rules;
 pub(crate) mod rw_register;
 pub(crate) mod sessions;
 mod steps;

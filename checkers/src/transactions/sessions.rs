@@ -24,12 +24,14 @@
 
 use std::collections::HashMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Anomaly, Finding, Operation, Verdict};
 
 use super::graph::{Edge, Graph, Kind};
 use super::initial_value;
 use super::level::{Time, Visibility};
 use super::order::by_session;
+use super::rules::{COMMITTED, INTERNAL, WRITTEN};
 use super::versions::{NONE, Raw, Versions};
 use super::weak::{Case, Derived};
 use crate::format::count;
@@ -47,6 +49,36 @@ const READ_YOUR_WRITES: &str = "read-your-writes";
 const MONOTONIC_READS: &str = "monotonic-reads";
 const MONOTONIC_WRITES: &str = "monotonic-writes";
 const WRITES_FOLLOW_READS: &str = "writes-follow-reads";
+
+const OWN_WRITES: Rule = Rule {
+    sentence: "A client reads its own writes",
+    anomalies: &[READ_YOUR_WRITES],
+    cause: "a client reads from a copy that lacks its write",
+    evidence: "read(s)",
+};
+const NEVER_OLDER: Rule = Rule {
+    sentence: "A client never reads an older value than before",
+    anomalies: &[MONOTONIC_READS],
+    cause: "a client moves to a copy that lags behind its last one",
+    evidence: "read(s)",
+};
+const WRITES_IN_ORDER: Rule = Rule {
+    sentence: "A client's writes become visible in their order",
+    anomalies: &[MONOTONIC_WRITES],
+    cause: "a copy applies a write before the client's earlier ones",
+    evidence: "read(s)",
+};
+const WRITES_AFTER_READS: Rule = Rule {
+    sentence: "A write becomes visible only after what its client had read",
+    anomalies: &[WRITES_FOLLOW_READS],
+    cause: "a copy applies a write before those that it depends on",
+    evidence: "read(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules {
+    checker: ABOUT.name,
+    always: &[OWN_WRITES, NEVER_OLDER, WRITES_IN_ORDER, WRITES_AFTER_READS, WRITTEN, COMMITTED],
+    optional: &[INTERNAL],
+};
 
 /// The two lanes of a process.
 const READS: u8 = 0;
@@ -137,9 +169,14 @@ fn conclude(raw: &Raw, versions: &Versions, operations: usize, memory_bytes: usi
     let mut finding = Finding::new(ABOUT.name, verdict, summary)
         .with("operations", operations)
         .with("keys", raw.keys.len())
-        .with("reads", raw.reads);
+        .with("reads", raw.reads)
+        .tested(&WRITTEN, raw.reads)
+        .tested(&COMMITTED, raw.reads);
     for (name, verdict) in verdicts {
         finding = finding.with(name, verdict.as_str());
+        if let (Verdict::Valid, Some(rule)) = (verdict, RULES.all().find(|rule| rule.anomalies == [name])) {
+            finding = finding.tested(rule, raw.reads);
+        }
     }
     Finding { anomalies, ..finding }
 }

@@ -11,6 +11,8 @@ use super::definitions::{explained, keeps_to};
 use super::level::Visibility;
 use super::steps::UNTIMED;
 use super::versions::Raw;
+use crate::rules::RULES;
+use crate::testing::assert_has_rules;
 use crate::testing::{intervals, record, text};
 use crate::wording::first_sentence;
 
@@ -58,8 +60,9 @@ pub(super) fn untimed(history: &History, rng: &mut Rng) -> Raw {
     raw
 }
 
-/// The names of the anomalies, after checking the first sentence of each.
+/// The names of the anomalies, after checking the rule and the first sentence of each.
 pub(super) fn names(finding: &Finding) -> Vec<&str> {
+    assert_has_rules(RULES, finding);
     for anomaly in &finding.anomalies {
         first_sentence(anomaly).unwrap_or_else(|why| panic!("{}: {why}", anomaly.name));
     }
@@ -209,6 +212,7 @@ pub(super) fn by_level(
         let history = random(&mut rng, append, max, keys, steps);
         for (&level, tally) in levels.iter().zip(&mut tally) {
             let finding = checker(level).check(&history);
+            assert_has_rules(RULES, &finding);
             expect(&finding, keeps_to(&history, level), &history, seed, tally);
         }
     }
@@ -228,6 +232,7 @@ pub(super) fn differential(
         let level = *rng.pick(&[Level::Strict, Level::Strict, Level::StrongSession, Level::Serializable]);
         let history = random(&mut rng, append, max, keys, steps);
         let finding = checker(level).check(&history);
+        assert_has_rules(RULES, &finding);
         let right = explained(&history, level);
         let show = || format!("seed {seed} {level:?}: {finding:#?}\n{}", text(&history));
         match finding.verdict {

@@ -7,7 +7,7 @@
 
 mod start;
 mod stored;
-mod unknown_operations;
+pub(crate) mod unknown_operations;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation, Verdict};
 
 use crate::format::{count, listed};
 
 /// The name of its finding.
 const NAME: &str = "operations";
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]);
 /// The measurement that counts answers which may have another meaning in histories of other tools.
 const AMBIGUOUS: &str = "answers_doubtful";
 /// Runs of earlier versions record this where clients had nothing to do.

@@ -5,13 +5,17 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ordeal_checkers::internal::RULES;
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{
-    Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Linearizable, MODELS, Options,
+    Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Level, Linearizable, MODELS, Options,
     Outage, Recovery, Register, judge_named, panics_in_log,
 };
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Marked, RuleOutcome, STANDSTILLS, rule_results};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
+
+use crate::rules::assert_has_rules;
 
 /// The checker for each folder.
 fn checkers() -> Vec<(String, Box<dyn Checker>)> {
@@ -20,6 +24,16 @@ fn checkers() -> Vec<(String, Box<dyn Checker>)> {
     checkers
         .extend(MODELS.iter().map(|model| (format!("linearizable-{}", model.about.name), registered(model))));
     checkers.extend(JUDGES.iter().map(|checker| (checker.about.name.to_owned(), registered(checker))));
+    let strict = Options { strict: true, ..Options::default() };
+    let bounded = Options { max_versions: Some(1), max_ms: Some(1), ..Options::default() };
+    let variants = [
+        ("set-full", "strict", &strict),
+        ("total-queue", "strict", &strict),
+        ("staleness", "bounded", &bounded),
+    ];
+    for (name, variant, options) in variants {
+        checkers.push((format!("{name}-{variant}"), (judge_named(name).unwrap().judge)(options).unwrap()));
+    }
     let faults = Faults::new(vec!["partition".to_owned(), "kill".to_owned()]);
     checkers.push(("faults".to_owned(), Box::new(faults)));
     checkers.push(("faults-none-planned".to_owned(), Box::new(Faults::default())));
@@ -117,6 +131,7 @@ fn check_without_times(checker: &dyn Checker, mut history: History, file: &Path)
 fn check_form(finding: &Finding, history: &History, file: &Path) {
     let at = file.display();
     assert!(!finding.summary.is_empty(), "{at}: the summary is empty");
+    assert_has_rules(RULES, finding);
     let violated = finding.verdict == Verdict::Invalid;
     assert_eq!(violated, !finding.anomalies.is_empty(), "{at}: only invalid findings have anomalies");
     for anomaly in &finding.anomalies {
@@ -311,4 +326,120 @@ fn an_anomaly_blames_the_read_and_shows_how_the_set_changed() {
     assert_eq!(anomaly.blamed(), Some(2));
     let change = &anomaly.details["longest_order"]["last"][0]["change"];
     assert_eq!(*change, serde_json::json!({ "added": ["1"], "removed": [] }));
+}
+
+/// The outcome of each rule that a finding lists, by its sentence.
+fn outcomes(finding: &Finding) -> Vec<(String, RuleOutcome)> {
+    let results = rule_results(finding, CheckerRules::find(RULES, &finding.checker));
+    results.into_iter().map(|result| (result.rule, result.outcome)).collect()
+}
+
+fn held(finding: &Finding) -> Vec<String> {
+    let held = outcomes(finding).into_iter().filter(|it| matches!(it.1, RuleOutcome::Held { .. }));
+    held.map(|(rule, _)| rule).collect()
+}
+
+#[test]
+fn every_rule_has_a_golden_example() {
+    let mut broken = BTreeSet::new();
+    for (folder, checker) in checkers() {
+        let invalid = golden().join(folder).join("invalid");
+        if !invalid.is_dir() {
+            continue;
+        }
+        for file in entries(&invalid) {
+            let outcomes = outcomes(&checker.check(&history(&file))).into_iter();
+            broken.extend(outcomes.filter(|it| matches!(it.1, RuleOutcome::Broken { .. })).map(|it| it.0));
+        }
+    }
+    // Only a user's own model breaks the first, and only the judge of a whole run reports the second.
+    let of_files = RULES.iter().filter(|entry| !["linearizable", "recovery"].contains(&entry.checker));
+    let sentences = of_files.flat_map(CheckerRules::all).map(|rule| rule.sentence);
+    let missing = BTreeSet::from_iter(sentences.filter(|sentence| !broken.contains(*sentence)));
+    assert!(missing.is_empty(), "no golden history breaks these rules: {missing:#?}");
+}
+
+#[test]
+fn each_model_has_its_own_rule_and_any_other_the_general_one() {
+    for model in MODELS {
+        let name = format!("linearizable({})", model.about.name);
+        assert_eq!(CheckerRules::find(RULES, &name).unwrap().checker, name);
+    }
+    assert_eq!(CheckerRules::find(RULES, "linearizable(own)").unwrap().checker, "linearizable");
+}
+
+#[test]
+fn only_the_rules_of_the_requested_level_are_listed() {
+    let history = history(&golden().join("list-append/invalid/write-skew.jsonl"));
+    let held_at = |level| {
+        let checker = (judge_named("list-append").unwrap().judge)(&Options { level, ..Options::default() });
+        held(&checker.unwrap().check(&history)).join("; ")
+    };
+    let committed = held_at(Level::ReadCommitted);
+    assert!(committed.contains("only committed values") && !committed.contains("snapshot"), "{committed}");
+    let snapshot = held_at(Level::SnapshotIsolation);
+    assert!(snapshot.contains("one snapshot") && !snapshot.contains("one at a time"), "{snapshot}");
+    assert_eq!(held_at(Level::Serializable), "");
+}
+
+#[test]
+fn a_rule_that_needs_an_option_or_a_failure_does_not_hold_without_it() {
+    assert_eq!(
+        held(&finding("total-queue", "valid/delivered-twice")),
+        ["Every acknowledged value is delivered", "Only values that were enqueued are delivered"]
+    );
+    let history = history(&golden().join("outage/invalid/two-nodes-of-three.jsonl"));
+    assert_eq!(outcomes(&Outage::new(None).check(&history)), []);
+    assert_eq!(held(&Outage::new(Some(600_000)).check(&history)).len(), 1);
+}
+
+#[test]
+fn marks_name_the_wrong_value() {
+    let cases = [
+        ("linearizable-register", "stale-read", "stale: 2 had replaced it"),
+        ("linearizable-register", "a-value-never-written", "nothing before it explains this"),
+        ("linearizable-register", "a-failed-write-is-read", "as if the failed request took effect"),
+        ("linearizable-grow-set", "an-element-is-missing", "lacks 1"),
+        ("linearizable-grow-set", "shown-and-then-missed", "lacks 1"),
+        ("set-durability", "lost", "lacks 2"),
+        ("total-queue-strict", "delivered-twice", "1 again"),
+        ("convergence", "one-replica-is-behind", "n1 answered [1,1]"),
+    ];
+    for (folder, case, mark) in cases {
+        let finding = finding(folder, &format!("invalid/{case}"));
+        assert_eq!(finding.anomalies[0].mark(), Some(mark), "{folder}/{case}");
+    }
+}
+
+#[test]
+fn a_failed_write_that_is_read_is_cited() {
+    let cases = [
+        ("linearizable-register", "a-failed-write-is-read-and-then-a-stale-value", 2),
+        ("linearizable-grow-set", "a-failed-addition-is-read-and-then-gone", 2),
+        ("set-full", "shown-between-a-failure-and-its-retry", 0),
+    ];
+    for (folder, case, failed) in cases {
+        let anomaly = &finding(folder, &format!("invalid/{case}")).anomalies[0];
+        assert_eq!(anomaly.events[0], failed, "{anomaly:#?}");
+        assert_eq!(anomaly.blamed(), Some(failed + 2), "{anomaly:#?}");
+        assert!(anomaly.sentence().contains("failed"), "{}", anomaly.message);
+    }
+}
+
+#[test]
+fn a_queue_that_has_stopped_is_told_from_one_that_lost_values() {
+    let stopped = finding("total-queue", "invalid/delivery-stops");
+    assert_eq!(stopped.measurements[STANDSTILLS][0], "nothing was delivered in the last 12 s");
+    assert!(
+        !finding("total-queue", "invalid/lost-long-before-the-end").measurements.contains_key(STANDSTILLS)
+    );
+}
+
+#[test]
+fn a_repeated_delivery_is_counted_in_words() {
+    let message = &finding("total-queue-strict", "invalid/delivered-twice").anomalies[0].message;
+    assert!(
+        message.ends_with("came out twice in all, though it can have been put in only once."),
+        "{message}"
+    );
 }

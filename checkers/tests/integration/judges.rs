@@ -6,6 +6,7 @@ mod replicas;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 
+use ordeal_checkers::internal::RULES;
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{
     Convergence, CounterBounds, JUDGES, LockExclusivity, LogPrefix, MODELS, Options, SetDurability, SetFull,
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::brute_force::by_time;
 use crate::histories::event;
+use crate::rules::assert_has_rules;
 use crate::transactions_corpora::{jepsen, maps};
 
 /// The number of histories of each kind.
@@ -105,8 +107,9 @@ fn history(steps: &[Step], final_reads: Option<u64>) -> History {
     by_time(events)
 }
 
-/// The names of the anomalies, after checking the first sentence of each.
+/// The names of the anomalies, after checking the rule and the first sentence of each.
 fn names(finding: &Finding) -> Vec<&str> {
+    assert_has_rules(RULES, finding);
     for anomaly in &finding.anomalies {
         first_sentence(anomaly).unwrap_or_else(|why| panic!("{}: {why}", anomaly.name));
     }

@@ -258,10 +258,24 @@ fn checks_on_several_threads_are_deterministic() {
     assert_eq!(finding.summary, "not linearizable (6000 operations on 300 keys): key 77");
     assert_eq!(finding.measurements["keys"], 300);
     assert_eq!(finding, checker());
-    // By default the check ends at the first violation.
     let first = check(Register::default(), &script);
     assert_eq!(first.verdict, Verdict::Invalid);
     assert!(first.summary.starts_with("not linearizable (6000 operations on 300 keys): key 77"));
+}
+
+#[test]
+fn the_earliest_violation_of_a_short_history_is_reported() {
+    let mut script = Script::default();
+    // The key with more operations is checked first.
+    for (key, writes) in [(1, 2), (2, 5)] {
+        for value in 0..writes {
+            script.op(1, "write", key, json!(value), Value::Null);
+        }
+        script.op(2, "read", key, Value::Null, json!(0));
+    }
+    let finding = check(Register::default(), &script);
+    let keys = Vec::from_iter(finding.anomalies.iter().map(|anomaly| anomaly.key.clone()));
+    assert_eq!(keys, [Some(ordeal_core::Key::Int(1))]);
 }
 
 #[test]

@@ -18,6 +18,8 @@ mod linearizability;
 mod models;
 #[path = "../../src/testing/reference.rs"]
 mod reference;
+#[path = "../../src/testing/rules.rs"]
+mod rules;
 mod simulated;
 mod transactions_corpora;
 

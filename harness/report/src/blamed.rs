@@ -14,6 +14,7 @@ pub(crate) fn blamed(anomaly: &Anomaly) -> Option<u64> {
 pub(crate) fn is_proof(anomaly: &Anomaly, index: Option<u64>) -> bool {
     let core: Vec<&Value> = anomaly.details["core"]["operations"].as_array().into_iter().flatten().collect();
     let changed = anomaly.details["legal_with"].as_array().into_iter().flatten();
+    let changed = changed.chain(anomaly.details.get("failed_write"));
     core.is_empty() || core.into_iter().chain(changed).any(|op| op["invoked"].as_u64() == index)
 }
 

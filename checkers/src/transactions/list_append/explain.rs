@@ -1,6 +1,7 @@
 //! Descriptions of violations.
 
 use ordeal_core::Anomaly;
+use ordeal_core::internal::rules::Marked;
 
 use super::direct::Direct;
 use super::edges::last_writer;
@@ -13,6 +14,7 @@ use crate::transactions::graph::{Edge, Kind};
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
 use crate::transactions::versions::anomaly;
+use crate::violations::marked;
 
 /// The number of elements shown before the relevant one.
 const SHOWN: usize = 3;
@@ -218,10 +220,12 @@ impl Analysis {
             Some(failed) => {
                 let message = format!("{read}, which {} failed to append.", failed.full_name());
                 self.anomaly("G1a", key, &message, &[*failed, *reader])
+                    .marking(format!("the append of {} failed", marked(element)))
             }
             None => {
                 let message = format!("{read}, which nobody appended.");
                 self.anomaly("unwritten-read", key, &message, &[*reader])
+                    .marking(format!("nobody appended {}", marked(element)))
             }
         }
     }

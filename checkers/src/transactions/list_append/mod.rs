@@ -23,12 +23,14 @@ mod snapshot;
 mod tests;
 mod weaker;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::cycles::titles;
 use super::graph::{EVERY, Edge, Kind};
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel, Visibility};
 use super::order::{imposed, keeps_to};
+use super::rules::{WRITE_ORDER, of_levels, with_demanded, with_level};
 use super::{Level, cycles};
 use crate::format::count;
 use crate::models::Atom;
@@ -43,6 +45,8 @@ pub(crate) const ABOUT: About = About {
     name: "list-append",
     about: "transactions of appends and list reads are serializable (strictly, or see --level)",
 };
+
+pub(crate) const RULES: CheckerRules = of_levels(ABOUT.name);
 
 /// The number of cycles reported, and of anomalies of each other kind.
 const REPORTED: usize = 8;
@@ -128,7 +132,8 @@ impl Analysis {
         let txns = &self.lists.txns;
         let completed = txns.iter().filter(|t| !t.is_open()).count();
         let finding = |verdict, summary| {
-            Finding::new(ABOUT.name, verdict, summary)
+            let finding = with_level(Finding::new(ABOUT.name, verdict, summary), level, self.lists.reads);
+            with_demanded(finding, &WRITE_ORDER, self.lists.reads)
                 .with("level", level.name())
                 .with("transactions", txns.len())
                 .with("transactions_ok", completed)

@@ -28,11 +28,13 @@ mod textbook;
 
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 
 use super::Level;
 use super::cycles::titles;
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
+use super::rules::{COMMITTED, WRITTEN, of_levels, with_demanded, with_level};
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
@@ -50,6 +52,30 @@ pub(crate) const SEQUENTIAL: About = About {
     name: "sequential",
     about: "one order of all operations on all registers, consistent with each process, explains every answer",
 };
+
+pub(crate) const RULES: CheckerRules = of_levels(ABOUT.name);
+
+const SEQUENCE: Rule = Rule {
+    sentence: "One order of all operations explains what each client saw",
+    anomalies: &[
+        "nonserializable",
+        "internal",
+        "G0",
+        "G1c",
+        "G-single",
+        "G-nonadjacent",
+        "G2-item",
+        "G0-process",
+        "G1c-process",
+        "G-single-process",
+        "G-nonadjacent-process",
+        "G2-item-process",
+    ],
+    cause: "a client reads from a copy that lags behind what it has seen",
+    evidence: "read(s)",
+};
+pub(crate) const SEQUENTIAL_RULES: CheckerRules =
+    CheckerRules::new(SEQUENTIAL.name, &[SEQUENCE, WRITTEN, COMMITTED]);
 
 const NO_REAL_TIME: &str = "the file has no real time, so only the order of each session was checked";
 
@@ -185,7 +211,15 @@ impl RwRegister {
 
     fn finding(&self, raw: &Raw, verdict: Verdict, summary: String) -> Finding {
         let ok = raw.txns.iter().filter(|t| !t.is_open()).count();
-        Finding::new(self.name(), verdict, summary)
+        let mut finding = Finding::new(self.name(), verdict, summary);
+        if self.about == SEQUENTIAL {
+            for rule in SEQUENTIAL_RULES.always {
+                finding = with_demanded(finding, rule, raw.reads);
+            }
+        } else {
+            finding = with_level(finding, self.level, raw.reads);
+        }
+        finding
             .with("level", self.level.name())
             .with("transactions", raw.txns.len())
             .with("transactions_ok", ok)

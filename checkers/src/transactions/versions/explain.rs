@@ -1,5 +1,6 @@
 //! Describes contradictions that need no order.
 
+use ordeal_core::internal::rules::Marked;
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
@@ -8,6 +9,7 @@ use crate::format::quoted;
 use crate::models::Atom;
 use crate::transactions::level::Visibility;
 use crate::transactions::steps::Txn;
+use crate::violations::marked;
 
 /// The number of anomalies reported per kind.
 const REPORTED: usize = 8;
@@ -46,10 +48,12 @@ impl Versions {
                 Some(failed) => {
                     let message = format!("{read}, which {} failed to write.", failed.full_name());
                     anomaly("G1a", name, &message, &[*failed, of])
+                        .marking(format!("the write of {} failed", marked(value)))
                 }
                 None => {
                     let message = format!("{read}, which nobody wrote.");
                     anomaly("unwritten-read", name, &message, &[of])
+                        .marking(format!("nobody wrote {}", marked(value)))
                 }
             },
             Fault::Intermediate => {
@@ -60,6 +64,7 @@ impl Versions {
                     raw.did(writer)
                 );
                 anomaly("G1b", name, &message, &[raw.txns[writer as usize], of])
+                    .marking(format!("{} was never committed", marked(value)))
             }
             Fault::Internal => {
                 let message = format!(

@@ -5,8 +5,8 @@ use ordeal_core::{Checker, Finding, Intake, Limits, Operation};
 use super::{Isolation, WeakIsolation};
 use crate::Options;
 use crate::recall::MalformedOps;
+use crate::transactions::ListAppend;
 use crate::transactions::steps::{Step, steps};
-use crate::transactions::{Level, ListAppend};
 
 /// Checks a weak level on registers or on lists, whichever the history writes first.
 pub(crate) struct RegistersOrLists {
@@ -16,11 +16,7 @@ pub(crate) struct RegistersOrLists {
 
 impl RegistersOrLists {
     pub(crate) fn new(isolation: Isolation, options: &Options) -> Self {
-        let level = match isolation {
-            Isolation::ReadCommitted => Level::ReadCommitted,
-            Isolation::ReadAtomic => Level::ReadAtomic,
-            Isolation::Causal => Level::Causal,
-        };
+        let level = isolation.level();
         RegistersOrLists {
             registers: WeakIsolation::new(isolation).with_options(options),
             lists: ListAppend::with_options(&Options { level, ..options.clone() }),

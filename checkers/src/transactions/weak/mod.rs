@@ -26,10 +26,12 @@ mod lists;
 mod tests;
 mod topological;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation, Verdict};
 
 use super::graph::{EVERY, Edge, Graph, Kind};
 use super::level::{Level, Time, Visibility};
+use super::rules::{MONOTONIC, of_levels, with_demanded, with_level};
 use super::steps::Txn;
 use super::versions::{NONE, Raw, Versions, anomaly};
 use super::{cycles, initial_value, recorded_order};
@@ -54,6 +56,10 @@ pub(crate) const CAUSAL: About = About {
     about: "transactions, or operations on registers, see everything they causally depend on",
 };
 
+pub(crate) const READ_COMMITTED_RULES: CheckerRules = of_levels(READ_COMMITTED.name);
+pub(crate) const READ_ATOMIC_RULES: CheckerRules = of_levels(READ_ATOMIC.name);
+pub(crate) const CAUSAL_RULES: CheckerRules = of_levels(CAUSAL.name);
+
 /// The number of cycles reported.
 const REPORTED: usize = 8;
 
@@ -74,6 +80,14 @@ impl Isolation {
             Isolation::ReadCommitted => READ_COMMITTED,
             Isolation::ReadAtomic => READ_ATOMIC,
             Isolation::Causal => CAUSAL,
+        }
+    }
+
+    fn level(self) -> Level {
+        match self {
+            Isolation::ReadCommitted => Level::ReadCommitted,
+            Isolation::ReadAtomic => Level::ReadAtomic,
+            Isolation::Causal => Level::Causal,
         }
     }
 
@@ -165,7 +179,9 @@ impl WeakIsolation {
         let name = self.name();
         let txns = &raw.txns;
         let finding = |verdict, summary: String| {
-            Finding::new(name.clone(), verdict, summary)
+            let finding = Finding::new(name.clone(), verdict, summary);
+            let finding = with_level(finding, self.isolation.level(), raw.reads);
+            with_demanded(finding, &MONOTONIC, raw.reads)
                 .with("transactions", txns.len())
                 .with("transactions_ok", txns.iter().filter(|t| !t.is_open()).count())
                 .with("keys", raw.keys.len())

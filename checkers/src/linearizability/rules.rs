@@ -1,0 +1,178 @@
+//! The rule of linearizability, in the words of each model's object.
+
+use ordeal_core::internal::rules::{CheckerRules, Rule};
+
+/// The name of the anomaly.
+pub(super) const NAME: &str = "nonlinearizable";
+
+/// The rule for any model.
+pub(super) const ONE_ORDER: Rule = Rule {
+    sentence: "Each answer fits one order of all operations in real time",
+    anomalies: &[NAME],
+    cause: "a node answers from an old copy, or a write is lost or repeated",
+    evidence: "operation(s)",
+};
+
+pub(crate) const ANY_MODEL: CheckerRules = CheckerRules::new("linearizable", &[ONE_ORDER]);
+
+pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
+    "linearizable(register)",
+    &[Rule {
+        sentence: "A read sees the latest write",
+        cause: "a node answers from a copy that lacks the latest write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
+    "linearizable(versioned-register)",
+    &[Rule {
+        sentence: "A read sees the latest write, and versions count the writes",
+        cause: "a node answers from an old copy, or two nodes accept writes",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const MULTI_REGISTER: CheckerRules = CheckerRules::new(
+    "linearizable(multi-register)",
+    &[Rule {
+        sentence: "A transaction sees the latest writes, and is atomic",
+        cause: "a node answers from an old copy, or applies a part only",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const KV: CheckerRules = CheckerRules::new(
+    "linearizable(kv)",
+    &[Rule {
+        sentence: "A get sees the effect of every earlier write",
+        cause: "a node answers from a copy that lacks the latest write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const GROW_SET: CheckerRules = CheckerRules::new(
+    "linearizable(grow-set)",
+    &[Rule {
+        sentence: "A read shows exactly the elements added so far",
+        cause: "a node answers from a copy that lacks an acknowledged write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const SET: CheckerRules = CheckerRules::new(
+    "linearizable(set)",
+    &[Rule {
+        sentence: "Each answer reflects all earlier additions and removals",
+        cause: "a node answers from a copy that lacks an acknowledged write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const LIST: CheckerRules = CheckerRules::new(
+    "linearizable(list)",
+    &[Rule {
+        sentence: "A read shows all earlier appends, in one order",
+        cause: "a node answers from an old copy, or two nodes accept appends",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const QUEUE: CheckerRules = CheckerRules::new(
+    "linearizable(queue)",
+    &[Rule {
+        sentence: "Each value leaves the queue once, in the order of arrival",
+        cause: "two nodes serve the queue, or a new leader lacks a write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const UNORDERED_QUEUE: CheckerRules = CheckerRules::new(
+    "linearizable(unordered-queue)",
+    &[Rule {
+        sentence: "A dequeue removes one of the waiting values, if there is any",
+        cause: "two nodes serve the queue, or a new leader lacks a write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const STACK: CheckerRules = CheckerRules::new(
+    "linearizable(stack)",
+    &[Rule {
+        sentence: "A pop removes the newest value that is on the stack",
+        cause: "two nodes serve the stack, or a new leader lacks a write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const PRIORITY_QUEUE: CheckerRules = CheckerRules::new(
+    "linearizable(priority-queue)",
+    &[Rule {
+        sentence: "A poll or a peek finds the greatest waiting value",
+        cause: "two nodes serve the queue, or a new leader lacks a write",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const COUNTER: CheckerRules = CheckerRules::new(
+    "linearizable(counter)",
+    &[Rule {
+        sentence: "A read counts every earlier addition exactly once",
+        cause: "an addition is lost or retried, or a node reads an old copy",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const LOCK: CheckerRules = CheckerRules::new(
+    "linearizable(lock)",
+    &[Rule {
+        sentence: "A lock is acquired only if free, and released only if held",
+        cause: "two nodes grant the lock, or a restart forgets its holder",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const FENCED_LOCK: CheckerRules = CheckerRules::new(
+    "linearizable(fenced-lock)",
+    &[Rule {
+        sentence: "A lock has one holder at a time, and its tokens grow",
+        cause: "two nodes grant the lock, or a restart forgets its last token",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const LEDGER: CheckerRules = CheckerRules::new(
+    "linearizable(ledger)",
+    &[Rule {
+        sentence: "A read shows the balances after all earlier transfers",
+        cause: "a transfer is applied in part or twice, or a copy is old",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const CLAIM: CheckerRules = CheckerRules::new(
+    "linearizable(claim)",
+    &[Rule {
+        sentence: "A claim's status follows from all earlier votes",
+        cause: "a vote is lost or counted twice, or a node reads an old copy",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const MACHINE: CheckerRules = CheckerRules::new(
+    "linearizable(machine)",
+    &[Rule {
+        sentence: "A machine's state follows from all earlier readings",
+        cause: "a reading is lost or counted twice, or a node reads an old copy",
+        ..ONE_ORDER
+    }],
+);
+
+pub(crate) const TRADE: CheckerRules = CheckerRules::new(
+    "linearizable(trade)",
+    &[Rule {
+        sentence: "A trade's status and details follow from earlier requests",
+        cause: "a node confirms without a majority, or reads an old copy",
+        ..ONE_ORDER
+    }],
+);

@@ -1,0 +1,34 @@
+//! The rules of registers whose reads may be stale.
+
+use ordeal_core::internal::rules::Rule;
+
+pub(super) const WRITTEN: Rule = Rule {
+    sentence: "A read returns only values that had been written",
+    anomalies: &["unwritten-value", "read-from-the-future"],
+    cause: "keys are mixed up, or damaged data is accepted",
+    evidence: "read(s)",
+};
+pub(super) const FAILED: Rule = Rule {
+    sentence: "A write that failed has no effect",
+    anomalies: &["resurrected-value"],
+    cause: "a write that may still succeed is reported as a definite failure",
+    evidence: "failed write(s)",
+};
+pub(super) const ONE_VALUE: Rule = Rule {
+    sentence: "A version always has the same value",
+    anomalies: &["version-repeated"],
+    cause: "two nodes accept writes, or a restart forgets the last version",
+    evidence: "read(s)",
+};
+pub(super) const IN_VERSIONS: Rule = Rule {
+    sentence: "A read misses no more versions than allowed",
+    anomalies: &["too-stale", "not-k-atomic"],
+    cause: "a node keeps answering while it falls behind",
+    evidence: "read(s)",
+};
+pub(super) const IN_TIME: Rule = Rule {
+    sentence: "A replaced value is read no longer than allowed",
+    anomalies: &["stale-too-long", "not-in-time"],
+    cause: "a node keeps answering while it is cut off, or a cache lasts too long",
+    evidence: "read(s)",
+};
