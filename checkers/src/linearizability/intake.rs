@@ -10,9 +10,9 @@ use ordeal_core::{
 use serde_json::Value;
 
 use super::cite::Calls;
-use super::explain;
 use super::finding::{Settings, name, report};
 use super::object::Typed;
+use super::rules;
 use super::taken::{Subject, Taken};
 use super::variants::{Hindsight, TypedVariants, Variants};
 use super::window::{self, Past, RunningCalls, WindowVerdict};
@@ -253,7 +253,7 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
         }
         match self.so_far {
             WindowVerdict::Legal => Some(Vec::new()),
-            WindowVerdict::Illegal => Some(vec![EarlyAnomaly::certain(explain::NAME)]),
+            WindowVerdict::Illegal => Some(vec![EarlyAnomaly::certain(rules::NAME)]),
             WindowVerdict::Unknown => None,
         }
     }
