@@ -149,7 +149,7 @@ fn check_form(finding: &Finding, history: &History, file: &Path) {
             }
             None => assert!(is_collective || judge_named(&finding.checker).is_none(), "{at}: blames nothing"),
         }
-        let is_about_time = ["two-holders", "outage-too-long"].contains(&&*anomaly.name);
+        let is_about_time = ["two-holders", "outage-too-long", "stale-too-long"].contains(&&*anomaly.name);
         assert_eq!(anomaly.is_time_bound(), is_about_time, "{at}: {}", anomaly.name);
         first_sentence(anomaly).unwrap_or_else(|why| panic!("{at}: {}: {why}", anomaly.name));
     }
