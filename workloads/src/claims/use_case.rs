@@ -7,6 +7,7 @@ use ordeal_core::{Op, Plan, Workload};
 use serde_json::{Value, json};
 
 use super::business::Business;
+use super::checkers::{CORE_RULES, RULES};
 use super::op::{Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim};
 use super::{Claims, faults};
 use crate::promises::has_pattern;
@@ -18,11 +19,11 @@ impl UseCase for Claims {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        CORE_RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

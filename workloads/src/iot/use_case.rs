@@ -7,6 +7,7 @@ use ordeal_core::{Op, Workload};
 use serde_json::{Value, json};
 
 use super::business::Business;
+use super::checkers::{CORE_RULES, RULES};
 use super::{Iot, IotOp};
 use crate::use_case::{Exchange, UseCase};
 
@@ -16,11 +17,11 @@ impl UseCase for Iot {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        CORE_RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

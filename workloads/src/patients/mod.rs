@@ -9,6 +9,7 @@
 
 mod business;
 mod http;
+mod rules;
 mod use_case;
 
 pub use http::client;

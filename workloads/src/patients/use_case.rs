@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::business::Business;
 use super::http::kind_of;
+use super::rules::RULES;
 use super::{PatientOp, Patients};
 use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
@@ -18,11 +19,11 @@ impl UseCase for Patients {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

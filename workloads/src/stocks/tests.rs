@@ -1,6 +1,6 @@
 //! Tests of what `stocks` takes from a plan, and of its terms.
 
-use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, RuleOutcome, rule_results};
 use ordeal_core::{Ask, Event, EventKind, Next, Role, Topology};
 use serde_json::{Value, json};
 
@@ -72,7 +72,8 @@ fn only_a_promised_staleness_is_demanded() {
     let lines = [update(0, 1), update(10, 2), Line::new(2_900, "read-local", Value::Null, json!(1)).on("s0")];
     let check = |plan| LocalReads { staleness_ms: staleness_ms(&plan) }.check(&history(&lines, Vec::new()));
     let unstated = check(plan(&[]));
-    assert!(unstated.anomalies.is_empty() && unstated.measurements.contains_key(LEFT_OUT));
+    let results = rule_results(&unstated, CheckerRules::find(Stocks.rules(), &unstated.checker));
+    assert!(unstated.anomalies.is_empty() && matches!(results[1].outcome, RuleOutcome::NotTested { .. }));
     assert!(check(plan(&[(STALENESS_MS, "3000")])).anomalies.is_empty());
     assert!(check(plan(&[(STALENESS_MS, "2000")])).anomalies[0].message.contains("`staleness-ms=2000`"));
 }

@@ -7,6 +7,7 @@ use ordeal_core::{Op, Plan, Topology, Workload};
 use serde_json::{Value, json};
 
 use super::business::{Business, PriceOp};
+use super::checkers::{CORE_RULES, RULES};
 use super::op::{COORDINATORS, StockOp, request_id};
 use super::{Stocks, coordinators, faults};
 use crate::promises::has_pattern;
@@ -18,11 +19,11 @@ impl UseCase for Stocks {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        CORE_RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

@@ -18,6 +18,19 @@ pub struct Details {
     pub counterparty: String,
 }
 
+impl Details {
+    /// The first field that differs from the details that were due: `price 128, not 131`.
+    pub(super) fn instead_of(&self, due: &Details) -> String {
+        if self.price != due.price {
+            format!("price {}, not {}", self.price, due.price)
+        } else if self.volume != due.volume {
+            format!("volume {}, not {}", self.volume, due.volume)
+        } else {
+            format!("counterparty {}, not {}", self.counterparty, due.counterparty)
+        }
+    }
+}
+
 impl fmt::Display for Details {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} pieces at {} with {}", self.volume, self.price, self.counterparty)
@@ -101,6 +114,20 @@ pub(super) struct Booking {
     pub(super) volume: u64,
     /// The counterparty's total volume, including this booking.
     pub(super) position: u64,
+}
+
+impl Booking {
+    /// Whether it executes a trade with these details.
+    pub(super) fn fits(&self, details: &Details) -> bool {
+        self.volume == details.volume && self.counterparty == details.counterparty
+    }
+
+    /// How it differs from details that it does not fit: `t1: volume 9, not 10`.
+    pub(super) fn instead_of(&self, due: &Details) -> String {
+        let booked =
+            Details { price: due.price, volume: self.volume, counterparty: self.counterparty.clone() };
+        format!("{}: {}", self.correlation_id, booked.instead_of(due))
+    }
 }
 
 /// All trades that a node has executed, in order.

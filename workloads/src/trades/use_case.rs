@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::Trades;
 use super::answers::Details;
 use super::business::Business;
+use super::checkers::{CORE_RULES, RULES};
 use super::op::TradeOp;
 use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
@@ -19,11 +20,11 @@ impl UseCase for Trades {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        CORE_RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

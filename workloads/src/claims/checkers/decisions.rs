@@ -6,12 +6,13 @@
 //! every later response must have that decision. The linearizability checker detects the same and more; this one needs
 //! no search, and its messages are about claims.
 //!
-//! The confirmations in a response were all requested (`invented-confirmation`), and include every one that was
-//! acknowledged or returned at the same or an earlier core version (`lost-confirmation`).
+//! The confirmations in a response were all requested, and include every one that was acknowledged or returned at the
+//! same or an earlier core version.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 
@@ -26,6 +27,43 @@ const VERDICTS: [(&str, &str); 2] = [("approve", "approved"), ("reject", "reject
 
 pub(in crate::claims) const DECISIONS: Batch = Batch::new(NAME, check);
 
+const BY_TWO: Rule = Rule {
+    sentence: "A claim is decided only by two departments that agree",
+    anomalies: &["approved-without-two", "rejected-without-two"],
+    cause: "one verdict suffices, is counted twice, or counts although it was refused",
+    evidence: "decided claim(s)",
+};
+const STAYS_DECIDED: Rule = Rule {
+    sentence: "Once two departments agree, the claim shows their decision",
+    anomalies: &["decision-forgotten"],
+    cause: "a verdict is lost in a restart or a race, or a node answers from old state",
+    evidence: "response(s) after a decision",
+};
+const ONE_DECISION: Rule = Rule {
+    sentence: "A claim is never both approved and rejected",
+    anomalies: &["approved-and-rejected"],
+    cause: "two nodes decide on their own, or a verdict is forgotten and given anew",
+    evidence: "decided claim(s)",
+};
+const SENT: Rule = Rule {
+    sentence: "A claim lists only verdicts that were sent and not refused",
+    anomalies: &["invented-confirmation"],
+    cause: "a confirmation that may still be committed is refused as definite",
+    evidence: "response(s)",
+};
+const KEPT: Rule = Rule {
+    sentence: "A claim keeps every verdict that it was given",
+    anomalies: &["lost-confirmation"],
+    cause: "a verdict is not part of the durable state, or a later one overwrites it",
+    evidence: "response(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[BY_TWO, STAYS_DECIDED, ONE_DECISION, SENT, KEPT]);
+
+/// Without core versions, the lists of verdicts are left to the linearizability checker.
+pub(super) const CORE_RULES: CheckerRules = CheckerRules::new(NAME, &[BY_TWO, STAYS_DECIDED, ONE_DECISION]);
+
 /// What the history reveals about a claim.
 #[derive(Default)]
 struct ClaimFacts<'a> {
@@ -39,6 +77,43 @@ struct ClaimFacts<'a> {
 /// The verdict of each department that has given one.
 type Verdicts = BTreeMap<String, String>;
 
+/// The confirmations of different departments with one verdict.
+type Votes<'f, 'a> = BTreeMap<&'f str, &'a Operation<'a>>;
+
+impl<'a> ClaimFacts<'a> {
+    /// The first confirmation of each department that has this verdict and counts.
+    fn votes(&self, verdict: &str, counts: impl Fn(&Operation<'_>) -> bool) -> Votes<'_, 'a> {
+        let mut votes = Votes::new();
+        for (sent, op) in self.confirmations.iter().filter(|(sent, op)| sent.verdict == verdict && counts(op))
+        {
+            votes.entry(sent.department.as_str()).or_insert(*op);
+        }
+        votes
+    }
+
+    /// Those that may have taken effect before this response.
+    fn possible(&self, verdict: &str, response: &Operation<'_>) -> Votes<'_, 'a> {
+        self.votes(verdict, |vote| vote.kind() != EventKind::Fail && vote.call < response.ret)
+    }
+
+    /// Those that had been sent before this response, and certainly failed.
+    fn refused(&self, verdict: &str, response: &Operation<'_>) -> Votes<'_, 'a> {
+        self.votes(verdict, |vote| vote.kind() == EventKind::Fail && vote.call < response.ret)
+    }
+
+    /// Those that were acknowledged before this request began.
+    fn acknowledged(&self, verdict: &str, request: &Operation<'_>) -> Votes<'_, 'a> {
+        self.votes(verdict, |vote| vote.kind() == EventKind::Ok && vote.ret < request.call)
+    }
+
+    fn responses_after_decision(&self) -> usize {
+        let is_decided = |op: &Operation<'_>| {
+            VERDICTS.iter().any(|(verdict, _)| self.acknowledged(verdict, op).len() >= 2)
+        };
+        self.seen.iter().filter(|(_, op)| is_decided(op)).count()
+    }
+}
+
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut by_claim: BTreeMap<String, ClaimFacts<'_>> = BTreeMap::new();
     let mut unread = Vec::new();
@@ -49,7 +124,14 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let anomalies = by_claim.iter().flat_map(|(claim, facts)| check_claim(claim, facts)).collect();
     let summary = format!("{decided} of {} were decided", count(by_claim.len(), "claim"));
     let advice = if decided == 0 { "; use a longer `--for` or fewer `--keys`" } else { "" };
-    Report::of(anomalies, &unread).finding(NAME, summary + advice, decided == 0)
+    let lists = by_claim.values().map(|facts| facts.listed.len()).sum();
+    Report::of(anomalies, &unread)
+        .finding(NAME, summary + advice, decided == 0)
+        .tested(&BY_TWO, decided)
+        .tested(&STAYS_DECIDED, by_claim.values().map(ClaimFacts::responses_after_decision).sum())
+        .tested(&ONE_DECISION, decided)
+        .tested(&SENT, lists)
+        .tested(&KEPT, lists)
 }
 
 fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), String> {
@@ -73,41 +155,8 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
 fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     for (verdict, decision) in VERDICTS {
-        let votes: Vec<_> = facts.confirmations.iter().filter(|(c, _)| c.verdict == verdict).collect();
-        let departments = |counts: &dyn Fn(&Operation<'_>) -> bool| -> BTreeSet<&str> {
-            votes.iter().filter(|(_, op)| counts(op)).map(|(c, _)| c.department.as_str()).collect()
-        };
-        let cite = |name: &str, message: String, op: &Operation<'_>| {
-            let shown_by: Vec<_> = votes.iter().map(|(_, vote)| *vote).chain([op]).collect();
-            anomaly_of(name, Some(claim), message, &shown_by)
-        };
-        let first = |wrong: &dyn Fn(&str, &Operation<'_>) -> bool| {
-            facts.seen.iter().find(|(status, op)| wrong(status, op)).map(|(status, op)| (status, *op))
-        };
-        let without = first(&|status, op| {
-            status == decision && departments(&|c| c.kind() != EventKind::Fail && c.call < op.ret).len() < 2
-        });
-        if let Some((_, op)) = without {
-            let voters = departments(&|c| c.kind() != EventKind::Fail && c.call < op.ret);
-            let message = format!(
-                "{} that the claim is {decision}, though by then {} said `{verdict}`, and two of three must.",
-                answered(op),
-                voters
-                    .first()
-                    .map_or_else(|| "no department had".to_owned(), |one| format!("only {one} can have"))
-            );
-            anomalies.push(cite(&format!("{decision}-without-two"), message, op));
-        }
-        let forgotten = first(&|status, op| {
-            status != decision && departments(&|c| c.kind() == EventKind::Ok && c.ret < op.call).len() >= 2
-        });
-        if let Some((status, op)) = forgotten {
-            let message = format!(
-                "{} that the claim is {status}, after `{verdict}` of two departments had been acknowledged.",
-                answered(op)
-            );
-            anomalies.push(cite("decision-forgotten", message, op));
-        }
+        anomalies.extend(without_two(claim, facts, verdict, decision));
+        anomalies.extend(forgotten(claim, facts, verdict, decision));
     }
     let with = |decision: &str| facts.seen.iter().find(|(status, _)| status == decision).map(|(_, op)| *op);
     if let (Some(approved), Some(rejected)) = (with("approved"), with("rejected")) {
@@ -116,24 +165,69 @@ fn check_claim(claim: &str, facts: &ClaimFacts<'_>) -> Vec<Anomaly> {
             answered(approved),
             which(rejected)
         );
-        anomalies.push(anomaly_of("approved-and-rejected", Some(claim), message, &[approved, rejected]));
+        let mark = if approved.call < rejected.call { "it is also approved" } else { "it is also rejected" };
+        let found = anomaly_of("approved-and-rejected", Some(claim), message, &[approved, rejected]);
+        anomalies.push(found.marking(mark));
     }
     anomalies.extend(invented(claim, facts));
     anomalies.extend(lost(claim, facts));
     anomalies
 }
 
-/// The first response with a confirmation that nobody had requested.
+/// The first response with a decision for which fewer than two departments can have voted.
+fn without_two(claim: &str, facts: &ClaimFacts<'_>, verdict: &str, decision: &str) -> Option<Anomaly> {
+    let (_, op) =
+        facts.seen.iter().find(|(status, op)| status == decision && facts.possible(verdict, op).len() < 2)?;
+    let possible = facts.possible(verdict, op);
+    let voters =
+        possible.keys().next().map_or_else(|| "no department".to_owned(), |one| format!("only {one}"));
+    let mut message = format!(
+        "{} that the claim is {decision}, though two departments must say `{verdict}`, and by then {voters} can have.",
+        answered(op)
+    );
+    let mut mark = format!("{voters} had said {verdict}");
+    let mut shown_by = Vec::from_iter(possible.values().copied());
+    let mut refused = facts.refused(verdict, op);
+    refused.retain(|department, _| !possible.contains_key(department));
+    if !refused.is_empty() {
+        let departments = Vec::from_iter(refused.keys().copied()).join(" and ");
+        message += &format!(" The `{verdict}` of {departments} was refused.");
+        mark = format!("the {verdict} of {departments} was refused");
+        shown_by.extend(refused.into_values());
+    }
+    shown_by.push(op);
+    let found = anomaly_of(&format!("{decision}-without-two"), Some(claim), message, &shown_by);
+    Some(found.blaming(op.index()).marking(mark))
+}
+
+/// The first response without the decision of two departments that had been acknowledged.
+fn forgotten(claim: &str, facts: &ClaimFacts<'_>, verdict: &str, decision: &str) -> Option<Anomaly> {
+    let mut others = facts.seen.iter().filter(|(status, _)| status != decision);
+    let (status, op) = others.find(|(_, op)| facts.acknowledged(verdict, op).len() >= 2)?;
+    let message = format!(
+        "{} that the claim is {status}, after `{verdict}` of two departments had been acknowledged.",
+        answered(op)
+    );
+    let shown_by = Vec::from_iter(facts.acknowledged(verdict, op).into_values().take(2).chain([*op]));
+    let found = anomaly_of("decision-forgotten", Some(claim), message, &shown_by);
+    Some(found.marking(format!("{status}, not {decision}")))
+}
+
+/// The first response with a confirmation that nobody had sent, or that was refused.
 fn invented(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
     facts.listed.iter().find_map(|(_, verdicts, op)| {
-        let possible =
-            facts.confirmations.iter().filter(|(_, by)| by.kind() != EventKind::Fail && by.call < op.ret);
         let (department, verdict) = verdicts
             .iter()
-            .find(|listed| !possible.clone().any(|(sent, _)| (&sent.department, &sent.verdict) == *listed))?;
-        let message =
-            format!("{} with `{verdict}` of {department}, which nobody had requested.", answered(op));
-        Some(anomaly_of("invented-confirmation", Some(claim), message, &[op]))
+            .find(|(department, verdict)| !facts.possible(verdict, op).contains_key(department.as_str()))?;
+        let shown = format!("{} with `{verdict}` of {department}", answered(op));
+        let Some(refused) = facts.refused(verdict, op).remove(department.as_str()) else {
+            let message = format!("{shown}, which nobody had sent by then.");
+            let found = anomaly_of("invented-confirmation", Some(claim), message, &[op]);
+            return Some(found.marking(format!("{department} had not sent {verdict}")));
+        };
+        let message = format!("{shown}, though {} with that verdict was refused.", which(refused));
+        let found = anomaly_of("invented-confirmation", Some(claim), message, &[refused, op]);
+        Some(found.blaming(op.index()).marking(format!("the {verdict} of {department} was refused")))
     })
 }
 
@@ -153,12 +247,16 @@ fn lost(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
         let mut due = since.iter().filter(|(_, (first, _))| *first <= version);
         let ((department, verdict), (first, by)) =
             due.find(|((department, verdict), _)| verdicts.get(*department) != Some(*verdict))?;
+        let why = if by.index() == op.index() {
+            "that is the verdict of this request".to_owned()
+        } else {
+            format!("the claim had it at version {first}, as {} shows", which(by))
+        };
         let message = format!(
-            "{} without `{verdict}` of {department} at core version {version}, though {} had it at version \
-             {first}.",
-            answered(op),
-            which(by)
+            "{} without `{verdict}` of {department} at core version {version}, though {why}.",
+            answered(op)
         );
-        Some(anomaly_of("lost-confirmation", Some(claim), message, &[by, op]))
+        let found = anomaly_of("lost-confirmation", Some(claim), message, &[by, op]);
+        Some(found.blaming(op.index()).marking(format!("lacks the {verdict} of {department}")))
     })
 }

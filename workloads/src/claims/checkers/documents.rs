@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -19,6 +20,40 @@ use crate::report::{Report, acknowledged, anomaly_of, answered, name_of, result}
 const NAME: &str = "documents";
 
 pub(in crate::claims) const DOCUMENTS: Batch = Batch::new(NAME, check);
+
+const KEPT: Rule = Rule {
+    sentence: "A read sees every acknowledged document",
+    anomalies: &["lost-document"],
+    cause: "a document is acknowledged before every node that stores it has it on disk",
+    evidence: "document(s) in responses",
+};
+const UNCHANGED: Rule = Rule {
+    sentence: "A document stays as it was added",
+    anomalies: &["changed-document"],
+    cause: "the text or the version of a document is not stored as it was sent",
+    evidence: "document(s) in responses",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, UNCHANGED]);
+
+const SENT: Rule = Rule {
+    sentence: "Only a document that was sent and not refused is listed",
+    anomalies: &["unexpected-element", "resurrected-element"],
+    cause: "a document that some node has already stored is refused as definite",
+    evidence: "final read(s)",
+};
+const LISTED_ONCE: Rule = Rule {
+    sentence: "A document is listed only once",
+    anomalies: &["duplicate-element"],
+    cause: "a retry is stored again, or lists of several nodes are joined as they are",
+    evidence: "final read(s)",
+};
+
+/// The rules of the general checker that sees the final lists of documents.
+pub(super) const FINAL_RULES: CheckerRules = CheckerRules::new(
+    "set-durability",
+    &[Rule { anomalies: &["lost-element"], evidence: "acknowledged document(s)", ..KEPT }, SENT, LISTED_ONCE],
+);
 
 /// A document that was acknowledged.
 struct Added<'a> {
@@ -54,7 +89,10 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let documents: usize = added.values().map(Vec::len).sum();
     let summary =
         format!("{} acknowledged, and found in {}", count(documents, "document"), count(found, "answer"));
-    Report::of(anomalies, &unread).finding(NAME, summary, found == 0)
+    Report::of(anomalies, &unread)
+        .finding(NAME, summary, found == 0)
+        .tested(&KEPT, found)
+        .tested(&UNCHANGED, found)
 }
 
 /// Checks a read of one document; returns how many documents it had to return.
@@ -87,13 +125,15 @@ fn expected<'h>(added: &'h Acknowledged<'h>, op: &Operation<'_>) -> impl Iterato
 /// The anomaly if the read did not return the document as it was added.
 fn compare(added: &Added<'_>, seen: Option<&Value>, op: &Operation<'_>) -> Option<Anomaly> {
     let Document { document, version } = &added.document;
-    let (name, what) = match seen {
-        None | Some(Value::Null) => ("lost-document", "without it".to_owned()),
+    let (name, what, mark) = match seen {
+        None | Some(Value::Null) => ("lost-document", "without it".to_owned(), format!("lacks {document}")),
         Some(seen) if seen["version"] != json!(version) => {
-            ("changed-document", format!("with version {} of it", seen["version"]))
+            let other = &seen["version"];
+            let mark = format!("{document}: version {other}, not {version}");
+            ("changed-document", format!("with version {other} of it"), mark)
         }
         Some(seen) if seen.get("other_text").is_some() => {
-            ("changed-document", "with another text of it".to_owned())
+            ("changed-document", "with another text of it".to_owned(), format!("{document} has another text"))
         }
         Some(_) => return None,
     };
@@ -103,5 +143,5 @@ fn compare(added: &Added<'_>, seen: Option<&Value>, op: &Operation<'_>) -> Optio
         acknowledged(added.op),
         answered(op)
     );
-    Some(anomaly_of(name, Some(&name_of(op)), message, &[added.op, op]))
+    Some(anomaly_of(name, Some(&name_of(op)), message, &[added.op, op]).marking(mark))
 }

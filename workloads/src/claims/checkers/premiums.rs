@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation, Verdict};
 
 use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
@@ -16,8 +17,37 @@ use crate::report::{Report, anomaly_of, answered, name_of, place_at, result, whi
 const NAME: &str = "premiums";
 /// The most steps of the search for a subset of adjustments that explains the premiums.
 const STEPS_MAX: u64 = 5_000_000;
+/// The most adjustments of unknown outcome that are combined with another one to explain a wrong premium.
+const COMBINED_MAX: usize = 10;
 
 pub(in crate::claims) const PREMIUMS: Batch = Batch::new(NAME, check);
+
+const KEPT: Rule = Rule {
+    sentence: "An acknowledged adjustment is never lost",
+    anomalies: &["lost-adjustment"],
+    cause: "it is acknowledged before it is durable, or two adjustments race",
+    evidence: "acknowledged adjustment(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "An adjustment is applied only once",
+    anomalies: &["repeated-adjustment"],
+    cause: "a retry is applied again, or an old lease holder goes on without fencing",
+    evidence: "acknowledged adjustment(s)",
+};
+const ATOMIC: Rule = Rule {
+    sentence: "An adjustment changes all its policies or none",
+    anomalies: &["partial-adjustment"],
+    cause: "the policies are changed one by one, and a fault comes in between",
+    evidence: "adjustment(s)",
+};
+const EXPLAINED: Rule = Rule {
+    sentence: "A premium changes only by adjustments that were not refused",
+    anomalies: &["unexplained-premium"],
+    cause: "a refused adjustment is applied anyway, or several are lost or repeated",
+    evidence: "final premium(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, ONCE, ATOMIC, EXPLAINED]);
 
 /// All attempts at one adjustment.
 struct Attempts<'a> {
@@ -31,7 +61,12 @@ struct Attempts<'a> {
     first: &'a Operation<'a>,
 }
 
-impl Attempts<'_> {
+impl<'a> Attempts<'a> {
+    /// The first acknowledged attempt, or else the first one.
+    fn telling(&self) -> &'a Operation<'a> {
+        self.done.first().map_or(self.first, |(_, op)| *op)
+    }
+
     fn changes(&self, policy: &str) -> bool {
         self.wanted.policies.iter().any(|own| own == policy)
     }
@@ -80,7 +115,16 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let open = adjustments.values().filter(|a| a.done.is_empty() && a.possible).count();
     let summary =
         format!("{done} acknowledged adjustments of {}, and {open} of unknown outcome", policies(seen.len()));
-    Report::of(anomalies, &unread).finding(NAME, summary, done == 0)
+    let finding = Report::of(anomalies, &unread).finding(NAME, summary, done == 0);
+    // One wrong sum hides every other mistake in that premium.
+    if finding.verdict == Verdict::Invalid {
+        return finding;
+    }
+    finding
+        .tested(&KEPT, done)
+        .tested(&ONCE, done)
+        .tested(&ATOMIC, done + open)
+        .tested(&EXPLAINED, seen.len())
 }
 
 fn take_attempt<'a>(
@@ -116,15 +160,15 @@ fn answers(attempts: &Attempts<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     let id = &attempts.wanted.id;
     let Some((first, by)) = attempts.done.first() else { return anomalies };
-    let lacks_one = attempts.wanted.policies.iter().any(|policy| !first.premiums.contains_key(policy));
-    if lacks_one || first.premiums.len() != attempts.wanted.policies.len() {
-        let message = format!(
-            "{} that adjustment {id} changed {}, though it is of {}.",
-            answered(by),
-            policies(first.premiums.len()),
-            attempts.wanted.policies.len()
-        );
-        anomalies.push(anomaly_of("partial-adjustment", None, message, &[by]));
+    let wanted = &attempts.wanted.policies;
+    let lacking = wanted.iter().find(|policy| !first.premiums.contains_key(*policy));
+    if lacking.is_some() || first.premiums.len() != wanted.len() {
+        let wrong = match lacking {
+            Some(policy) => format!("lacks {policy}"),
+            None => format!("has {}, not {}", policies(first.premiums.len()), wanted.len()),
+        };
+        let message = format!("{} for adjustment {id} with a list of premiums that {wrong}.", answered(by));
+        anomalies.push(anomaly_of("partial-adjustment", None, message, &[by]).marking(wrong));
     }
     if let Some((other, again)) = attempts.done.iter().find(|(other, _)| other.version != first.version) {
         let message = format!(
@@ -135,7 +179,8 @@ fn answers(attempts: &Attempts<'_>) -> Vec<Anomaly> {
             other.version,
             place_at(again)
         );
-        anomalies.push(anomaly_of("repeated-adjustment", None, message, &[by, again]));
+        let mark = format!("version {}, not {} as before", other.version, first.version);
+        anomalies.push(anomaly_of("repeated-adjustment", None, message, &[by, again]).marking(mark));
     }
     anomalies
 }
@@ -181,26 +226,48 @@ fn sums(
         }
     }
     let mut anomalies = Vec::new();
+    let mut explained = Vec::new();
     for (&policy, &(rest, op)) in &rest {
         let of_policy: Vec<&Attempts<'_>> = open.iter().filter(|a| a.changes(policy)).copied().collect();
-        if !subset(&of_policy, &BTreeMap::from([(policy, rest)]))? {
-            anomalies.push(unexplained(policy, rest, op, adjustments));
+        match subset(&of_policy, &BTreeMap::from([(policy, rest)]))? {
+            Some(applied) => explained.push(Explained { policy, applied, op }),
+            None => anomalies.push(unexplained(policy, rest, op, adjustments)),
         }
     }
     let together: BTreeMap<&str, i64> = rest.iter().map(|(policy, (rest, _))| (*policy, *rest)).collect();
-    if anomalies.is_empty() && !subset(&open, &together)? {
-        let shown_by = rest.values().next().map_or_else(String::new, |(_, op)| which(op));
-        let message = format!(
-            "some adjustment changed only a part of its policies, as {shown_by} and the reads of the other \
-             policies show. No choice of the {} adjustments whose outcome is unknown explains all premiums\
-             {}, though one does for each policy alone.",
-            open.len(),
-            if cut > 0 { format!(" at core version {cut}") } else { String::new() }
-        );
-        let ops: Vec<&Operation<'_>> = open.iter().map(|a| a.first).collect();
-        anomalies.push(anomaly_of("partial-adjustment", None, message, &ops));
+    if anomalies.is_empty() && subset(&open, &together)?.is_none() {
+        anomalies.extend(partial(&explained));
     }
     Ok(anomalies)
+}
+
+/// The final read of a policy, with the adjustments of unknown outcome that add up to its premium.
+struct Explained<'e, 'a> {
+    policy: &'e str,
+    applied: Vec<&'e Attempts<'a>>,
+    op: &'e Operation<'e>,
+}
+
+/// An adjustment that is in the premium of one of its policies, and not in that of another. There is one whenever each
+/// premium has an explanation, but all together have none.
+fn partial(explained: &[Explained<'_, '_>]) -> Option<Anomaly> {
+    let mut applied = explained.iter().flat_map(|with| with.applied.iter().map(move |a| (with, *a)));
+    applied.find_map(|(with, attempts)| {
+        let id = &attempts.wanted.id;
+        let without = explained.iter().find(|other| {
+            attempts.changes(other.policy) && other.applied.iter().all(|a| a.wanted.id != *id)
+        })?;
+        let message = format!(
+            "{} with a premium of {} that lacks adjustment {id}, though that of {} includes it, as {} shows.",
+            answered(without.op),
+            without.policy,
+            with.policy,
+            which(with.op)
+        );
+        let found = anomaly_of("partial-adjustment", None, message, &[attempts.first, with.op, without.op]);
+        let mark = format!("the premium lacks {id}, unlike {}", with.policy);
+        Some(found.blaming(without.op.index()).marking(mark))
+    })
 }
 
 /// The anomaly for a premium that does not match, with the adjustment that explains it if there is a single one.
@@ -213,45 +280,61 @@ fn unexplained(
     let of = || adjustments.values().filter(|a| a.changes(policy));
     let lost = of().find(|a| !a.done.is_empty() && a.wanted.amount == -rest);
     let again = of().find(|a| !a.done.is_empty() && a.wanted.amount == rest);
-    let asked_again: Vec<&Attempts<'_>> = of().filter(|a| a.again).collect();
-    let open = of().filter(|a| a.done.is_empty() && a.possible);
-    let candidates: Vec<&Attempts<'_>> = open.chain(asked_again.iter().copied()).collect();
-    let several = || subset(&candidates, &BTreeMap::from([(policy, rest)])) == Ok(true);
-    let (name, what, those) = match (lost, again) {
-        (Some(a), _) => {
-            ("lost-adjustment", format!("{}, which was acknowledged, is missing", a.wanted.id), vec![a])
+    let open = Vec::from_iter(of().filter(|a| a.done.is_empty() && a.possible));
+    let adds_up =
+        |those: &[&Attempts<'_>], sum| matches!(subset(those, &BTreeMap::from([(policy, sum)])), Ok(Some(_)));
+    let with_retries = Vec::from_iter(open.iter().copied().chain(of().filter(|a| a.again)));
+    let combined = if open.len() <= COMBINED_MAX { &open[..] } else { &[] };
+    let refused = || of().find(|a| !a.possible && adds_up(combined, rest - a.wanted.amount));
+    let (name, culprit, what) = match (lost, again) {
+        (Some(_), _) => ("lost-adjustment", lost, "is missing"),
+        (_, Some(_)) => ("repeated-adjustment", again, "is applied twice"),
+        _ if rest < 0 => ("lost-adjustment", None, "some of them are missing"),
+        _ if adds_up(&with_retries, rest) => {
+            ("repeated-adjustment", None, "some that were sent again are applied twice")
         }
-        (_, Some(a)) => ("repeated-adjustment", format!("{} was made twice", a.wanted.id), vec![a]),
-        _ if rest < 0 => ("lost-adjustment", "some that were acknowledged are missing".to_owned(), vec![]),
-        _ if several() => {
-            let what = "some that were asked for again were made twice".to_owned();
-            ("repeated-adjustment", what, asked_again)
-        }
-        _ => ("unexplained-premium", "none that anybody asked for explains that".to_owned(), vec![]),
+        _ => match refused() {
+            Some(refused) => ("unexplained-premium", Some(refused), "is applied, though refused"),
+            None => ("unexplained-premium", None, "no single adjustment explains that"),
+        },
     };
+    let what = culprit.map_or_else(|| what.to_owned(), |a| format!("{} {what}", a.wanted.id));
     let message = format!(
-        "{} with a premium that is {} too {} for the adjustments of this policy: {what}. Adjustments of \
-         unknown outcome do not explain the difference.",
+        "{} with a premium that is {} too {} for the acknowledged adjustments of this policy: {what}. \
+         Adjustments of unknown outcome do not explain the difference.",
         answered(op),
         rest.abs(),
         if rest < 0 { "low" } else { "high" }
     );
-    let ops: Vec<&Operation<'_>> = those.iter().map(|a| a.first).chain([op]).collect();
-    anomaly_of(name, Some(policy), message, &ops)
+    let Some(culprit) = culprit else { return anomaly_of(name, Some(policy), message, &[op]) };
+    let first = if name == "repeated-adjustment" { culprit.first } else { culprit.telling() };
+    let found = anomaly_of(name, Some(policy), message, &[first, culprit.telling(), op]);
+    found.blaming(op.index()).marking(format!("premium: {what}"))
 }
 
-/// Whether a subset of these adjustments, each applied to all its policies in `rest`, results in these sums.
+/// A subset of these adjustments that results in these sums, if each is applied to all its policies in `rest`.
 ///
 /// # Errors
 /// If the search takes too long.
-fn subset(open: &[&Attempts<'_>], rest: &BTreeMap<&str, i64>) -> Result<bool, String> {
+fn subset<'e, 'a>(
+    open: &[&'e Attempts<'a>],
+    rest: &BTreeMap<&str, i64>,
+) -> Result<Option<Vec<&'e Attempts<'a>>>, String> {
     let mut steps = 0;
-    search(open, rest, &mut steps).ok_or_else(|| {
+    let mut chosen = Vec::new();
+    let is_found = search(open, rest, &mut chosen, &mut steps).ok_or_else(|| {
         format!("{} adjustments have an unknown outcome, which are too many to decide", open.len())
-    })
+    })?;
+    Ok(is_found.then_some(chosen))
 }
 
-fn search(open: &[&Attempts<'_>], rest: &BTreeMap<&str, i64>, steps: &mut u64) -> Option<bool> {
+/// Whether there is such a subset, which is then added to `chosen`; `None` after too many steps.
+fn search<'e, 'a>(
+    open: &[&'e Attempts<'a>],
+    rest: &BTreeMap<&str, i64>,
+    chosen: &mut Vec<&'e Attempts<'a>>,
+    steps: &mut u64,
+) -> Option<bool> {
     *steps += 1;
     if *steps > STEPS_MAX {
         return None;
@@ -270,5 +353,9 @@ fn search(open: &[&Attempts<'_>], rest: &BTreeMap<&str, i64>, steps: &mut u64) -
             *rest -= first.wanted.amount;
         }
     }
-    Some(search(others, &taken, steps)? || search(others, rest, steps)?)
+    if search(others, &taken, chosen, steps)? {
+        chosen.push(*first);
+        return Some(true);
+    }
+    search(others, rest, chosen, steps)
 }

@@ -1,6 +1,7 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::{Checker, Event, Verdict};
+use ordeal_core::internal::rules::Marked;
+use ordeal_core::{Anomaly, Checker, Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -362,4 +363,50 @@ fn confirmations_are_neither_lost_nor_invented() {
         names(json!({"finance": "approve", "approval": "reject"})),
         ["invented-confirmation", "lost-confirmation"]
     );
+}
+
+/// The first anomaly.
+fn explained(checker: &dyn Checker, script: &Script) -> Anomaly {
+    checked(checker, &history(&script.lines, script.phases.clone())).anomalies.remove(0)
+}
+
+#[test]
+fn a_wrong_decision_cites_a_refused_verdict_and_no_later_one() {
+    let script = Script::default()
+        .confirm("finance", "approve", "ok", "submitted")
+        .confirm("approval", "approve", "fail", "")
+        .reads("approved")
+        .confirm("policyholder", "approve", "ok", "approved");
+    let found = explained(&DECISIONS, &script);
+    assert_eq!(found.mark(), Some("the approve of approval was refused"));
+    assert_eq!((&found.events[..], found.blamed()), (&[0, 1, 2, 3, 4, 5][..], Some(4)));
+}
+
+#[test]
+fn a_refused_verdict_that_is_listed_is_cited() {
+    let claim = json!({"version": 3, "status": "submitted", "confirmations": {"finance": "approve"}});
+    let after = |department| {
+        let refused = Script::default().confirm(department, "approve", "fail", "");
+        explained(&DECISIONS, &refused.ok("read", "c1", Value::Null, claim.clone()))
+    };
+    assert_eq!(after("finance").mark(), Some("the approve of finance was refused"));
+    assert_eq!(after("finance").events, [0, 1, 2, 3]);
+    assert_eq!(after("approval").mark(), Some("finance had not sent approve"));
+    assert_eq!(after("approval").events, [2, 3]);
+}
+
+#[test]
+fn a_wrong_premium_names_the_adjustment_that_explains_it() {
+    let asked = || {
+        Script::default()
+            .adjust("a1", 3, &["p1", "p2"], "ok", 5)
+            .adjust("a2", 50, &["p1", "p2"], "info", 0)
+            .adjust("a3", 700, &["p1"], "fail", 0)
+            .final_reads()
+    };
+    let refused = explained(&PREMIUMS, &asked().costs("p1", 9, 5, 10_753).costs("p2", 9, 5, 10_053));
+    assert_eq!(refused.mark(), Some("premium: a3 is applied, though refused"));
+    assert!(refused.events.contains(&4));
+    let partial = explained(&PREMIUMS, &asked().costs("p1", 9, 5, 10_003).costs("p2", 9, 7, 10_053));
+    assert_eq!(partial.mark(), Some("the premium lacks a2, unlike p2"));
 }

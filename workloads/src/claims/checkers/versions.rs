@@ -1,18 +1,10 @@
-//! All responses of all nodes fit into one order of core versions, each of which makes one change:
+//! All responses of all nodes fit into one order of core versions, each of which makes one change.
 //!
-//! - Every response shows the same state of a policy at a core version, with all changes up to it (`contradicts-core`).
-//! - The versions that the core returns follow real time: no response names an older version than one that had been
-//!   returned before the request (`stale-core`).
-//! - No two changes create the same version (`version-reused`).
-//! - A data node answers only once it has reached the required version, and returns a document only at a version that
-//!   is not older than the document's (`version-not-reached`).
-//! - The version of a data node never decreases (`version-went-back`), and in the end it is complete
-//!   (`never-caught-up`).
-//!
-//! The first three together mean that the core is linearizable, with the versions as the order. Time: O(n log n).
+//! The first three rules together mean that the core is linearizable, with the versions as the order. Time: O(n log n).
 
 use std::collections::{BTreeMap, HashMap};
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::Value;
@@ -27,6 +19,46 @@ const NAME: &str = "core-versions";
 
 pub(in crate::claims) const CORE_VERSIONS: Batch = Batch::new(NAME, check);
 
+const SAME_POLICY: Rule = Rule {
+    sentence: "All nodes show the same policy at a core version",
+    anomalies: &["contradicts-core"],
+    cause: "a data node skips a change, or the core loses one that it had committed",
+    evidence: "response(s) with a policy",
+};
+const CORE_IS_CURRENT: Rule = Rule {
+    sentence: "The core never answers from an older version than before",
+    anomalies: &["stale-core"],
+    cause: "a follower or a deposed leader answers, or a committed change was lost",
+    evidence: "response(s) of the core",
+};
+const ONE_CHANGE: Rule = Rule {
+    sentence: "Each core version is made by one change",
+    anomalies: &["version-reused"],
+    cause: "two leaders number changes, or a change is acknowledged before it is durable",
+    evidence: "change(s)",
+};
+const WAITS: Rule = Rule {
+    sentence: "A data node waits for the core version that a request needs",
+    anomalies: &["version-not-reached"],
+    cause: "a data node answers at once, although it is behind the version asked for",
+    evidence: "response(s) of data nodes",
+};
+const NEVER_BACK: Rule = Rule {
+    sentence: "The version of a data node never decreases",
+    anomalies: &["version-went-back"],
+    cause: "a data node serves a version that is not on its disk, and then restarts",
+    evidence: "response(s) of data nodes",
+};
+const CATCHES_UP: Rule = Rule {
+    sentence: "A data node catches up with the core in the end",
+    anomalies: &["never-caught-up"],
+    cause: "a data node stops following the core after a fault or a change of leader",
+    evidence: "data node(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[SAME_POLICY, CORE_IS_CURRENT, ONE_CHANGE, WAITS, NEVER_BACK, CATCHES_UP]);
+
 /// The policy in a response.
 struct ObservedPolicy<'a> {
     at: PolicyAt,
@@ -36,7 +68,8 @@ struct ObservedPolicy<'a> {
 
 /// A change of a policy, with the operation that first showed it.
 struct Known<'a> {
-    holder: Option<String>,
+    /// With the operation that first showed it, because an adjustment does not.
+    holder: Option<(String, &'a Operation<'a>)>,
     premium: i64,
     op: &'a Operation<'a>,
 }
@@ -62,17 +95,26 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     facts.misses();
     facts.real_time();
     facts.backwards();
-    if let Some(began) = final_reads_begin(history) {
-        facts.caught_up(began);
-    }
-    let (core, copies) = (facts.core.len(), facts.copies.len());
+    let final_nodes = final_reads_begin(history).map_or(0, |began| facts.caught_up(began));
+    let core = facts.core.len();
+    let copies = facts.copies.len();
     let changes: usize = facts.changes.values().map(BTreeMap::len).sum();
     let summary =
         format!("{core} answers of the core and {copies} of data nodes, {changes} changes of policies");
-    Report::of(facts.anomalies, &unread)
+    let finding = Report::of(facts.anomalies, &unread)
         .finding(NAME, summary, core.min(copies) == 0)
         .with("core_answers", core)
         .with("copy_answers", copies)
+        .tested(&SAME_POLICY, facts.observed.len())
+        .tested(&CORE_IS_CURRENT, core)
+        .tested(&ONE_CHANGE, facts.made.len())
+        .tested(&WAITS, copies)
+        .tested(&NEVER_BACK, copies);
+    if final_nodes == 0 {
+        finding.not_tested(&CATCHES_UP, "no data node answered a final read")
+    } else {
+        finding.tested(&CATCHES_UP, final_nodes)
+    }
 }
 
 /// The parsers of responses are shared with the business core, so they read a missing version as 0.
@@ -161,7 +203,8 @@ impl<'a> Facts<'a> {
                 which(op),
                 at.version
             );
-            self.anomalies.push(anomaly_of("version-not-reached", Some(&name_of(op)), message, &[op]));
+            let found = anomaly_of("version-not-reached", Some(&name_of(op)), message, &[op]);
+            self.anomalies.push(found.marking(format!("version {}, not {wanted} or later", at.version)));
         }
         self.copies.push((node, at.version, op));
         self.policy(at, name_of(op), op);
@@ -183,25 +226,24 @@ impl<'a> Facts<'a> {
         premium: i64,
         op: &'a Operation<'a>,
     ) {
-        let new = || Known { holder: holder.cloned(), premium, op };
+        let new = || Known { holder: None, premium, op };
         let changes = self.changes.entry(policy.to_owned()).or_default();
         let known = changes.entry(version).or_insert_with(new);
-        let other_holder = matches!((&known.holder, holder), (Some(a), Some(b)) if a != b);
-        if known.premium != premium || other_holder {
-            let of =
-                |holder: Option<&String>| holder.map_or_else(String::new, |holder| format!(" of {holder}"));
-            let message = format!(
-                "{} with the premium {premium}{} as of core version {version}, but {} showed {}{} as of that \
-                 version.",
-                answered(op),
-                of(holder),
-                which(known.op),
-                known.premium,
-                of(known.holder.as_ref())
-            );
-            self.anomalies.push(anomaly_of("contradicts-core", Some(policy), message, &[known.op, op]));
-        }
-        known.holder = known.holder.take().or_else(|| holder.cloned());
+        let known_holder = holder.map(|holder| &*known.holder.get_or_insert_with(|| (holder.clone(), op)));
+        let (field, shown, due, by) = match (holder, known_holder) {
+            _ if known.premium != premium => {
+                ("premium", premium.to_string(), known.premium.to_string(), known.op)
+            }
+            (Some(holder), Some((due, by))) if holder != due => ("holder", holder.clone(), due.clone(), *by),
+            _ => return,
+        };
+        let message = format!(
+            "{} with the {field} {shown} as of core version {version}, but {} showed {due} as of that version.",
+            answered(op),
+            which(by)
+        );
+        let found = anomaly_of("contradicts-core", Some(policy), message, &[by, op]);
+        self.anomalies.push(found.marking(format!("{field} {shown}, not {due}")));
     }
 
     fn made_by(&mut self, version: u64, name: &str, op: &'a Operation<'a>) {
@@ -209,7 +251,8 @@ impl<'a> Facts<'a> {
         if first != name {
             let message =
                 format!("two changes made core version {version}: {} and {}.", which(by), which(op));
-            self.anomalies.push(anomaly_of("version-reused", None, message, &[by, op]));
+            let found = anomaly_of("version-reused", None, message, &[by, op]);
+            self.anomalies.push(found.marking(format!("version {version} is made twice")));
         }
     }
 
@@ -220,21 +263,28 @@ impl<'a> Facts<'a> {
             let last = self.changes.get(policy).and_then(|changes| changes.range(..=at.version).next_back());
             let later = last.filter(|(version, _)| **version > shown);
             if let Some((version, known)) = later {
+                let policy_shown = match at.policy {
+                    Some(_) => format!("with the policy of version {shown}"),
+                    None => "without the policy".to_owned(),
+                };
                 let message = format!(
-                    "{} with the policy of version {shown} at core version {}, though version {version} had \
-                     changed it, as {} shows.",
+                    "{} {policy_shown} at core version {}, though version {version} had changed it, as {} shows.",
                     answered(op),
                     at.version,
                     which(known.op)
                 );
-                self.anomalies.push(anomaly_of("contradicts-core", Some(policy), message, &[known.op, op]));
+                let found = anomaly_of("contradicts-core", Some(policy), message, &[known.op, op]);
+                let mark = format!("lacks the change of version {version}");
+                self.anomalies.push(found.blaming(op.index()).marking(mark));
             } else if shown > at.version {
                 let message = format!(
                     "{} with the policy of version {shown} at core version {}, which is older.",
                     answered(op),
                     at.version
                 );
-                self.anomalies.push(anomaly_of("contradicts-core", Some(policy), message, &[op]));
+                let found = anomaly_of("contradicts-core", Some(policy), message, &[op]);
+                self.anomalies
+                    .push(found.marking(format!("changed {shown} is after version {}", at.version)));
             }
         }
     }
@@ -249,7 +299,8 @@ impl<'a> Facts<'a> {
                 answered(op),
                 which(earlier)
             );
-            self.anomalies.push(anomaly_of("stale-core", None, message, &[earlier, op]));
+            let found = anomaly_of("stale-core", None, message, &[earlier, op]);
+            self.anomalies.push(found.marking(format!("version {version}, after {newest}")));
         }
     }
 
@@ -269,15 +320,17 @@ impl<'a> Facts<'a> {
                     which(op),
                     which(earlier)
                 );
-                self.anomalies.push(anomaly_of("version-went-back", None, message, &[earlier, op]));
+                let found = anomaly_of("version-went-back", None, message, &[earlier, op]);
+                self.anomalies.push(found.marking(format!("version {version}, after {newest}")));
             }
         }
     }
 
-    /// In the final reads, each data node that responds has every version that existed before.
-    fn caught_up(&mut self, began_ns: u64) {
+    /// In the final reads, each data node that responds has every version that existed before. Returns how many
+    /// of them were compared.
+    fn caught_up(&mut self, began_ns: u64) -> usize {
         let before = self.core.iter().filter(|(_, _, op)| op.complete.is_some_and(|e| e.time < began_ns));
-        let Some((newest, _, core)) = before.max_by_key(|(version, _, _)| *version) else { return };
+        let Some((newest, _, core)) = before.max_by_key(|(version, _, _)| *version) else { return 0 };
         let mut last: BTreeMap<&str, (u64, &Operation<'_>)> = BTreeMap::new();
         for (node, version, op) in self.copies.iter().filter(|(_, _, op)| op.invoke.time >= began_ns) {
             let known = last.entry(node).or_insert((*version, op));
@@ -285,6 +338,7 @@ impl<'a> Facts<'a> {
                 *known = (*version, op);
             }
         }
+        let nodes = last.len();
         for (node, (version, op)) in last.into_iter().filter(|(_, (version, _))| version < newest) {
             let message = format!(
                 "{node} still answered {} from core version {version} in the end, though version {newest} \
@@ -292,7 +346,9 @@ impl<'a> Facts<'a> {
                 which(op),
                 which(core)
             );
-            self.anomalies.push(anomaly_of("never-caught-up", None, message, &[core, op]));
+            let found = anomaly_of("never-caught-up", None, message, &[core, op]);
+            self.anomalies.push(found.marking(format!("{node} ends at version {version}, not {newest}")));
         }
+        nodes
     }
 }

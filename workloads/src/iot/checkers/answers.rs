@@ -1,15 +1,11 @@
 //! Contradictory responses about a machine. For example, one node reports a shutdown, and another one does not.
 //!
 //! Every response names the machine's last transition, so these violations are visible without a search for a
-//! linearization:
-//!
-//! - `conflicting-action`: two states were reported for one transition of a machine;
-//! - `retry-answered-differently`: a retry returned something other than the first attempt;
-//! - `stale-answer`: a response is older than one that had arrived before its invocation;
-//! - `shutdown-forgotten`: a machine that was shut down does something else, although nobody reset it.
+//! linearization.
 
 use std::collections::{BTreeMap, HashMap};
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation, Verdict};
 
@@ -17,11 +13,39 @@ use super::observed::Observed;
 use crate::batch::Batch;
 use crate::iot::op::RESET;
 use crate::real_time::with_greatest_before;
-use crate::report::{Report, answered, which};
+use crate::report::{Report, anomaly, answered, which};
 
 const NAME: &str = "machine-answers";
 
 pub(in crate::iot) const ANSWERS: Batch = Batch::new(NAME, check);
+
+const ONE_STATE: Rule = Rule {
+    sentence: "All responses agree on the state after a transition",
+    anomalies: &["conflicting-action"],
+    cause: "nodes apply different entries at one index, or apply an entry differently",
+    evidence: "response(s)",
+};
+const SAME_RESPONSE: Rule = Rule {
+    sentence: "A retry returns the transition of the first attempt",
+    anomalies: &["retry-answered-differently"],
+    cause: "request ids are not remembered in the replicated state",
+    evidence: "retried request(s)",
+};
+const CURRENT: Rule = Rule {
+    sentence: "A response about a machine is never older than an earlier one",
+    anomalies: &["stale-answer"],
+    cause: "a follower or a deposed leader answers, or a committed entry was lost",
+    evidence: "response(s)",
+};
+const STAYS_DOWN: Rule = Rule {
+    sentence: "A machine stays shut down until a reset that is not refused",
+    anomalies: &["shutdown-forgotten"],
+    cause: "a node that is behind answers, or the shutdown was lost in a failover",
+    evidence: "response(s) with a shutdown",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[ONE_STATE, SAME_RESPONSE, CURRENT, STAYS_DOWN]);
 
 /// A response about a machine.
 struct Answered<'o> {
@@ -41,18 +65,19 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut machines: BTreeMap<&Key, Vec<Answered<'_>>> = BTreeMap::new();
     let mut resets: HashMap<&Key, Vec<&Operation<'_>>> = HashMap::new();
     for request in &seen.requests {
-        if request.op.f() == RESET && request.op.kind() != EventKind::Fail {
+        if request.op.f() == RESET {
             resets.entry(&request.machine).or_default().push(&request.op);
         }
         let Some(answer) = &request.answer else { continue };
         if let Some(again) = answer.again.as_ref().filter(|again| **again != answer.done) {
             let message = format!(
-                "{} with {}, but with {} when it was sent again.",
+                "{} with {}, but with {again} when it was sent again.",
                 answered(&request.op),
-                state_at(&answer.done.state, answer.done.index),
-                state_at(&again.state, again.index)
+                answer.done
             );
-            report.note("retry-answered-differently", Some(&request.machine), &[&request.op], message);
+            let found =
+                anomaly("retry-answered-differently", Some(&request.machine), &[&request.op], message);
+            report.add(found.marking(format!("the retry got {}", again.instead_of(&answer.done))));
         }
         let state = &*answer.done.state;
         let index = answer.done.index;
@@ -72,7 +97,19 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         forgotten(machine, answers, resets, &mut report);
     }
     let checked = format!("{count} answers about {} machines", machines.len());
-    report.finding(NAME, checked, count == 0)
+    let shutdowns = machines.values().flatten().filter(|answer| answer.state == "shutdown").count();
+    let retries = seen.requests.iter().filter_map(|request| request.answer.as_ref()?.again.as_ref()).count();
+    let finding = report
+        .finding(NAME, checked, count == 0)
+        .tested(&ONE_STATE, count)
+        .tested(&CURRENT, count)
+        .tested(&STAYS_DOWN, shutdowns);
+    if retries == 0 {
+        let reason = "no acknowledged request was sent again; that needs the promise `idempotency-keys=true`";
+        finding.not_tested(&SAME_RESPONSE, reason)
+    } else {
+        finding.tested(&SAME_RESPONSE, retries)
+    }
 }
 
 /// `` `alert` at index 7 ``.
@@ -92,28 +129,35 @@ fn conflicts(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
                 which(first.op),
                 first.state
             );
-            report.note("conflicting-action", Some(machine), &[first.op, answer.op], message);
+            let found = anomaly("conflicting-action", Some(machine), &[first.op, answer.op], message);
+            report.add(found.marking(format!("{}, not {} at this index", answer.state, first.state)));
         }
     }
 }
 
 fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
     for (before, answer) in with_greatest_before(answers, |answer| answer.op, |answer| answer.index) {
-        if answer.index < before.index || (answer.changed && answer.index == before.index) {
-            let message = format!(
-                "{} with {}, after {} had shown index {}.",
-                answered(answer.op),
-                state_at(answer.state, answer.index),
-                which(before.op),
-                before.index
-            );
-            report.note("stale-answer", Some(machine), &[before.op, answer.op], message);
-        }
+        let (why, mark) = if answer.index < before.index {
+            (format!("index {}", before.index), format!("index {}, after {}", answer.index, before.index))
+        } else if answer.changed && answer.index == before.index {
+            ("that this index was taken".to_owned(), format!("index {} was already taken", answer.index))
+        } else {
+            continue;
+        };
+        let message = format!(
+            "{} with {}, after {} had shown {why}.",
+            answered(answer.op),
+            state_at(answer.state, answer.index),
+            which(before.op)
+        );
+        report.add(anomaly("stale-answer", Some(machine), &[before.op, answer.op], message).marking(mark));
     }
 }
 
 /// Compares each response with the last shutdown before it, because the fewest resets can have followed that one.
-fn forgotten(machine: &Key, answers: &[Answered<'_>], mut resets: Vec<&Operation<'_>>, report: &mut Report) {
+fn forgotten(machine: &Key, answers: &[Answered<'_>], resets: Vec<&Operation<'_>>, report: &mut Report) {
+    let (refused, mut resets): (Vec<_>, Vec<_>) =
+        resets.into_iter().partition(|reset| reset.kind() == EventKind::Fail);
     sort_by_number(&mut resets, |reset| reset.call);
     // For each reset, the latest end of all resets invoked so far.
     let mut last_end = Vec::with_capacity(resets.len());
@@ -125,13 +169,18 @@ fn forgotten(machine: &Key, answers: &[Answered<'_>], mut resets: Vec<&Operation
         let asked = resets.partition_point(|reset| reset.call < answer.op.ret);
         let may_be_reset = asked.checked_sub(1).is_some_and(|at| last_end[at] > shut.op.call);
         if shut.state == "shutdown" && answer.state != "shutdown" && !may_be_reset {
+            let refused =
+                refused.iter().rfind(|reset| shut.op.call < reset.ret && reset.call < answer.op.ret);
+            let why = if refused.is_some() { "every reset since was refused" } else { "nobody has reset it" };
             let message = format!(
-                "{} with {}, after {} had shown `shutdown` and nobody had reset the machine.",
+                "{} with {}, though {} had shown `shutdown`, and {why}.",
                 answered(answer.op),
                 state_at(answer.state, answer.index),
                 which(shut.op)
             );
-            report.note("shutdown-forgotten", Some(machine), &[shut.op, answer.op], message);
+            let shown_by = Vec::from_iter([shut.op, answer.op].into_iter().chain(refused.copied()));
+            let found = anomaly("shutdown-forgotten", Some(machine), &shown_by, message);
+            report.add(found.blaming(answer.op.index()).marking(format!("{}, not shutdown", answer.state)));
         }
     }
 }

@@ -1,24 +1,52 @@
-//! The stream of events as its consumers saw it.
-//!
-//! - `event-gap`: numbers are missing at the beginning of a page or within it, or the stream omits a change of state in
-//!   the log;
-//! - `event-repeated`: a page repeats a number, or begins before the requested one;
-//! - `event-disorder`: the numbers increase, but the indices of the transitions do not;
-//! - `event-fork`: two pages differ at one number;
-//! - `event-invented`: the log has no such change of state at that index.
+//! The stream of events as its consumers saw it, compared with the log.
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Finding, History, Operation, Verdict};
 
 use super::agreed::Agreed;
-use super::observed::{Change, Observed, Page};
+use super::observed::{Change, Observed, Page, Transition};
 use crate::batch::Batch;
-use crate::report::{Report, answered, which};
+use crate::report::{Report, anomaly, answered, which};
 
 const NAME: &str = "event-stream";
 
 pub(in crate::iot) const EVENT_STREAM: Batch = Batch::new(NAME, check);
+
+const COMPLETE: Rule = Rule {
+    sentence: "The stream has every change of state, without gaps",
+    anomalies: &["event-gap"],
+    cause: "changes are not published while a node restarts or loads a snapshot",
+    evidence: "event(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A consumer gets each event only once",
+    anomalies: &["event-repeated"],
+    cause: "a page or a stream starts before the number that was asked for",
+    evidence: "event(s)",
+};
+const IN_ORDER: Rule = Rule {
+    sentence: "Events are in the order of the log",
+    anomalies: &["event-disorder"],
+    cause: "events are numbered as they arrive, or again when the log is replayed",
+    evidence: "event(s)",
+};
+const SAME_EVENT: Rule = Rule {
+    sentence: "A number means the same event at every node and time",
+    anomalies: &["event-fork"],
+    cause: "each node numbers events itself, or publishes them before the commit",
+    evidence: "event(s)",
+};
+const LOGGED: Rule = Rule {
+    sentence: "Every event is a change of state in the log",
+    anomalies: &["event-invented"],
+    cause: "an event is published for an entry that is not committed",
+    evidence: "event(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[COMPLETE, ONCE, IN_ORDER, SAME_EVENT, LOGGED]);
 
 /// An event with the first operation that returned it.
 type ObservedEvent<'o> = (&'o Change, &'o Operation<'o>);
@@ -44,19 +72,21 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
                     described(event),
                     described(first)
                 );
-                report.note("event-fork", Some(&event.machine), &[op, &page.op], message);
+                let found = anomaly("event-fork", Some(&event.machine), &[op, &page.op], message);
+                report.add(found.marking(format!("event {}: {}", event.number, event.instead_of(first))));
             }
         }
     }
-    against_log(&events, &agreed, &mut report);
+    against_log(&events, &agreed, &seen.log, &mut report);
     for page in seen.events.iter().filter(|page| page.whole) {
-        end(page, &agreed, &mut report);
+        end(page, &agreed, &seen.log, &mut report);
     }
     if !events.is_empty() && !seen.events.iter().any(|page| page.whole) {
         report.undecided("no read returned all events");
     }
     let checked = format!("{} events on {} pages", events.len(), seen.events.len());
-    report.finding(NAME, checked, events.is_empty())
+    let finding = report.finding(NAME, checked, events.is_empty());
+    RULES.all().fold(finding, |finding, rule| finding.tested(rule, events.len()))
 }
 
 /// The numbers on a page must be consecutive, starting with the requested one.
@@ -72,7 +102,8 @@ fn numbers(page: &Page<'_, Change>, report: &mut Report) {
                 event.number,
                 described(event)
             );
-            report.note(name, Some(&event.machine), &[&page.op], message);
+            let found = anomaly(name, Some(&event.machine), &[&page.op], message);
+            report.add(found.marking(format!("event {} in place of {expected}", event.number)));
         }
         if let Some(before) = before.filter(|before| before.index >= event.index) {
             let message = format!(
@@ -83,7 +114,11 @@ fn numbers(page: &Page<'_, Change>, report: &mut Report) {
                 before.number,
                 before.index
             );
-            report.note("event-disorder", Some(&event.machine), &[&page.op], message);
+            let found = anomaly("event-disorder", Some(&event.machine), &[&page.op], message);
+            report.add(
+                found
+                    .marking(format!("event {}: index {} after {}", event.number, event.index, before.index)),
+            );
         }
         before = Some(event);
         expected = event.number + 1;
@@ -94,27 +129,34 @@ fn numbers(page: &Page<'_, Change>, report: &mut Report) {
             answered(&page.op),
             page.next
         );
-        report.note("event-gap", None, &[&page.op], message);
+        let found = anomaly("event-gap", None, &[&page.op], message);
+        report.add(found.marking(format!("lacks event {expected}")));
     }
 }
 
 /// Every event must be a change of state in the log, and no change may be missing between two consecutive events.
-fn against_log(events: &BTreeMap<u64, ObservedEvent<'_>>, agreed: &Agreed<'_>, report: &mut Report) {
+fn against_log(
+    events: &BTreeMap<u64, ObservedEvent<'_>>,
+    agreed: &Agreed<'_>,
+    log: &[Page<'_, Transition>],
+    report: &mut Report,
+) {
     let mut before: Option<&Change> = None;
     for (event, op) in events.values() {
-        let logged = agreed.entries.get(&event.index).map(|shown| shown.transition);
-        let same = logged.is_some_and(|t| {
-            (&t.machine, t.term, &t.before, &t.after)
-                == (&event.machine, event.term, &event.before, &event.after)
-        });
-        if !same && (logged.is_some() || agreed.covers(event.index, event.index)) {
+        let logged = agreed.entries.get(&event.index);
+        let due = logged.map(|shown| shown.transition.event(event.number));
+        if due.as_ref() != Some(*event) && (logged.is_some() || agreed.covers(event.index, event.index)) {
             let message = format!(
                 "{} with event {}, which the log does not have. It is {}.",
                 answered(op),
                 event.number,
                 described(event)
             );
-            report.note("event-invented", Some(&event.machine), &[op], message);
+            let wrong = due
+                .map_or_else(|| format!("no entry at index {}", event.index), |due| event.instead_of(&due));
+            let shown_by = Vec::from_iter(logged.map(|shown| &log[shown.page].op).into_iter().chain([*op]));
+            let found = anomaly("event-invented", Some(&event.machine), &shown_by, message);
+            report.add(found.blaming(op.index()).marking(format!("event {}: {wrong}", event.number)));
         }
         // The event follows the previous one, or it is the first.
         let follows = before.map_or(event.number == 1, |before| before.number + 1 == event.number);
@@ -130,14 +172,15 @@ fn against_log(events: &BTreeMap<u64, ObservedEvent<'_>>, agreed: &Agreed<'_>, r
                 t.after,
                 t.index
             );
-            report.note("event-gap", Some(&t.machine), &[op], message);
+            let found = anomaly("event-gap", Some(&t.machine), &[&log[missed.page].op, op], message);
+            report.add(found.blaming(op.index()).marking(lacks(t)));
         }
         before = Some(event);
     }
 }
 
 /// A read of all events must contain every change that the node had applied.
-fn end(page: &Page<'_, Change>, agreed: &Agreed<'_>, report: &mut Report) {
+fn end(page: &Page<'_, Change>, agreed: &Agreed<'_>, log: &[Page<'_, Transition>], report: &mut Report) {
     let last = page.items.last();
     // An empty page that begins later shows nothing about earlier events.
     let after = last.map(|last| last.index).or((page.from <= 1).then_some(0));
@@ -153,8 +196,14 @@ fn end(page: &Page<'_, Change>, agreed: &Agreed<'_>, report: &mut Report) {
             t.index,
             last.map_or("nothing".to_owned(), described)
         );
-        report.note("event-gap", Some(&t.machine), &[&page.op], message);
+        let found = anomaly("event-gap", Some(&t.machine), &[&log[missed.page].op, &page.op], message);
+        report.add(found.blaming(page.op.index()).marking(lacks(t)));
     }
+}
+
+/// The mark of events that omit this change of state.
+fn lacks(change: &Transition) -> String {
+    format!("lacks the change by {} at index {}", change.request_id, change.index)
 }
 
 fn described(event: &Change) -> String {

@@ -1,25 +1,15 @@
-//! The nodes' logs of transitions.
+//! The nodes' logs of transitions, compared with each other and with the requests.
 //!
-//! - `log-disorder`: the indices on a page do not increase, or are outside its range;
-//! - `log-fork`: two pages differ at one index;
-//! - `log-shrunk`: a node had applied less than the same node had before, even if it restarted in between;
-//! - `applied-twice`: one request is in the log twice;
-//! - `invented-transition`: nobody sent the request, it certainly failed, or it was sent with other content;
-//! - `contradicted-answer`: the log has the request at another index, or with another state, than the response;
-//! - `lost-transition`: a request was acknowledged before a whole log was read, but no whole log contains it, nor any
-//!   other page that covers its index;
-//! - `stale-log`: a whole log lacks something that had been acknowledged, or was in another whole log, before this log
-//!   was requested;
-//! - `wrong-transition`: a state does not follow from the previous one by the rules;
-//! - `unequal-end`: the last whole logs of two nodes, read after every request had ended, differ by more than requests
-//!   with an unknown outcome.
+//! A *whole log* is the response to a strong read. A request that it lacks is lost if no whole log has it; otherwise
+//! that read was stale. The last whole logs may differ by requests with an unknown outcome.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
 use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{EventKind, Finding, History, Key, Model, Operation, Verdict};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
 
 use super::agreed::Agreed;
@@ -27,11 +17,77 @@ use super::observed::{Observed, Page, Request, Transition};
 use crate::batch::Batch;
 use crate::iot::op::{READING, RESET};
 use crate::real_time::went_back;
-use crate::report::{Report, acknowledged, answered, node, which};
+use crate::report::{Report, acknowledged, anomaly, answered, node, which};
 
 const NAME: &str = "transition-log";
 
 pub(in crate::iot) const TRANSITION_LOG: Batch = Batch::new(NAME, check);
+
+const SAME_LOG: Rule = Rule {
+    sentence: "All nodes have the same transition at each index",
+    anomalies: &["log-fork"],
+    cause: "an entry is applied before it is committed, or applied differently",
+    evidence: "page(s) of the log",
+};
+const KEPT: Rule = Rule {
+    sentence: "An acknowledged request is never lost from the log",
+    anomalies: &["lost-transition"],
+    cause: "it is acknowledged before a majority has it on disk",
+    evidence: "acknowledged request(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A request is in the log only once",
+    anomalies: &["applied-twice"],
+    cause: "request ids are not remembered, or are missing from snapshots",
+    evidence: "transition(s)",
+};
+const SENT: Rule = Rule {
+    sentence: "The log has only what was sent and not refused",
+    anomalies: &["invented-transition"],
+    cause: "an entry that may still be committed is refused with `definite: true`",
+    evidence: "transition(s)",
+};
+const AS_ANSWERED: Rule = Rule {
+    sentence: "The log has a request as its response described it",
+    anomalies: &["contradicted-answer"],
+    cause: "a node responds before the commit, or with the result of another entry",
+    evidence: "acknowledged request(s)",
+};
+const BY_THRESHOLDS: Rule = Rule {
+    sentence: "A transition follows from the last state and the thresholds",
+    anomalies: &["wrong-transition"],
+    cause: "the state machine uses a clock, or a snapshot restores a wrong state",
+    evidence: "transition(s)",
+};
+const IN_ORDER: Rule = Rule {
+    sentence: "A page of the log has increasing indices within its range",
+    anomalies: &["log-disorder"],
+    cause: "entries are not sorted by index, or `from` or `next` is off by one",
+    evidence: "page(s) of the log",
+};
+const NEVER_SHRINKS: Rule = Rule {
+    sentence: "A node's log never shrinks, even across restarts",
+    anomalies: &["log-shrunk"],
+    cause: "a node serves reads after a restart before it has replayed its log",
+    evidence: "page(s)",
+};
+const CURRENT: Rule = Rule {
+    sentence: "A strong read of the log sees every earlier transition",
+    anomalies: &["stale-log"],
+    cause: "a node answers a strong read without asking the leader or a majority",
+    evidence: "strong read(s)",
+};
+const SAME_END: Rule = Rule {
+    sentence: "All nodes end with the same log",
+    anomalies: &["unequal-end"],
+    cause: "a node that fell behind never catches up",
+    evidence: "final log(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(
+    NAME,
+    &[SAME_LOG, KEPT, ONCE, SENT, AS_ANSWERED, BY_THRESHOLDS, IN_ORDER, NEVER_SHRINKS, CURRENT, SAME_END],
+);
 
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let seen = match Observed::of(operations) {
@@ -43,12 +99,12 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
     evidence.order(&mut report);
     evidence.forks(&mut report);
-    evidence.shrunk(&mut report);
+    let pages_with_applied = evidence.shrunk(&mut report);
     evidence.requests(&mut report);
     evidence.whole_logs(&mut report);
     evidence.dropped(&mut report);
     evidence.rules(&mut report);
-    evidence.unequal_end(&mut report);
+    let final_logs = evidence.unequal_end(&mut report);
     let acknowledged = seen.requests.iter().filter(|request| request.answer.is_some()).count();
     if acknowledged > 0 && !seen.log.iter().any(|page| page.whole) {
         report.undecided("no whole log was read; without `GET /log`, use `--promise pattern=false`");
@@ -58,9 +114,23 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         agreed.entries.len(),
         seen.log.len()
     );
-    report
+    let finding = report
         .finding(NAME, checked, agreed.entries.is_empty())
         .with(LEFT_OUT, ["alerts to operators after a failed replay"])
+        .tested(&SAME_LOG, seen.log.len())
+        .tested(&KEPT, acknowledged)
+        .tested(&ONCE, agreed.entries.len())
+        .tested(&SENT, agreed.entries.len())
+        .tested(&AS_ANSWERED, acknowledged)
+        .tested(&BY_THRESHOLDS, agreed.entries.len())
+        .tested(&IN_ORDER, seen.log.len())
+        .tested(&NEVER_SHRINKS, pages_with_applied)
+        .tested(&CURRENT, seen.log.iter().filter(|page| page.whole).count());
+    if final_logs < 2 {
+        finding.not_tested(&SAME_END, "fewer than two nodes returned their whole log in the end")
+    } else {
+        finding.tested(&SAME_END, final_logs)
+    }
 }
 
 struct LogEvidence<'o> {
@@ -75,14 +145,20 @@ impl LogEvidence<'_> {
             for transition in &page.items {
                 let index = transition.index;
                 if index < least || index >= page.next {
+                    let due = if index < least {
+                        format!("at least {least}")
+                    } else {
+                        format!("below {}", page.next)
+                    };
                     let message = format!(
-                        "{} with index {index} of the log where {least} or more must come. It was asked \
-                         for {} to {}.",
+                        "{} with index {index} of the log where it must be {due}. The page has `from` {} and \
+                         `next` {}.",
                         answered(&page.op),
                         page.from,
                         page.next
                     );
-                    report.note("log-disorder", None, &[&page.op], message);
+                    let mark = format!("{}: index {index} must be {due}", transition.request_id);
+                    report.add(anomaly("log-disorder", None, &[&page.op], message).marking(mark));
                     break;
                 }
                 least = index + 1;
@@ -103,27 +179,36 @@ impl LogEvidence<'_> {
             {
                 let first = &self.seen.log[other.page].op;
                 let here = held.get(&index).copied();
+                let due = other.transition;
+                let wrong = match here {
+                    Some(here) if here.request_id == due.request_id => {
+                        format!("{} with {}", here.request_id, here.instead_of(due))
+                    }
+                    Some(here) => here.instead_of(due),
+                    None => format!("nothing, not {}", request_of(due)),
+                };
                 let message = format!(
-                    "{} with {} at index {index} of the log, where {} has {}. They are {} and {}.",
+                    "{} with another log than {}: at index {index}, it has {wrong}. They are {} and {}.",
                     answered(&page.op),
-                    here.map_or("nothing".to_owned(), request_of),
                     which(first),
-                    request_of(other.transition),
                     here.map_or("nothing".to_owned(), described),
-                    described(other.transition)
+                    described(due)
                 );
-                report.note("log-fork", None, &[first, &page.op], message);
+                let found = anomaly("log-fork", None, &[first, &page.op], message);
+                report.add(found.blaming(page.op.index()).marking(format!("index {index}: {wrong}")));
             }
         }
     }
 
-    fn shrunk(&self, report: &mut Report) {
+    /// Returns the number of pages that say how much their node had applied.
+    fn shrunk(&self, report: &mut Report) -> usize {
         let of_log = self.seen.log.iter().map(|page| (&page.op, page.applied));
         let of_events = self.seen.events.iter().map(|page| (&page.op, page.applied));
         let mut nodes: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for (op, applied) in of_log.chain(of_events) {
             nodes.entry(node(op)).or_default().extend(applied.map(|applied| (op, applied)));
         }
+        let compared = nodes.values().map(Vec::len).sum();
         for pages in nodes.into_values() {
             for ((before, more), (after, less)) in went_back(pages, |(op, _)| op, |(_, applied)| *applied) {
                 let message = format!(
@@ -131,65 +216,35 @@ impl LogEvidence<'_> {
                     answered(after),
                     which(before)
                 );
-                report.note("log-shrunk", None, &[before, after], message);
+                let found = anomaly("log-shrunk", None, &[before, after], message);
+                report.add(found.marking(format!("applied {less}, after {more}")));
             }
         }
+        compared
     }
 
     /// Compares each transition in the log with the request that caused it.
     fn requests(&self, report: &mut Report) {
         let sent: HashMap<&str, &Request<'_>> = self.seen.requests.iter().map(|r| (r.id, r)).collect();
-        let mut first: HashMap<&str, u64> = HashMap::new();
+        let mut first = HashMap::new();
         for (index, shown) in &self.agreed.entries {
-            let (transition, page) = (shown.transition, &self.seen.log[shown.page].op);
-            let machine = Some(&transition.machine);
-            if let Some(before) = first.insert(&transition.request_id, *index) {
+            let transition = shown.transition;
+            let id = &*transition.request_id;
+            let page = &self.seen.log[shown.page].op;
+            if let Some((before, earlier)) = first.insert(id, (*index, page)) {
                 let message = format!(
-                    "{} with {} twice in the log, at index {before} and at index {index}.",
-                    answered(page),
-                    request_of(transition)
+                    "{} with request {id} at index {index} of the log, which also has it at index {before}.",
+                    answered(page)
                 );
-                report.note("applied-twice", machine, &[page], message);
+                let found = anomaly("applied-twice", Some(&transition.machine), &[earlier, page], message);
+                report.add(
+                    found.blaming(page.index()).marking(format!("{id} is at index {before} and {index}")),
+                );
                 continue;
             }
-            let Some(request) = sent.get(&*transition.request_id) else {
-                let message = format!(
-                    "{} with {} in the log, which nobody sent. It is {}.",
-                    answered(page),
-                    request_of(transition),
-                    described(transition)
-                );
-                report.note("invented-transition", machine, &[page], message);
-                continue;
-            };
-            let refused = request.op.kind() == EventKind::Fail;
-            if refused || !is_what_was_sent(request, transition) {
-                let why = if refused { "had certainly failed" } else { "had been sent otherwise" };
-                let message = format!(
-                    "{} with {} in the log, which {why}. It is {}.",
-                    answered(page),
-                    request_of(transition),
-                    described(transition)
-                );
-                report.note("invented-transition", machine, &[&request.op, page], message);
-            }
-            if let Some(answer) = &request.answer {
-                let done = &answer.done;
-                if (done.index, done.term, &done.state) != (*index, transition.term, &transition.after) {
-                    let message = format!(
-                        "{} with `{}` at index {} for {}, but the log has `{}` at index {index}. That is \
-                         {}; the answer named term {}.",
-                        answered(&request.op),
-                        done.state,
-                        done.index,
-                        request_of(transition),
-                        transition.after,
-                        described(transition),
-                        done.term
-                    );
-                    report.note("contradicted-answer", machine, &[&request.op, page], message);
-                }
-            }
+            let request = sent.get(id).copied();
+            report.add_all(invented(transition, page, request));
+            report.add_all(request.and_then(|request| contradicted(transition, page, request)));
         }
     }
 
@@ -212,7 +267,8 @@ impl LogEvidence<'_> {
                     request.id,
                     which(&page.op)
                 );
-                report.note(name, Some(&request.machine), &[&request.op, &page.op], message);
+                let found = anomaly(name, Some(&request.machine), &[&request.op, &page.op], message);
+                report.add(found.marking(format!("lacks {}", request.id)));
             }
         }
         for (before, after) in went_back(whole, |page| &page.op, |page| page.applied) {
@@ -223,7 +279,10 @@ impl LogEvidence<'_> {
                 which(&before.op),
                 before.applied.unwrap_or(0)
             );
-            report.note("stale-log", None, &[&before.op, &after.op], message);
+            let mark =
+                format!("applied {}, after {}", after.applied.unwrap_or(0), before.applied.unwrap_or(0));
+            let found = anomaly("stale-log", None, &[&before.op, &after.op], message);
+            report.add(found.marking(mark));
         }
     }
 
@@ -245,7 +304,8 @@ impl LogEvidence<'_> {
                     acknowledged(&request.op),
                     request.id
                 );
-                report.note("lost-transition", Some(&request.machine), &[&request.op], message);
+                let found = anomaly("lost-transition", Some(&request.machine), &[&request.op], message);
+                report.add(found.marking(format!("the log never had {}", request.id)));
             }
         }
     }
@@ -279,20 +339,27 @@ impl LogEvidence<'_> {
                     transition.after,
                     described(transition)
                 );
-                report.note("wrong-transition", Some(&transition.machine), &[page], message);
+                let mark = if before == transition.before {
+                    format!("{}: after {}, not {after}", transition.request_id, transition.after)
+                } else {
+                    format!("{}: before {}, not {before}", transition.request_id, transition.before)
+                };
+                let found = anomaly("wrong-transition", Some(&transition.machine), &[page], message);
+                report.add(found.marking(mark));
             }
             machines.insert(&transition.machine, transition.after.clone());
         }
     }
 
-    fn unequal_end(&self, report: &mut Report) {
+    /// Returns the number of nodes whose last whole logs were compared.
+    fn unequal_end(&self, report: &mut Report) -> usize {
         let ends = self.seen.requests.iter().filter(|request| !request.is_open()).map(|r| r.op.ret);
         let settled = ends.max().unwrap_or(0);
         let mut last: BTreeMap<&str, &Page<'_, Transition>> = BTreeMap::new();
         for page in self.seen.log.iter().filter(|page| page.whole && page.op.call > settled) {
             last.insert(page.op.invoke.node.as_deref().unwrap_or_default(), page);
         }
-        let Some(longest) = last.values().max_by_key(|page| page.next) else { return };
+        let Some(longest) = last.values().max_by_key(|page| page.next) else { return 0 };
         let open: HashSet<&str> = self.seen.requests.iter().filter(|r| r.is_open()).map(|r| r.id).collect();
         for page in last.values() {
             let late = |t: &&Transition| t.index >= page.next && !open.contains(&*t.request_id);
@@ -304,10 +371,49 @@ impl LogEvidence<'_> {
                     lacks.index,
                     which(&longest.op)
                 );
-                report.note("unequal-end", Some(&lacks.machine), &[&longest.op, &page.op], message);
+                let found = anomaly("unequal-end", Some(&lacks.machine), &[&longest.op, &page.op], message);
+                report.add(found.blaming(page.op.index()).marking(format!("lacks {}", lacks.request_id)));
             }
         }
+        last.len()
     }
+}
+
+/// The anomaly if the request of a transition was never sent, was refused, or had other content.
+fn invented(transition: &Transition, page: &Operation<'_>, request: Option<&Request<'_>>) -> Option<Anomaly> {
+    let why = match request {
+        None => "was never sent",
+        Some(request) if request.op.kind() == EventKind::Fail => "was refused",
+        Some(request) if !is_what_was_sent(request, transition) => "was sent with other content",
+        Some(_) => return None,
+    };
+    let id = &transition.request_id;
+    let message = format!(
+        "{} with request {id} in the log, which {why}. It is {}.",
+        answered(page),
+        described(transition)
+    );
+    let shown_by = Vec::from_iter(request.map(|request| &request.op).into_iter().chain([page]));
+    let found = anomaly("invented-transition", Some(&transition.machine), &shown_by, message);
+    Some(found.blaming(page.index()).marking(format!("{id} {why}")))
+}
+
+/// The anomaly if a transition differs from the response to its request.
+fn contradicted(transition: &Transition, page: &Operation<'_>, request: &Request<'_>) -> Option<Anomaly> {
+    let done = &request.answer.as_ref()?.done;
+    let logged = transition.done();
+    if *done == logged {
+        return None;
+    }
+    let id = request.id;
+    let message =
+        format!("{} with {done} for request {id}, but the log has {logged}.", answered(&request.op));
+    let found = anomaly("contradicted-answer", Some(&transition.machine), &[&request.op, page], message);
+    Some(
+        found
+            .blaming(request.op.index())
+            .marking(format!("{id}: {} as in the log", done.instead_of(&logged))),
+    )
 }
 
 fn request_of(t: &Transition) -> String {

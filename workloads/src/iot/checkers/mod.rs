@@ -1,11 +1,4 @@
-//! The checkers of `iot`.
-//!
-//! - [`TRANSITION_LOG`]: all nodes have the same log, every acknowledged request is in it exactly once and as
-//!   acknowledged, and its transitions follow the rules.
-//! - [`EVENT_STREAM`]: consumers see each change of state in that log once, in order and without gaps, at any node and
-//!   after any restart.
-//! - [`ANSWERS`]: no two responses contradict each other, none is older than an earlier one, and no shutdown is
-//!   forgotten.
+//! The checkers of `iot`: of the log of transitions, the stream of events, and the responses about machines.
 
 mod agreed;
 mod answers;
@@ -20,11 +13,26 @@ pub(super) use log::TRANSITION_LOG;
 
 use ordeal_checkers::internal::WithHindsight;
 use ordeal_checkers::{Linearizable, Machine};
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
 
 use super::op::{READ, READING, RESET};
 use crate::responses::{Constant, response_to};
+
+const LATEST_STATE: Rule = Rule {
+    sentence: "A machine's state follows from all earlier readings and resets",
+    anomalies: &["nonlinearizable"],
+    cause: "a node answers from old state, or a request is lost or applied twice",
+    evidence: "operation(s)",
+};
+const MACHINES: CheckerRules = CheckerRules::new("linearizable(machine)", &[LATEST_STATE]);
+
+/// The rules of the whole contract.
+pub(super) const RULES: &[CheckerRules] = &[log::RULES, answers::RULES, events::RULES, MACHINES];
+
+/// The rules of the business core.
+pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES];
 
 /// Each machine is linearizable.
 pub(super) fn linearizable() -> Box<dyn Checker> {

@@ -1,5 +1,7 @@
 //! The parsed history of `iot`, which all its checkers share.
 
+use std::fmt;
+
 use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -13,6 +15,31 @@ pub(super) struct Done {
     pub(super) state: String,
     pub(super) index: u64,
     pub(super) term: u64,
+}
+
+impl Done {
+    /// The first field that differs from what was due: `index 4, not 3`.
+    pub(super) fn instead_of(&self, due: &Done) -> String {
+        difference(&[
+            ("index", &self.index, &due.index),
+            ("state", &self.state, &due.state),
+            ("term", &self.term, &due.term),
+        ])
+    }
+}
+
+impl fmt::Display for Done {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` at index {} of term {}", self.state, self.index, self.term)
+    }
+}
+
+/// The first of these fields whose value is not the due one.
+fn difference(fields: &[(&str, &dyn fmt::Display, &dyn fmt::Display)]) -> String {
+    match fields.iter().find(|(_, value, due)| value.to_string() != due.to_string()) {
+        Some((name, value, due)) => format!("{name} {value}, not {due}"),
+        None => "other content".to_owned(),
+    }
 }
 
 /// The response to a change.
@@ -55,6 +82,35 @@ pub(super) struct Transition {
     pub(super) after: String,
 }
 
+impl Transition {
+    /// The response that its request is due.
+    pub(super) fn done(&self) -> Done {
+        Done { state: self.after.clone(), index: self.index, term: self.term }
+    }
+
+    /// The event with this number that it is due, if it changes the state.
+    pub(super) fn event(&self, number: u64) -> Change {
+        Change {
+            number,
+            index: self.index,
+            term: self.term,
+            machine: self.machine.clone(),
+            before: self.before.clone(),
+            after: self.after.clone(),
+        }
+    }
+
+    /// The first field that differs from another transition at the same index.
+    pub(super) fn instead_of(&self, due: &Transition) -> String {
+        difference(&[
+            ("request", &self.request_id, &due.request_id),
+            ("term", &self.term, &due.term),
+            ("before", &self.before, &due.before),
+            ("after", &self.after, &due.after),
+        ])
+    }
+}
+
 /// A change of state in the event stream.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(super) struct Change {
@@ -64,6 +120,19 @@ pub(super) struct Change {
     pub(super) machine: Key,
     pub(super) before: String,
     pub(super) after: String,
+}
+
+impl Change {
+    /// The first field that differs from another event with the same number.
+    pub(super) fn instead_of(&self, due: &Change) -> String {
+        difference(&[
+            ("index", &self.index, &due.index),
+            ("machine", &self.machine, &due.machine),
+            ("before", &self.before, &due.before),
+            ("after", &self.after, &due.after),
+            ("term", &self.term, &due.term),
+        ])
+    }
 }
 
 /// A part of the log or of the event stream, as returned by a node.

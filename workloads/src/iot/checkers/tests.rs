@@ -1,8 +1,9 @@
-use ordeal_core::{Checker, Verdict};
+use ordeal_core::internal::rules::Marked;
+use ordeal_core::{Anomaly, Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::{ANSWERS, EVENT_STREAM, TRANSITION_LOG};
-use crate::by_hand::{Line, assert_includes, history, verdict_of};
+use crate::by_hand::{Line, assert_includes, checked, history, verdict_of};
 
 /// A history built from operations with their times.
 #[derive(Default)]
@@ -52,6 +53,13 @@ impl Script {
     #[track_caller]
     fn shows(self, checker: &dyn Checker, anomaly: &str) {
         assert_includes(verdict_of(checker, &history(&self.0, Vec::new())), anomaly);
+    }
+
+    /// The first anomaly with this name.
+    #[track_caller]
+    fn explained(self, checker: &dyn Checker, name: &str) -> Anomaly {
+        let finding = checked(checker, &history(&self.0, Vec::new()));
+        finding.anomalies.into_iter().find(|anomaly| anomaly.name == name).unwrap()
     }
 
     #[track_caller]
@@ -332,4 +340,30 @@ fn a_wrong_state_is_shown_with_the_expected_one() {
     let reading = Line::new(0, "reading", input, json!({"state": "alert"})).on("m1");
     let found = super::linearizable().check(&history(&[reading], Vec::new())).anomalies;
     assert!(found[0].message.contains("expected `shutdown`"), "{found:?}");
+}
+
+#[test]
+fn a_refused_reset_that_ends_a_shutdown_is_cited() {
+    let found = Script::default()
+        .reading("r1", 0, 3, "shutdown")
+        .and(reset("r2", 10, 4).ended("fail"))
+        .read(20, 4, "running")
+        .explained(&ANSWERS, "shutdown-forgotten");
+    assert!(
+        found.message.ends_with("every reset since was refused.") && found.events.contains(&2),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn transitions_that_differ_only_in_their_terms_are_told_apart() {
+    let mut later = first();
+    later["term"] = json!(2);
+    let script = || with_log().page("poll-log", "n2", 20, (0, 4), 3, vec![later.clone()]);
+    assert_eq!(
+        script().explained(&TRANSITION_LOG, "log-fork").mark(),
+        Some("index 3: r1 with term 1, not 2")
+    );
+    let contradicted = script().explained(&TRANSITION_LOG, "contradicted-answer");
+    assert_eq!(contradicted.mark(), Some("r1: term 1, not 2 as in the log"));
 }

@@ -7,15 +7,49 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation};
 use serde_json::Value;
 
 use crate::batch::Batch;
-use crate::report::{Report, answered, node, which};
+use crate::report::{Report, anomaly, answered, node, which};
 use crate::stocks::coordinators::Undeclared;
 use crate::stocks::op::two_numbers;
 
 const NAME: &str = "audit-feeds";
+
+const KEPT: Rule = Rule {
+    sentence: "An acknowledged price is never lost from the audit feeds",
+    anomalies: &["lost-price"],
+    cause: "a price is acknowledged before a majority of price nodes has it on disk",
+    evidence: "acknowledged price(s)",
+};
+const FENCED: Rule = Rule {
+    sentence: "The tokens in an audit feed never decrease",
+    anomalies: &["token-decreased"],
+    cause: "a replica accepts a price without comparing its token with the newest one",
+    evidence: "audited price(s)",
+};
+const SENT: Rule = Rule {
+    sentence: "An audit feed has only prices and tokens that were sent",
+    anomalies: &["invented-price"],
+    cause: "a price is recorded under another token than that of its request",
+    evidence: "audited price(s)",
+};
+const NOT_REFUSED: Rule = Rule {
+    sentence: "A refused update is in no audit feed",
+    anomalies: &["refused-yet-audited"],
+    cause: "an update that some replica has accepted is refused as definite",
+    evidence: "refused update(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A price is in an audit feed only once",
+    anomalies: &["doubled-price"],
+    cause: "a retry, or a price that a new holder sends again, is recorded twice",
+    evidence: "audited price(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, FENCED, SENT, NOT_REFUSED, ONCE]);
 
 /// What the history reveals about a symbol.
 #[derive(Default)]
@@ -28,6 +62,7 @@ struct Symbol<'h> {
 #[derive(Default)]
 struct Total {
     acknowledged: usize,
+    refused: usize,
     entries: usize,
     feeds: usize,
     /// Symbols for which too few feeds are known.
@@ -88,6 +123,7 @@ fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, tota
         total.unread += 1;
         return;
     }
+    total.refused += asked.values().filter(|update| update.kind() == EventKind::Fail).count();
     let first_read = symbol.feeds.values().map(|feed| feed.call).min().unwrap_or(0);
     for (what, update) in &asked {
         if update.kind() != EventKind::Ok || update.ret >= first_read {
@@ -95,13 +131,16 @@ fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, tota
         }
         total.acknowledged += 1;
         if !audited.contains(what) {
+            let (token, price) = what;
             let message = format!(
-                "{} was acknowledged, but in the end no audit feed has its price {} under token {}.",
+                "{} was acknowledged, but its price {price} under token {token} is missing from the {} read in \
+                 the end.",
                 which(update),
-                what.1,
-                what.0
+                count(symbol.feeds.len(), "audit feed")
             );
-            total.report.note("lost-price", key, &[update], message);
+            let shown_by = Vec::from_iter([*update].into_iter().chain(symbol.feeds.values()));
+            let found = anomaly("lost-price", key, &shown_by, message).blaming(update.index());
+            total.report.add(found.marking(format!("no final feed has price {price}")));
         }
     }
 }
@@ -116,29 +155,34 @@ fn check_feed(
     let mut seen = BTreeSet::new();
     for (place, entry) in entries.iter().enumerate() {
         let (token, price) = *entry;
-        let name_it = |what: &str| {
-            format!(
+        let mut note = |name: &str, update: Option<&Operation<'_>>, what: &str| {
+            let message = format!(
                 "{} with price {price} by token {token}, which {what}. Its `position` is {place}.",
                 answered(feed)
-            )
+            );
+            let shown_by = Vec::from_iter(update.into_iter().chain([feed]));
+            let found = anomaly(name, key, &shown_by, message).blaming(feed.index());
+            report.add(found.marking(format!("price {price} of token {token} {what}")));
         };
+        let update = asked.get(entry).copied();
         let before = place.checked_sub(1).map(|before| entries[before].0);
         if let Some(before) = before.filter(|before| *before > token) {
-            let what = format!("comes after one by the newer token {before}");
-            report.note("token-decreased", key, &[feed], name_it(&what));
+            note("token-decreased", update, &format!("follows token {before}"));
         }
-        match asked.get(entry) {
-            None => {
-                report.note("invented-price", key, &[feed], name_it("nobody asked for"));
-            }
-            Some(update) if update.kind() == EventKind::Fail => {
-                let message = name_it("had certainly been refused");
-                report.note("refused-yet-audited", key, &[update, feed], message);
+        match update {
+            None => match asked.iter().find(|((_, sent), _)| *sent == price) {
+                Some(((sent, _), update)) => {
+                    note("invented-price", Some(update), &format!("was sent with token {sent}"))
+                }
+                None => note("invented-price", None, "was never sent"),
+            },
+            Some(refused) if refused.kind() == EventKind::Fail => {
+                note("refused-yet-audited", update, "was refused")
             }
             Some(_) => {}
         }
         if !seen.insert(price) {
-            report.note("doubled-price", key, &[feed], name_it("is in that feed twice"));
+            note("doubled-price", update, "is listed twice");
         }
     }
 }
@@ -158,5 +202,10 @@ impl Total {
             .finding(NAME, checked, self.acknowledged == 0 || self.feeds == 0)
             .with("acknowledged", self.acknowledged)
             .with("entries", self.entries)
+            .tested(&KEPT, self.acknowledged)
+            .tested(&FENCED, self.entries)
+            .tested(&SENT, self.entries)
+            .tested(&NOT_REFUSED, self.refused)
+            .tested(&ONCE, self.entries)
     }
 }

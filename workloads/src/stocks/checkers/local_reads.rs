@@ -1,10 +1,27 @@
 //! Local reads return prices that were written, and none that is older than the system promises.
 
 use ordeal_checkers::Staleness;
-use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Checker, Finding, History};
+use serde_json::Value;
 
 use super::{prices, register_names};
+
+const WRITTEN: Rule = Rule {
+    sentence: "A local read shows only what was sent and not refused",
+    anomalies: &["unwritten-value", "resurrected-value", "read-from-the-future"],
+    cause: "a node keeps the price of an update that it then refuses as definite",
+    evidence: "local read(s)",
+};
+const FRESH: Rule = Rule {
+    sentence: "A local read is at most `staleness-ms` behind",
+    anomalies: &["stale-too-long", "not-in-time"],
+    cause: "a node that is cut off or was paused goes on serving its copy",
+    evidence: "local read(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules { checker: "staleness", always: &[WRITTEN], optional: &[FRESH] };
 
 pub(in crate::stocks) struct LocalReads {
     pub(in crate::stocks) staleness_ms: Option<u64>,
@@ -22,8 +39,11 @@ impl Checker for LocalReads {
             // Only what is quoted as the history has it gets the terms of the contract.
             anomaly.message = anomaly.message.replace("`read-local the initial value`", "`read-local null`");
         }
+        let reads = finding.measurements.get("reads").and_then(Value::as_u64).unwrap_or(0) as usize;
+        finding = finding.tested(&WRITTEN, reads);
         let Some(staleness_ms) = self.staleness_ms else {
-            return finding.with(LEFT_OUT, ["the age of local reads (no `--promise staleness-ms=N`)"]);
+            return finding
+                .not_tested(&FRESH, "no bound is promised; state it with `--promise staleness-ms=N`");
         };
         let promise = format!(" That breaks the promise `staleness-ms={staleness_ms}`.");
         for anomaly in &mut finding.anomalies {
@@ -31,6 +51,6 @@ impl Checker for LocalReads {
                 anomaly.message.push_str(&promise);
             }
         }
-        finding
+        finding.tested(&FRESH, reads)
     }
 }

@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{
@@ -24,6 +25,15 @@ use crate::stocks::op::two_numbers;
 use crate::stocks::terms::{overdue_ms, takeover_ms};
 
 const NAME: &str = "takeover";
+
+const IN_TIME: Rule = Rule {
+    sentence: "Another node takes over in time when a holder is down",
+    anomalies: &["no-takeover"],
+    cause: "a lease never expires, or no other node tries to get a free one",
+    evidence: "takeover(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules { checker: NAME, always: &[], optional: &[IN_TIME] };
 
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) struct Takeover {
@@ -76,14 +86,14 @@ struct Symbol<'h> {
 
 /// What the faults of a run have tested.
 #[derive(Default)]
-struct Evidence {
+struct Outages {
     took_ms: Vec<f64>,
     /// The longest time for which a holder was down.
     down_ms_max: Option<u64>,
     /// Whether a holder was replaced during a pause, and so went on without knowing it.
     has_resumed_holder: bool,
-    /// Whether a late takeover would have been reported.
-    has_tested_limit: bool,
+    /// The takeovers that would have been reported had they been late.
+    timed: usize,
 }
 
 /// Whether nothing but this fault on one node can have delayed a takeover.
@@ -108,7 +118,7 @@ impl Takeover {
                 *first_ns = op.invoke.time.min(*first_ns);
             }
         }
-        let mut evidence = Evidence::default();
+        let mut outages = Outages::default();
         let mut report = Report::default();
         for window in windows {
             let is_down = window.effects.has_any(&[Effect::Stopped, Effect::Suspended]);
@@ -122,18 +132,18 @@ impl Takeover {
                 let is_kept =
                     |act: &&Act<'_>| released_ns.get(&act.token).is_none_or(|ns| *ns > window.in_force_ns);
                 let Some(holding) = holding(acts, window).filter(is_kept) else { continue };
-                evidence.down_ms_max = evidence.down_ms_max.max(Some(down_ms));
+                outages.down_ms_max = outages.down_ms_max.max(Some(down_ms));
                 if let Some(took_ms) = next_holder(acts, holding, window) {
-                    evidence.took_ms.push(took_ms);
-                    evidence.has_resumed_holder |= window.effects.has(Effect::Suspended);
+                    outages.took_ms.push(took_ms);
+                    outages.timed += usize::from(lease_ms.is_some());
+                    outages.has_resumed_holder |= window.effects.has(Effect::Suspended);
                 }
                 if let Some(lease_ms) = lease_ms {
-                    evidence.has_tested_limit = true;
                     report.add_all(self.late(lease_ms, *key, acts, holding, window));
                 }
             }
         }
-        self.conclude(evidence, report)
+        self.conclude(outages, report)
     }
 }
 
@@ -198,9 +208,9 @@ impl Takeover {
     }
 
     /// What the run has not tested, each with the reason.
-    fn left_out(&self, evidence: &Evidence) -> Vec<String> {
-        if evidence.took_ms.is_empty() {
-            let why = match (evidence.down_ms_max, self.lease_ms) {
+    fn left_out(&self, outages: &Outages) -> Vec<String> {
+        if outages.took_ms.is_empty() {
+            let why = match (outages.down_ms_max, self.lease_ms) {
                 _ if self.price_nodes < 2 => "one price node".to_owned(),
                 (None, _) => "no holder was down".to_owned(),
                 (Some(ms), Some(lease_ms)) => {
@@ -210,34 +220,37 @@ impl Takeover {
             };
             return vec![format!("takeover of a lease, and fencing after it ({why})")];
         }
-        let mut left_out = Vec::new();
-        if !evidence.has_resumed_holder {
-            left_out.push(
-                "fencing of a holder that resumes (no response showed a new holder during a pause)"
-                    .to_owned(),
-            );
+        if outages.has_resumed_holder {
+            return Vec::new();
         }
-        if !evidence.has_tested_limit {
-            let why = match self.lease_ms {
-                Some(lease_ms) => {
-                    format!("no holder was down for {} ms without other faults", overdue_ms(lease_ms))
-                }
-                None => "no `--promise lease-ms=N`".to_owned(),
-            };
-            left_out.push(format!("the time limit of a takeover ({why})"));
-        }
-        left_out
+        vec!["fencing of a holder that resumes (no response showed a new holder during a pause)".to_owned()]
     }
 
-    fn conclude(&self, evidence: Evidence, report: Report) -> Finding {
-        let left_out = self.left_out(&evidence);
-        let mut took_ms = evidence.took_ms;
+    /// Records how many takeovers had a time limit, or why none had.
+    fn with_limit(&self, finding: Finding, timed: usize) -> Finding {
+        let reason = match self.lease_ms {
+            _ if timed > 0 => return finding.tested(&IN_TIME, timed),
+            _ if self.price_nodes < 2 => "there is only one price node; use more `--nodes`".to_owned(),
+            None => "no lease is promised; state its length with `--promise lease-ms=N`".to_owned(),
+            Some(lease_ms) => format!(
+                "no takeover was seen while a holder was down for over {} ms without other faults; a longer \
+                 `kill` or `pause` of one price node would test it",
+                overdue_ms(lease_ms)
+            ),
+        };
+        finding.not_tested(&IN_TIME, &reason)
+    }
+
+    fn conclude(&self, outages: Outages, report: Report) -> Finding {
+        let left_out = self.left_out(&outages);
+        let mut took_ms = outages.took_ms;
         sort_by(&mut took_ms, f64::total_cmp);
         let checked = match took_ms.len() {
             0 => "not tested: no lease was taken over from a holder that was down".to_owned(),
             n => format!("{} taken over from a holder that was down", count(n, "lease")),
         };
         let mut finding = report.finding(NAME, checked, false).with("takeovers", took_ms.len());
+        finding = self.with_limit(finding, outages.timed);
         if let (Some(median), Some(most)) = (took_ms.get(took_ms.len() / 2), took_ms.last()) {
             finding = finding.with("takeover_ms_p50", *median).with("takeover_ms_max", *most);
         }

@@ -4,6 +4,7 @@ use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register, Staleness};
 use ordeal_core::Verdict;
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{Marked, RuleOutcome, rule_results};
 use serde_json::{Value, json};
 
 use super::*;
@@ -217,4 +218,26 @@ fn a_stale_read_without_a_price_is_quoted_as_recorded() {
     let history = history(&[update("n4", 10, 7, 1, "ok"), read], Vec::new());
     let found = LocalReads { staleness_ms: Some(1_000) }.check(&history).anomalies;
     assert!(found[0].message.contains("`read-local null`"), "{found:?}");
+}
+
+#[test]
+fn the_time_of_a_takeover_is_tested_only_by_a_long_fault_and_a_promised_lease() {
+    let lines = [acquire("n4", 10, 7), acquire("n5", 1_900, 9), lookup(19_000, json!([9, "n5"]))];
+    let is_held = |lease_ms, until_ms| {
+        let history = history(&lines, fault("kill", &json!({"nodes": [3]}), 100, until_ms));
+        let results =
+            rule_results(&Takeover { lease_ms, ..TAKEOVER }.check(&history), Some(&takeover::RULES));
+        matches!(results[0].outcome, RuleOutcome::Held { .. })
+    };
+    assert!(is_held(Some(1_500), 20_000));
+    assert!(!is_held(Some(1_500), 3_000));
+    assert!(!is_held(None, 20_000));
+}
+
+#[test]
+fn a_price_under_another_token_cites_its_update() {
+    let lines = [update("n4", 10, 7, 1, "info"), feed("n4", json!([[9, 1]]))];
+    let found = audit_checker(1).check(&history(&lines, Vec::new())).anomalies;
+    assert_eq!(found[0].mark(), Some("price 1 of token 9 was sent with token 7"));
+    assert!(found[0].events.contains(&0));
 }

@@ -7,16 +7,66 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Finding, History, Key, Operation, names};
 
 use crate::batch::Batch;
 use crate::real_time::went_back;
-use crate::report::{Report, answered, node, which};
+use crate::report::{Report, anomaly, answered, node, which};
 
 const NAME: &str = "fencing-tokens";
 
 pub(in super::super) const FENCING_TOKENS: Batch = Batch::new(NAME, check);
+
+const FENCED: Rule = Rule {
+    sentence: "No price is accepted under an older token",
+    anomalies: &["older-token-accepted"],
+    cause: "a holder trusts its own lease, and the replicas do not check the token",
+    evidence: "accepted update(s)",
+};
+const CURRENT_HOLDER: Rule = Rule {
+    sentence: "Only the newest holder answers strong reads",
+    anomalies: &["older-holder-served"],
+    cause: "a holder that was paused or cut off trusts its own clock for its lease",
+    evidence: "strong read(s)",
+};
+const NOT_RENEWED: Rule = Rule {
+    sentence: "A lease that was granted anew is not renewed for its old token",
+    anomalies: &["lost-lease-renewed"],
+    cause: "a renewal does not compare its token with that of the current lease",
+    evidence: "renewal(s)",
+};
+const CURRENT_LEASE: Rule = Rule {
+    sentence: "A lookup never shows an older lease than one already used",
+    anomalies: &["older-lease-shown"],
+    cause: "a coordinator that is behind answers, or a grant was lost in a restart",
+    evidence: "lookup(s)",
+};
+const GROWING: Rule = Rule {
+    sentence: "A later lease has a higher token",
+    anomalies: &["token-not-growing"],
+    cause: "the counter of tokens is not durable, or an old lease is returned again",
+    evidence: "acquisition(s)",
+};
+const ONE_HOLDER: Rule = Rule {
+    sentence: "A token belongs to one node",
+    anomalies: &["token-of-two"],
+    cause: "a token is granted again after a restart, or by two coordinators",
+    evidence: "token(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[FENCED, CURRENT_HOLDER, NOT_RENEWED, CURRENT_LEASE, GROWING, ONE_HOLDER]);
+
+/// The rule that each function breaks if it uses an old token. Each has one anomaly.
+const BY_FUNCTION: [(&str, Rule); 5] = [
+    ("update", FENCED),
+    ("read", CURRENT_HOLDER),
+    ("renew", NOT_RENEWED),
+    ("lookup", CURRENT_LEASE),
+    ("acquire", GROWING),
+];
 
 /// An operation and the token that it used.
 struct Act<'h> {
@@ -33,17 +83,6 @@ fn token(op: &Operation<'_>) -> Option<u64> {
     }
 }
 
-/// The name of the anomaly if this function uses an old token.
-fn anomaly_of(f: &str) -> &'static str {
-    match f {
-        "update" => "older-token-accepted",
-        "read" => "older-holder-served",
-        "renew" => "lost-lease-renewed",
-        "lookup" => "older-lease-shown",
-        _ => "token-not-growing",
-    }
-}
-
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut symbols: BTreeMap<Option<&Key>, Vec<Act<'_>>> = BTreeMap::new();
     for &op in operations {
@@ -51,7 +90,9 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             symbols.entry(op.key()).or_default().push(Act { op, token });
         }
     }
-    let (mut acts, mut tokens, mut report) = (0, 0, Report::default());
+    let mut acts = 0;
+    let mut tokens = 0;
+    let mut report = Report::default();
     for (key, mut of_symbol) in symbols {
         sort_by_numbers(&mut of_symbol, |act| (act.op.call, act.op.index()));
         acts += of_symbol.len();
@@ -59,12 +100,19 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         in_order(key, &of_symbol, &mut report);
     }
     let checked = format!("{} by {}", count(acts, "operation"), count(tokens, "token"));
-    report.finding(NAME, checked, acts == 0).with("operations", acts).with("tokens", tokens)
+    let mut finding =
+        report.finding(NAME, checked, acts == 0).with("operations", acts).with("tokens", tokens);
+    for (f, rule) in &BY_FUNCTION {
+        finding =
+            finding.tested(rule, operations.iter().filter(|op| op.f() == *f && token(op).is_some()).count());
+    }
+    finding.tested(&ONE_HOLDER, tokens)
 }
 
 /// Compares each token with the newest one of the operations that had ended before.
 fn in_order(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) {
     for (newer, act) in went_back(acts, |act| &act.op, |act| act.token) {
+        let Some((_, rule)) = BY_FUNCTION.iter().find(|(f, _)| *f == act.op.f()) else { continue };
         let message = format!(
             "{} under the old token {}, after {} had used the newer token {}.",
             answered(&act.op),
@@ -72,7 +120,8 @@ fn in_order(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) {
             which(&newer.op),
             newer.token
         );
-        report.note(anomaly_of(act.op.f()), key, &[&newer.op, &act.op], message);
+        let found = anomaly(rule.anomalies[0], key, &[&newer.op, &act.op], message);
+        report.add(found.marking(format!("token {}, after {}", act.token, newer.token)));
     }
 }
 
@@ -85,7 +134,8 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
         if node(&first.op) != node(&act.op) {
             let message =
                 format!("two nodes used token {}: {} and {}.", act.token, which(&first.op), which(&act.op));
-            report.note("token-of-two", key, &[&first.op, &act.op], message);
+            let found = anomaly("token-of-two", key, &[&first.op, &act.op], message);
+            report.add(found.marking(format!("token {} is {}'s", act.token, node(&first.op))));
         }
     }
     for lookup in acts.iter().filter(|act| act.op.f() == "lookup") {
@@ -101,7 +151,10 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
                 lookup.token,
                 which(&first.op)
             );
-            report.note("token-of-two", key, &[&first.op, &lookup.op], message);
+            let found = anomaly("token-of-two", key, &[&first.op, &lookup.op], message);
+            report.add(
+                found.blaming(lookup.op.index()).marking(format!("holder {named}, not {}", node(&first.op))),
+            );
         }
     }
     holders.len()

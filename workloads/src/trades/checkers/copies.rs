@@ -1,28 +1,52 @@
 //! The nodes' copies of trades agree with the responses to clients, and with each other.
 //!
-//! - A majority of the nodes has confirmed a confirmed trade with the same details (`confirmed-without-majority`).
-//! - Every settlement node has confirmed a settled trade (`settled-below-high-water-mark`).
-//! - No two nodes have different decisions (`copies-disagree`).
-//!
-//! These hold from the moment a client was informed, so every later copy counts. For the final reads, in addition:
-//!
-//! - Every node knows a confirmed trade (`confirmed-trade-missing`).
-//! - Every accepted request is decided, or settled (`accepted-then-forgotten`).
+//! Votes and decisions hold from the moment a client was informed, so every later copy counts. Only the final copies
+//! must be complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::Asked;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Key, Operation, Verdict};
 
 use super::super::Details;
 use super::super::answers::{Copies, Copy, OwnCopy, Status};
+use super::accepted::{COMPLETED, with_accepted};
 use super::{TradeFacts, conclude, facts_by_trade, finals};
 use crate::batch::Batch;
-use crate::report::{acknowledged, anomaly_of, answered, node, parsed, when};
+use crate::report::{anomaly_of, answered, node, parsed, when};
 
 const NAME: &str = "copies";
 /// The role whose nodes must all confirm a settlement.
 const SETTLEMENT: &str = "settlement";
+
+const MAJORITY: Rule = Rule {
+    sentence: "A confirmed trade has the votes of a majority",
+    anomalies: &["confirmed-without-majority"],
+    cause: "a vote is counted twice or for other details, or is lost in a restart",
+    evidence: "confirmed trade(s)",
+};
+const HIGH_WATER_MARK: Rule = Rule {
+    sentence: "A settlement waits for every settlement node",
+    anomalies: &["settled-below-high-water-mark"],
+    cause: "a node's confirmation is not awaited, or is lost in a restart",
+    evidence: "settled trade(s)",
+};
+const ONE_DECISION: Rule = Rule {
+    sentence: "All copies of a trade have the same decision",
+    anomalies: &["copies-disagree"],
+    cause: "a node decides without enough votes, or votes twice on one trade",
+    evidence: "decided trade(s)",
+};
+const EVERYWHERE: Rule = Rule {
+    sentence: "Every node ends up with each confirmed trade and its details",
+    anomalies: &["confirmed-trade-missing"],
+    cause: "a node that missed the decision never catches up, or overwrites it",
+    evidence: "confirmed trade(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[MAJORITY, HIGH_WATER_MARK, ONE_DECISION, EVERYWHERE, COMPLETED]);
 
 /// The checker for this many nodes.
 pub(in crate::trades) fn copies_checker(nodes: usize) -> impl Checker {
@@ -50,6 +74,25 @@ struct ObservedCopy<'a> {
     op: &'a Operation<'a>,
 }
 
+/// The trades and requests that had copies to be compared with.
+#[derive(Default)]
+struct Compared {
+    decided: usize,
+    confirmed: usize,
+    settled: usize,
+    accepted: usize,
+}
+
+impl Compared {
+    fn add(&mut self, trade: &Trade<'_>) {
+        let is_read_after = |op: &Operation<'_>| trade.finals.iter().any(|seen| op.ret < seen.op.call);
+        self.decided += usize::from(trade.at_least(Status::Rejected).count() > 1);
+        self.confirmed += usize::from(trade.confirmed().is_some_and(|(_, op)| is_read_after(op)));
+        self.settled += usize::from(trade.settled().is_some_and(is_read_after));
+        self.accepted += trade.facts.accepted().count();
+    }
+}
+
 fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Finding {
     let mut unread = Vec::new();
     let facts_by_trade = facts_by_trade(operations, &mut unread);
@@ -67,6 +110,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     let nothing = TradeFacts::default();
     let mut anomalies = Vec::new();
     let mut settled = 0;
+    let mut compared = Compared::default();
     for name in names {
         let finals = copies
             .iter()
@@ -81,6 +125,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
             .collect();
         let trade = Trade { name, facts, finals, early, nodes };
         settled += usize::from(trade.settled().is_some());
+        compared.add(&trade);
         anomalies.extend(trade.anomalies());
     }
     let otherwise = if copies.len() < nodes {
@@ -100,7 +145,34 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     } else {
         (Verdict::Valid, format!("{nodes} nodes have the same trades, {settled} of them settled"))
     };
-    conclude(NAME, anomalies, &unread, otherwise)
+    with_accepted(conclude(NAME, anomalies, &unread, otherwise), compared.accepted)
+        .tested(&MAJORITY, compared.confirmed)
+        .tested(&HIGH_WATER_MARK, compared.settled)
+        .tested(&ONE_DECISION, compared.decided)
+        .tested(&EVERYWHERE, compared.confirmed)
+}
+
+/// The details of a copy that is confirmed or settled.
+fn confirmed_details(copy: &Copy) -> Option<&Details> {
+    copy.details.as_ref().filter(|_| copy.status >= Status::Confirmed)
+}
+
+/// `pending`, or `confirmed as 10 pieces at 5 with p1`.
+fn in_words(copy: &Copy) -> String {
+    match confirmed_details(copy) {
+        Some(details) => format!("{} as {details}", copy.status),
+        None if copy.status >= Status::Confirmed => format!("{} without details", copy.status),
+        None => copy.status.to_string(),
+    }
+}
+
+/// How a copy differs from a trade that is confirmed with these details.
+fn instead_of(copy: &Copy, due: &Details) -> String {
+    match confirmed_details(copy) {
+        Some(details) => details.instead_of(due),
+        None if copy.status >= Status::Confirmed => "no details".to_owned(),
+        None => format!("{}, not confirmed", copy.status),
+    }
 }
 
 impl<'a> Trade<'a> {
@@ -135,61 +207,67 @@ impl<'a> Trade<'a> {
     }
 
     fn disagreement(&self) -> Option<Anomaly> {
-        let mut decided = self.at_least(Status::Rejected).map(|(copy, op)| {
-            (if copy.status == Status::Rejected { None } else { copy.details.as_ref() }, op)
-        });
+        let mut decided = self.at_least(Status::Rejected);
         let (one, at) = decided.next()?;
-        let (other, op) = decided.find(|(other, _)| *other != one)?;
-        let decision = |details: Option<&Details>| match details {
-            Some(details) => format!("confirmed as {details}"),
-            None => "rejected".to_owned(),
-        };
+        let (other, op) = decided.find(|(other, _)| confirmed_details(other) != confirmed_details(one))?;
         let message = format!(
             "{} had this trade {}{}, but {} {}{}.",
             Asked::of(op).place(),
-            decision(other),
+            in_words(other),
             when(op),
             Asked::of(at).place(),
-            decision(one),
+            in_words(one),
             when(at)
         );
-        Some(anomaly_of("copies-disagree", Some(self.name), message, &[at, op]))
+        let difference = match confirmed_details(one) {
+            Some(due) => instead_of(other, due),
+            None => format!("{}, but {} has it {}", other.status, node(at), in_words(one)),
+        };
+        let found = anomaly_of("copies-disagree", Some(self.name), message, &[at, op]);
+        Some(found.blaming(op.index()).marking(format!("{}: {difference}", self.name)))
     }
 
     fn minority(&self) -> Option<Anomaly> {
         let (details, op) = self.confirmed()?;
         let confirms = |copy: &Option<&Copy>| copy.is_some_and(|copy| copy.vote.as_ref() == Some(details));
-        // Nodes whose copies lacked the confirmation after a client was informed.
-        let against: BTreeSet<&str> = self
-            .seen()
-            .filter(|seen| !confirms(&seen.copy) && op.ret < seen.op.call)
-            .map(|seen| seen.node)
-            .collect();
-        if against.len() < self.nodes.div_ceil(2) {
+        // The first copy of each node that lacked the vote after a client was informed.
+        let mut against = BTreeMap::new();
+        for seen in self.seen().filter(|seen| !confirms(&seen.copy) && op.ret < seen.op.call) {
+            against.entry(seen.node).or_insert(seen.op);
+        }
+        let enough = self.nodes.div_ceil(2);
+        if against.len() < enough {
             return None;
         }
-        let against: Vec<&str> = against.into_iter().collect();
+        let names = Vec::from_iter(against.keys().copied()).join(", ");
         let message = format!(
-            "{} that the trade is confirmed, though {} of {} nodes had not confirmed it: {}.",
+            "{} that the trade is confirmed, but afterwards {} of {} nodes had no vote for its details: {names}.",
             answered(op),
             against.len(),
-            self.nodes,
-            against.join(", ")
+            self.nodes
         );
-        Some(anomaly_of("confirmed-without-majority", Some(self.name), message, &[op]))
+        let shown_by = Vec::from_iter([op].into_iter().chain(against.into_values().take(enough)));
+        let found = anomaly_of("confirmed-without-majority", Some(self.name), message, &shown_by);
+        Some(found.blaming(op.index()).marking(format!("lacks the vote of {names}")))
     }
 
     fn missing(&self) -> Option<Anomaly> {
         let (details, op) = self.confirmed()?;
-        let has = |copy: &Option<&Copy>| {
-            copy.is_some_and(|c| c.status >= Status::Confirmed && c.details.as_ref() == Some(details))
+        let mut since = self.finals.iter().filter(|seen| op.ret < seen.op.call);
+        let ObservedCopy { node, copy, op: read, .. } =
+            *since.find(|seen| seen.copy.and_then(confirmed_details) != Some(details))?;
+        let (held, mark) = match copy {
+            Some(copy) => (
+                format!("has it {}", in_words(copy)),
+                format!("{}: {}", self.name, instead_of(copy, details)),
+            ),
+            None => ("does not have it".to_owned(), format!("lacks {}", self.name)),
         };
-        let since = self.finals.iter().filter(|seen| op.ret < seen.op.call);
-        let ObservedCopy { node, copy, op: read, .. } = *since.into_iter().find(|seen| !has(&seen.copy))?;
-        let held = copy.map_or(Status::None, |copy| copy.status);
-        let message =
-            format!("{} that the trade is confirmed, but in the end it is {held} at {node}.", answered(op));
-        Some(anomaly_of("confirmed-trade-missing", Some(self.name), message, &[op, read]))
+        let message = format!(
+            "{} that the trade is confirmed as {details}, but in the end {node} {held}.",
+            answered(op)
+        );
+        Some(anomaly_of("confirmed-trade-missing", Some(self.name), message, &[op, read]).marking(mark))
     }
 
     fn below_mark(&self) -> Option<Anomaly> {
@@ -199,27 +277,23 @@ impl<'a> Trade<'a> {
         let ObservedCopy { node, op: read, .. } =
             self.seen().find(|seen| since(seen) && lacks(&seen.copy))?;
         let message = format!(
-            "{} that the trade is settled, though settlement node {node} had not confirmed that.",
+            "{} that the trade is settled, but afterwards settlement node {node} had no confirmation of that.",
             answered(op)
         );
-        Some(anomaly_of("settled-below-high-water-mark", Some(self.name), message, &[op, read]))
+        let found = anomaly_of("settled-below-high-water-mark", Some(self.name), message, &[op, read]);
+        Some(found.blaming(op.index()).marking(format!("{node} lacks settlement_confirmed")))
     }
 
     fn forgotten(&self) -> Option<Anomaly> {
         if self.finals.is_empty() {
             return None;
         }
-        let reached = |status| self.at_least(status).next().is_some();
-        let promised = [("submit", reached(Status::Rejected)), ("settle", reached(Status::Settled))];
-        let mut broken =
-            self.facts.responses.iter().filter(|(answer, op)| {
-                answer.status == Status::Pending && promised.contains(&(op.f(), false))
-            });
-        let (_, op) = broken.next()?;
+        let (due, op) = self.facts.accepted().find(|(due, _)| self.at_least(*due).next().is_none())?;
+        let done = if due == Status::Settled { "settled" } else { "decided" };
         let message =
-            format!("{} for this trade, but in the end no node has decided or settled it.", acknowledged(op));
-        let reads: Vec<&Operation<'_>> =
-            std::iter::once(*op).chain(self.finals.iter().map(|seen| seen.op)).collect();
-        Some(anomaly_of("accepted-then-forgotten", Some(self.name), message, &reads))
+            format!("{} with `pending`, but in the end no node has {done} the trade.", answered(op));
+        let shown_by = Vec::from_iter([op].into_iter().chain(self.finals.iter().map(|seen| seen.op)));
+        let found = anomaly_of("accepted-then-forgotten", Some(self.name), message, &shown_by);
+        Some(found.blaming(op.index()).marking(format!("in the end, no node has {done} it")))
     }
 }

@@ -1,12 +1,11 @@
 //! Each trade is decided once, and no later response contradicts the decision.
 //!
-//! - No trade is both confirmed and rejected (`confirmed-and-rejected`), confirmed with two different details
-//!   (`two-details-confirmed`), or confirmed with details that nobody had submitted by then (`confirmed-unasked`).
-//! - Once a client was told that a trade is decided or settled, no later read returns an earlier status (`went-back`).
-//!   The status `pending` in the response to a submission or a settlement only means that the request was accepted.
+//! The status `pending` in the response to a submission or a settlement only means that the request was accepted.
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
+use super::super::Details;
 use super::super::answers::{Answer, Status};
 use super::{TradeFacts, conclude, facts_by_trade};
 use crate::batch::Batch;
@@ -15,6 +14,34 @@ use crate::report::{anomaly_of, answered, which};
 const NAME: &str = "decisions";
 
 pub(in crate::trades) const DECISIONS: Batch = Batch::new(NAME, check);
+
+const ONE_DECISION: Rule = Rule {
+    sentence: "A trade is never both confirmed and rejected",
+    anomalies: &["confirmed-and-rejected"],
+    cause: "a trade is rejected while another node can still confirm it",
+    evidence: "decided trade(s)",
+};
+const ONE_SET_OF_DETAILS: Rule = Rule {
+    sentence: "A trade is confirmed with one set of details",
+    anomalies: &["two-details-confirmed"],
+    cause: "two submissions of one id both win, or the first one was forgotten",
+    evidence: "confirmed trade(s)",
+};
+const SUBMITTED: Rule = Rule {
+    sentence: "Only a submission that was sent and not refused is confirmed",
+    anomalies: &["confirmed-unasked"],
+    cause: "a request that may still succeed gets a 4xx or `definite: true`, not 202",
+    evidence: "confirmed trade(s)",
+};
+const NEVER_REVOKED: Rule = Rule {
+    sentence: "A read sees every earlier decision and settlement",
+    anomalies: &["went-back"],
+    cause: "a node answers from a copy that is behind, or lost the trade in a restart",
+    evidence: "read(s) after a decision",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[ONE_DECISION, ONE_SET_OF_DETAILS, SUBMITTED, NEVER_REVOKED]);
 
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut unread = Vec::new();
@@ -37,20 +64,32 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             (Verdict::Valid, format!("{counts}, and no decision changed"))
         }
     };
-    let finding = conclude(NAME, anomalies, &unread, otherwise);
-    finding.with("confirmed", confirmed).with("rejected", rejected).with("settled", settled)
+    let having = |has: fn(&TradeFacts<'_>) -> bool| trades.values().filter(|facts| has(facts)).count();
+    conclude(NAME, anomalies, &unread, otherwise)
+        .with("confirmed", confirmed)
+        .with("rejected", rejected)
+        .with("settled", settled)
+        .tested(&ONE_DECISION, having(|facts| facts.confirmed().is_some() || facts.rejected().is_some()))
+        .tested(
+            &ONE_SET_OF_DETAILS,
+            having(|facts| facts.confirmed().is_some() && facts.rejected().is_none()),
+        )
+        .tested(&SUBMITTED, having(|facts| facts.confirmed().is_some()))
+        .tested(&NEVER_REVOKED, trades.values().map(reads_after_decision).sum())
 }
 
 fn contradiction(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
     let (details, confirmed) = facts.confirmed()?;
-    if let Some((_, rejected)) = facts.responses.iter().find(|(answer, _)| answer.status == Status::Rejected)
-    {
+    if let Some(rejected) = facts.rejected() {
         let message = format!(
-            "{} that the trade is rejected, but {} that it is confirmed.",
+            "{} that the trade is rejected, but {} says that it is confirmed.",
             answered(rejected),
             which(confirmed)
         );
-        return Some(anomaly_of("confirmed-and-rejected", Some(trade), message, &[confirmed, *rejected]));
+        let mark =
+            if confirmed.call < rejected.call { "it is also confirmed" } else { "it is also rejected" };
+        let found = anomaly_of("confirmed-and-rejected", Some(trade), message, &[confirmed, rejected]);
+        return Some(found.marking(mark));
     }
     let (other, op) = facts.responses_at_least(Status::Confirmed).find(|(other, _)| *other != details)?;
     let message = format!(
@@ -58,18 +97,32 @@ fn contradiction(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
         answered(op),
         which(confirmed)
     );
-    Some(anomaly_of("two-details-confirmed", Some(trade), message, &[confirmed, op]))
+    let found = anomaly_of("two-details-confirmed", Some(trade), message, &[confirmed, op]);
+    Some(found.marking(other.instead_of(details)))
 }
 
 fn unasked(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
-    let asked = |details: &_, op: &Operation<'_>| {
-        facts.asked.iter().any(|(asked, submit)| asked == details && submit.call < op.ret)
+    let mut confirmed = facts.responses_at_least(Status::Confirmed);
+    let (details, op) = confirmed.find(|(details, op)| sent_before(&facts.asked, details, op).is_none())?;
+    let shown = format!("{} that the trade is confirmed as {details}", answered(op));
+    let Some(refused) = sent_before(&facts.refused, details, op) else {
+        let message = format!("{shown}, which nobody had submitted by then.");
+        let found = anomaly_of("confirmed-unasked", Some(trade), message, &[op]);
+        return Some(found.marking("nobody had submitted these details"));
     };
-    let (details, op) =
-        facts.responses_at_least(Status::Confirmed).find(|(details, op)| !asked(details, op))?;
-    let message =
-        format!("{} that the trade is confirmed as {details}, which nobody had asked for.", answered(op));
-    Some(anomaly_of("confirmed-unasked", Some(trade), message, &[op]))
+    let message = format!("{shown}, though {} with these details was refused.", which(refused));
+    let found = anomaly_of("confirmed-unasked", Some(trade), message, &[refused, op]);
+    Some(found.blaming(refused.index()).marking("refused, yet it was confirmed"))
+}
+
+/// The last of these submissions that had these details and began before the response ended.
+fn sent_before<'a>(
+    submissions: &[(Details, &'a Operation<'a>)],
+    details: &Details,
+    response: &Operation<'_>,
+) -> Option<&'a Operation<'a>> {
+    let last = submissions.iter().rfind(|(sent, submit)| sent == details && submit.call < response.ret);
+    last.map(|(_, submit)| *submit)
 }
 
 /// How final the status is: 0 undecided, 1 decided, 2 settled.
@@ -79,6 +132,12 @@ fn level(answer: &Answer) -> u8 {
         Status::Rejected | Status::Confirmed => 1,
         Status::Settled => 2,
     }
+}
+
+fn reads_after_decision(facts: &TradeFacts<'_>) -> usize {
+    let decisions = facts.responses.iter().filter(|(answer, _)| level(answer) > 0);
+    let Some(decided) = decisions.map(|(_, op)| op.ret).min() else { return 0 };
+    facts.responses.iter().filter(|(_, op)| op.f() == "read" && decided < op.call).count()
 }
 
 fn went_back(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
@@ -97,5 +156,6 @@ fn went_back(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
         which(earlier),
         before.status
     );
-    Some(anomaly_of("went-back", Some(trade), message, &[earlier, op]))
+    let found = anomaly_of("went-back", Some(trade), message, &[earlier, op]);
+    Some(found.marking(format!("it was already {}", before.status)))
 }

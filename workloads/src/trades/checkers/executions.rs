@@ -1,25 +1,25 @@
-//! The end state of the business core, by what clients were told.
-//!
-//! - Every final ledger has each trade that was confirmed (`not-executed`) once (`executed-twice`), with the right
-//!   position (`wrong-position`), and no other trade or details (`executed-otherwise`).
-//! - No final read shows that an accepted request is still undecided (`accepted-then-forgotten`).
+//! The end state of the business core: the final ledgers and reads agree with what clients were told.
 
 use std::collections::BTreeSet;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Marked};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
-use super::ledgers::repeated;
+use super::accepted::{COMPLETED, with_accepted};
+use super::ledgers::{AS_CONFIRMED, EXECUTED, EXECUTED_ONCE, POSITIONS, repeated, with_bookings};
 use super::{TradeFacts, Trades, conclude, facts_by_trade, finals};
 use crate::batch::Batch;
 use crate::report::{anomaly_of, answered, result, which};
-use crate::trades::Details;
 use crate::trades::answers::{Booking, Bookings, Status};
 
 const NAME: &str = "executions";
 
 pub(in crate::trades) const EXECUTIONS: Batch = Batch::new(NAME, check);
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[EXECUTED, EXECUTED_ONCE, AS_CONFIRMED, POSITIONS, COMPLETED]);
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
@@ -39,7 +39,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                     answered(op),
                     which(by)
                 );
-                anomalies.push(anomaly_of("not-executed", Some(trade), message, &[by, op]));
+                let found = anomaly_of("not-executed", Some(trade), message, &[by, op]);
+                anomalies.push(found.marking(format!("lacks {trade}")));
             }
         }
     }
@@ -52,25 +53,47 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             (Verdict::Valid, format!("{} in {}", count(lines, "trade"), count(ledgers.len(), "ledger")))
         }
     };
-    conclude(NAME, anomalies, &unread, otherwise)
+    let bookings = ledgers.values().map(|(ledger, _)| ledger.bookings.len()).sum();
+    let read_at_end = trades.values().filter(|facts| final_read(facts, &phases).is_some());
+    let accepted = read_at_end.map(|facts| facts.accepted().count()).sum();
+    with_accepted(with_bookings(conclude(NAME, anomalies, &unread, otherwise), bookings), accepted)
+}
+
+/// The status in the last response about a trade, if that is a final read.
+fn final_read<'a>(facts: &TradeFacts<'a>, phases: &Phases<'_>) -> Option<(Status, &'a Operation<'a>)> {
+    let last = facts.responses.last().filter(|(_, op)| phases.is_final(op.invoke));
+    last.map(|(answer, op)| (answer.status, *op))
 }
 
 /// The anomaly if a booking does not match the details of its trade: the confirmed ones, or else any that were sent.
 fn unexpected(booking: &Booking, trades: &Trades<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     let Booking { correlation_id: trade, volume, counterparty, .. } = booking;
-    let fits = |details: &Details| (&details.volume, &details.counterparty) == (volume, counterparty);
     let none = TradeFacts::default();
     let facts = trades.get(&**trade).unwrap_or(&none);
-    let rejected = facts.responses.iter().find(|(answer, _)| answer.status == Status::Rejected);
-    let (why, by) = match (facts.confirmed(), rejected) {
-        (Some((details, _)), _) if fits(details) => return None,
-        (Some((details, by)), _) => (format!("{} had confirmed {details}", which(by)), Some(by)),
-        (None, Some((_, by))) => (format!("{} had rejected the trade", which(by)), Some(*by)),
-        (None, None) if facts.asked.iter().any(|(details, _)| fits(details)) => return None,
-        (None, None) => ("nobody had submitted that".to_owned(), None),
+    let (why, mark, by) = match (facts.confirmed(), facts.rejected()) {
+        (Some((details, _)), _) if booking.fits(details) => return None,
+        (Some((details, by)), _) => {
+            (format!("{} shows it confirmed as {details}", which(by)), booking.instead_of(details), Some(by))
+        }
+        (None, Some(by)) => {
+            (format!("{} shows it as rejected", which(by)), format!("{trade} is rejected"), Some(by))
+        }
+        (None, None) if facts.asked.iter().any(|(details, _)| booking.fits(details)) => return None,
+        (None, None) => match facts.refused.iter().rfind(|(details, _)| booking.fits(details)) {
+            Some((_, by)) => (
+                format!("{} with these details was refused", which(by)),
+                format!("{trade} was refused"),
+                Some(*by),
+            ),
+            None => {
+                ("nobody had submitted that".to_owned(), format!("nobody submitted {trade} like this"), None)
+            }
+        },
     };
-    let message = format!("{} that it executed {volume} with {counterparty}, but {why}.", answered(op));
-    Some(anomaly_of("executed-otherwise", Some(trade), message, &Vec::from_iter(by.into_iter().chain([op]))))
+    let message =
+        format!("{} that it executed {volume} pieces with {counterparty}, but {why}.", answered(op));
+    let shown_by = Vec::from_iter(by.into_iter().chain([op]));
+    Some(anomaly_of("executed-otherwise", Some(trade), message, &shown_by).blaming(op.index()).marking(mark))
 }
 
 /// The anomalies of trades that a ledger had before the final reads, which show them as undecided.
@@ -86,32 +109,24 @@ fn undecided_but_booked(
     let undecided = |booking: &Booking| {
         let trade = &*booking.correlation_id;
         let (last, read) =
-            trades.get(trade)?.responses.last().filter(|(_, read)| phases.is_final(read.invoke))?;
-        let message = || {
-            format!(
-                "{} that the trade is {}, though {} had shown it as executed.",
-                answered(read),
-                last.status,
-                which(op)
-            )
-        };
-        (last.status <= Status::Pending)
-            .then(|| anomaly_of("executed-otherwise", Some(trade), message(), &[op, read]))
+            final_read(trades.get(trade)?, phases).filter(|(last, _)| *last <= Status::Pending)?;
+        let message = format!(
+            "{} that the trade is {last}, though {} had shown it as executed.",
+            answered(read),
+            which(op)
+        );
+        let found = anomaly_of("executed-otherwise", Some(trade), message, &[op, read]);
+        Some(found.marking("undecided, yet it was executed"))
     };
     ledger.bookings.iter().filter_map(undecided).collect()
 }
 
 /// The anomaly if a final read is behind a request that was answered as pending.
 fn forgotten(trade: &str, facts: &TradeFacts<'_>, phases: &Phases<'_>) -> Option<Anomaly> {
-    let (last, read) = facts.responses.last().filter(|(_, op)| phases.is_final(op.invoke))?;
-    let (_, request) = facts.responses.iter().find(|(answer, op)| {
-        answer.status == Status::Pending && Status::due_after(op.f()).is_some_and(|due| last.status < due)
-    })?;
-    let message = format!(
-        "{} that the trade is {}, though {} had been accepted.",
-        answered(read),
-        last.status,
-        which(request)
-    );
-    Some(anomaly_of("accepted-then-forgotten", Some(trade), message, &[request, read]))
+    let (last, read) = final_read(facts, phases)?;
+    let (due, request) = facts.accepted().find(|(due, _)| last < *due)?;
+    let message =
+        format!("{} that the trade is {last}, though {} had been accepted.", answered(read), which(request));
+    let mark = if due == Status::Settled { "not settled in the end" } else { "not decided in the end" };
+    Some(anomaly_of("accepted-then-forgotten", Some(trade), message, &[request, read]).marking(mark))
 }

@@ -1,22 +1,48 @@
 //! Every node executes every confirmed trade once: its ledger has one booking, and the counterparty's position changes
 //! by the trade's volume.
 //!
-//! In the final reads, no ledger has a trade twice (`executed-twice`), all positions are correct (`wrong-position`),
-//! and the ledger contains every trade that the node has as confirmed (`not-executed`) and nothing else
-//! (`executed-otherwise`).
+//! The final ledger of each node is compared with the final copies of that node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict};
 
-use super::super::Details;
 use super::super::answers::{Booking, Copies, Ledger, Status};
 use super::{conclude, finals, trade_of};
 use crate::batch::Batch;
 use crate::report::{anomaly_of, answered};
 
 const NAME: &str = "ledgers";
+
+pub(super) const EXECUTED: Rule = Rule {
+    sentence: "Every confirmed trade is in every ledger in the end",
+    anomalies: &["not-executed"],
+    cause: "a trade is not booked if a node learns of it late, or crashes in between",
+    evidence: "booking(s)",
+};
+pub(super) const EXECUTED_ONCE: Rule = Rule {
+    sentence: "A trade is executed only once",
+    anomalies: &["executed-twice"],
+    cause: "a retry, or a repeated message between nodes, is booked again",
+    evidence: "booking(s)",
+};
+pub(super) const AS_CONFIRMED: Rule = Rule {
+    sentence: "A ledger has only confirmed trades, with their details",
+    anomalies: &["executed-otherwise"],
+    cause: "a trade is booked before it is decided, or its details are replaced later",
+    evidence: "booking(s)",
+};
+pub(super) const POSITIONS: Rule = Rule {
+    sentence: "A position is the sum of its counterparty's bookings",
+    anomalies: &["wrong-position"],
+    cause: "a position is not updated together with its booking, or not restored",
+    evidence: "booking(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[EXECUTED, EXECUTED_ONCE, AS_CONFIRMED, POSITIONS]);
 
 /// The checker for this many nodes.
 pub(in crate::trades) fn ledgers_checker(nodes: usize) -> impl Checker {
@@ -35,8 +61,8 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     for (node, (ledger, op)) in &ledgers {
         lines += ledger.bookings.len();
         anomalies.extend(repeated(&ledger.bookings, op));
-        if let Some((copies, _)) = copies.get(node) {
-            anomalies.extend(compared(ledger, copies, &open, op));
+        if let Some((copies, read)) = copies.get(node) {
+            anomalies.extend(compared((ledger, op), (copies, read), &open));
         }
     }
     let otherwise = if ledgers.len() < nodes || copies.len() < nodes {
@@ -46,14 +72,20 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     } else {
         (Verdict::Valid, format!("{} at {} nodes", count(lines, "execution"), nodes))
     };
-    conclude(NAME, anomalies, &unread, otherwise)
+    with_bookings(conclude(NAME, anomalies, &unread, otherwise), lines)
+}
+
+/// Records how many bookings the rules of ledgers were checked on.
+pub(super) fn with_bookings(finding: Finding, bookings: usize) -> Finding {
+    RULES.all().fold(finding, |finding, rule| finding.tested(rule, bookings))
 }
 
 /// Checks that no trade appears twice and that positions add up.
 pub(super) fn repeated(bookings: &[Booking], op: &Operation<'_>) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
-    let (mut seen, mut positions) = (BTreeSet::new(), BTreeMap::<&str, u64>::new());
-    for (line, booking) in bookings.iter().enumerate() {
+    let mut seen = BTreeSet::new();
+    let mut positions = BTreeMap::<&str, u64>::new();
+    for (line, booking) in (1..).zip(bookings) {
         let trade = &*booking.correlation_id;
         let position = positions.entry(&booking.counterparty).or_default();
         *position = position.saturating_add(booking.volume);
@@ -62,7 +94,8 @@ pub(super) fn repeated(bookings: &[Booking], op: &Operation<'_>) -> Vec<Anomaly>
                 "{} with a ledger that has this trade twice, the second time in line {line}.",
                 answered(op)
             );
-            anomalies.push(anomaly_of("executed-twice", Some(trade), message, &[op]));
+            let mark = format!("has {trade} twice");
+            anomalies.push(anomaly_of("executed-twice", Some(trade), message, &[op]).marking(mark));
         }
         if *position != booking.position {
             let message = format!(
@@ -71,7 +104,8 @@ pub(super) fn repeated(bookings: &[Booking], op: &Operation<'_>) -> Vec<Anomaly>
                 booking.position,
                 booking.counterparty
             );
-            anomalies.push(anomaly_of("wrong-position", Some(trade), message, &[op]));
+            let mark = format!("{trade}: position {}, not {position}", booking.position);
+            anomalies.push(anomaly_of("wrong-position", Some(trade), message, &[op]).marking(mark));
             // Later bookings are compared with this position.
             *position = booking.position;
         }
@@ -81,27 +115,33 @@ pub(super) fn repeated(bookings: &[Booking], op: &Operation<'_>) -> Vec<Anomaly>
 
 /// Compares the ledger with the same node's copies, which were read just before. `open`: trades with requests of
 /// unknown outcome.
-fn compared(ledger: &Ledger, copies: &Copies, open: &BTreeSet<&str>, op: &Operation<'_>) -> Vec<Anomaly> {
+fn compared(
+    (ledger, op): (&Ledger, &Operation<'_>),
+    (copies, read): (&Copies, &Operation<'_>),
+    open: &BTreeSet<&str>,
+) -> Vec<Anomaly> {
+    let found = |name, trade: &str, message: String, mark: String| {
+        anomaly_of(name, Some(trade), message, &[read, op]).blaming(op.index()).marking(mark)
+    };
     let mut anomalies = Vec::new();
     let mut booked = BTreeSet::new();
     for booking in &ledger.bookings {
         let trade = &*booking.correlation_id;
         booked.insert(trade);
         let copy = copies.copies.get(trade).filter(|copy| copy.status >= Status::Confirmed);
-        let details = copy.and_then(|copy| copy.details.as_ref());
-        if details.is_none() && open.contains(trade) {
-            continue;
-        }
-        if details.is_none_or(|d| (d.volume, &d.counterparty) != (booking.volume, &booking.counterparty)) {
-            let message = format!(
-                "{} that it executed {} with {}, but it has the trade as {}.",
-                answered(op),
-                booking.volume,
-                booking.counterparty,
-                details.map_or_else(|| "not confirmed".to_owned(), Details::to_string)
-            );
-            anomalies.push(anomaly_of("executed-otherwise", Some(trade), message, &[op]));
-        }
+        let (held, mark) = match copy.and_then(|copy| copy.details.as_ref()) {
+            Some(details) if booking.fits(details) => continue,
+            Some(details) => (format!("has the trade as {details}"), booking.instead_of(details)),
+            None if open.contains(trade) => continue,
+            None => ("has no confirmed details of the trade".to_owned(), format!("{trade} is not confirmed")),
+        };
+        let message = format!(
+            "{} that it executed {} pieces with {}, but it {held}.",
+            answered(op),
+            booking.volume,
+            booking.counterparty
+        );
+        anomalies.push(found("executed-otherwise", trade, message, mark));
     }
     for (trade, copy) in &copies.copies {
         if copy.status >= Status::Confirmed && !booked.contains(&**trade) {
@@ -109,7 +149,7 @@ fn compared(ledger: &Ledger, copies: &Copies, open: &BTreeSet<&str>, op: &Operat
                 "{} with a ledger that lacks this trade, though that node has it as confirmed.",
                 answered(op)
             );
-            anomalies.push(anomaly_of("not-executed", Some(trade), message, &[op]));
+            anomalies.push(found("not-executed", trade, message, format!("lacks {trade}")));
         }
     }
     anomalies

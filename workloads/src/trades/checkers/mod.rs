@@ -1,5 +1,6 @@
 //! The checkers of `trades`, and what they share.
 
+mod accepted;
 mod answers;
 mod copies;
 mod decisions;
@@ -15,6 +16,7 @@ pub(super) use decisions::DECISIONS;
 pub(super) use executions::EXECUTIONS;
 pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
 use serde::Deserialize;
 use serde_json::Value;
@@ -25,11 +27,20 @@ use super::answers::{Answer, Status};
 use crate::report::{Report, node, parsed, which};
 use crate::responses::Constant;
 
+/// The rules of the whole contract.
+pub(super) const RULES: &[CheckerRules] =
+    &[decisions::RULES, answers::RULES, copies::RULES, ledgers::RULES, waiting_lists::RULES];
+
+/// The rules of the business core.
+pub(super) const CORE_RULES: &[CheckerRules] = &[decisions::RULES, answers::RULES, executions::RULES];
+
 /// The requests and responses for one trade.
 #[derive(Default)]
 struct TradeFacts<'a> {
     /// Submissions that may have taken effect.
     asked: Vec<(Details, &'a Operation<'a>)>,
+    /// Submissions that certainly failed.
+    refused: Vec<(Details, &'a Operation<'a>)>,
     /// Responses about this trade.
     responses: Vec<(Answer, &'a Operation<'a>)>,
 }
@@ -38,6 +49,17 @@ impl<'a> TradeFacts<'a> {
     /// The first response with the status confirmed or a later one, with its details.
     fn confirmed(&self) -> Option<(&Details, &'a Operation<'a>)> {
         self.responses_at_least(Status::Confirmed).next()
+    }
+
+    /// The first response with the status rejected.
+    fn rejected(&self) -> Option<&'a Operation<'a>> {
+        self.responses.iter().find(|(answer, _)| answer.status == Status::Rejected).map(|(_, op)| *op)
+    }
+
+    /// The submissions and settlements that were answered as pending, each with the status that it must reach.
+    fn accepted(&self) -> impl Iterator<Item = (Status, &'a Operation<'a>)> {
+        let pending = self.responses.iter().filter(|(answer, _)| answer.status == Status::Pending);
+        pending.filter_map(|(_, op)| Some((Status::due_after(op.f())?, *op)))
     }
 
     /// Responses with this status or a later one, with their details.
@@ -55,10 +77,12 @@ fn facts_by_trade<'a>(operations: &'a [Operation<'a>], unread: &mut Vec<String>)
     for op in operations {
         let Some(trade) = trade_of(op) else { continue };
         let facts = facts_by_trade.entry(trade).or_default();
-        if op.f() == "submit" && op.kind() != EventKind::Fail {
-            match Details::deserialize(op.input()) {
-                Ok(details) => facts.asked.push((details, op)),
-                Err(e) => unread.push(format!("the input of {} has no details: {e}", which(op))),
+        if op.f() == "submit" {
+            match (Details::deserialize(op.input()), op.kind()) {
+                (Ok(details), EventKind::Fail) => facts.refused.push((details, op)),
+                (Ok(details), _) => facts.asked.push((details, op)),
+                (Err(_), EventKind::Fail) => {}
+                (Err(e), _) => unread.push(format!("the input of {} has no details: {e}", which(op))),
             }
         }
         // Responses about another trade are reported by [`ANSWERS`].

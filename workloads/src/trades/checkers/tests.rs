@@ -1,10 +1,11 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::Verdict;
+use ordeal_core::internal::rules::Marked;
+use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Line, VALID, assert_includes, check, found};
+use crate::by_hand::{Line, VALID, assert_includes, check, checked, found, with_final_reads};
 
 fn details(price: u64) -> Value {
     json!({"price": price, "volume": 10, "counterparty": "p1"})
@@ -239,4 +240,51 @@ fn no_request_waits_too_long_or_at_the_end() {
     assert_eq!(after(&[waiting(10, &[]), waiting(950, &[5])]), found("entry-leaked"));
     assert_eq!(after(&[waiting(10, &[3])]).0, Verdict::Unknown, "there are no final reads");
     assert_eq!(after(&[waiting(10, &[]), waiting(950, &[])]).0, Verdict::Vacuous);
+}
+
+/// The first anomaly with this name.
+#[track_caller]
+fn explained(checker: &dyn Checker, lines: &[Line], name: &str) -> Anomaly {
+    let finding = checked(checker, &with_final_reads(lines, Vec::new()));
+    finding.anomalies.into_iter().find(|anomaly| anomaly.name == name).unwrap()
+}
+
+#[test]
+fn a_refused_submission_that_is_confirmed_is_cited() {
+    let after = |price| {
+        let lines = [submit(10, price, "").ended("fail"), read(20, "confirmed", 5)];
+        explained(&DECISIONS, &lines, "confirmed-unasked")
+    };
+    let refused = after(5);
+    assert!(
+        refused.message.ends_with("`submit` on n1 at 0.015 s with these details was refused."),
+        "{refused:?}"
+    );
+    assert_eq!((&refused.events[..], refused.blamed()), (&[0, 1, 2, 3][..], Some(0)));
+    let never_sent = after(6);
+    assert_eq!(never_sent.mark(), Some("nobody had submitted these details"));
+    assert_eq!(never_sent.events, [2, 3]);
+}
+
+#[test]
+fn a_refused_submission_that_is_executed_is_cited() {
+    let lines = [submit(10, 5, "").ended("fail"), ledger(&[("t1", 10, 10)])];
+    let finding = EXECUTIONS.check(&with_final_reads(&lines, Vec::new()));
+    assert_eq!(finding.anomalies[0].mark(), Some("t1 was refused"));
+    assert!(finding.anomalies[0].events.contains(&0));
+}
+
+#[test]
+fn a_final_copy_is_described_by_what_differs() {
+    let ending = |copy| {
+        let lines = [submit(10, 5, "confirmed"), final_copies([copy, Value::Null, Value::Null]).remove(0)];
+        explained(&copies_checker(3), &lines, "confirmed-trade-missing")
+    };
+    let other = ending(copy("confirmed", 6, 6, false));
+    let both =
+        "confirmed as 10 pieces at 5 with p1, but in the end n1 has it confirmed as 10 pieces at 6 with p1.";
+    assert!(other.message.ends_with(both), "{other:?}");
+    assert_eq!(other.mark(), Some("t1: price 6, not 5"));
+    assert_eq!(ending(copy("pending", 0, 5, false)).mark(), Some("t1: pending, not confirmed"));
+    assert_eq!(ending(Value::Null).mark(), Some("lacks t1"));
 }

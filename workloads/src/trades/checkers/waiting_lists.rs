@@ -1,10 +1,10 @@
-//! No request waits longer than the node permits (`entry-too-old`), and none is left at the end (`entry-leaked`).
-//! Every entry is about a trade that a client has named (`invented-entry`).
+//! The nodes' waiting lists hold only clients' requests, and each only for a limited time.
 
 use std::collections::HashSet;
 
 use ordeal_checkers::Phases;
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Effect, Finding, History, Injection, Operation, Timeline, Verdict};
 
 use super::super::answers::WaitingList;
@@ -18,21 +18,46 @@ const SLACK_MS: u64 = 500;
 
 pub(in crate::trades) const WAITING_LISTS: Batch = Batch::new(NAME, check);
 
+const EXPIRES: Rule = Rule {
+    sentence: "No request waits longer than `expiry_ms`",
+    anomalies: &["entry-too-old"],
+    cause: "an entry has no timer, or stays after its request was answered",
+    evidence: "waiting request(s)",
+};
+const EMPTY_AT_END: Rule = Rule {
+    sentence: "The waiting lists are empty in the end",
+    anomalies: &["entry-leaked"],
+    cause: "an entry is not removed when its request expires or its client leaves",
+    evidence: "final waiting list(s)",
+};
+const REQUESTED: Rule = Rule {
+    sentence: "A waiting list has only trades that clients have named",
+    anomalies: &["invented-entry"],
+    cause: "an entry has an internal id in place of the correlation id",
+    evidence: "waiting request(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[EXPIRES, EMPTY_AT_END, REQUESTED]);
+
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
     let injections = Timeline::of(&history.events).injections;
     let requested: HashSet<&str> = operations.iter().filter_map(trade_of).collect();
-    let (mut anomalies, mut unread, mut entries, mut finals) = (Vec::new(), Vec::new(), 0, 0);
+    let mut anomalies = Vec::new();
+    let mut unread = Vec::new();
+    let mut entries = 0;
+    let mut finals = 0;
     for op in operations.iter().filter(|op| op.f() == "waiting-list") {
         let Some(list) = parsed::<WaitingList>(op, &mut unread) else { continue };
         let is_final = phases.is_final(op.invoke);
         finals += usize::from(is_final);
         for entry in list.pending {
             entries += 1;
-            let trade = Some(&*entry.correlation_id);
-            if !requested.contains(&*entry.correlation_id) {
+            let trade = &*entry.correlation_id;
+            let found = |name, message: String| anomaly_of(name, Some(trade), message, &[op]);
+            if !requested.contains(trade) {
                 let message = format!("{} with a request for this trade, which nobody sent.", answered(op));
-                anomalies.push(anomaly_of("invented-entry", trade, message, &[op]));
+                anomalies.push(found("invented-entry", message).marking(format!("nobody sent {trade}")));
             }
             if entry.age_ms.saturating_sub(paused_ms(op, entry.age_ms, &injections))
                 > list.expiry_ms + SLACK_MS
@@ -44,7 +69,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                     entry.waits_for,
                     list.expiry_ms
                 );
-                anomalies.push(anomaly_of("entry-too-old", trade, message, &[op]).time_bound());
+                let mark = format!("{trade} has waited {} ms, over {}", entry.age_ms, list.expiry_ms);
+                anomalies.push(found("entry-too-old", message).time_bound().marking(mark));
             }
             if is_final {
                 let message = format!(
@@ -53,7 +79,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                     entry.waits_for,
                     entry.age_ms
                 );
-                anomalies.push(anomaly_of("entry-leaked", trade, message, &[op]));
+                anomalies
+                    .push(found("entry-leaked", message).marking(format!("{trade} still waits in the end")));
             }
         }
     }
@@ -69,6 +96,9 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         ),
     };
     conclude(NAME, anomalies, &unread, otherwise)
+        .tested(&EXPIRES, entries)
+        .tested(&EMPTY_AT_END, finals)
+        .tested(&REQUESTED, entries)
 }
 
 /// For how much of an entry's age its node may have been paused, and so could not expire it.
