@@ -156,7 +156,7 @@ fn stale(machine: &Key, answers: &[Answered<'_>], report: &mut Report) {
 
 /// Compares each response with the last shutdown before it, because the fewest resets can have followed that one.
 fn forgotten(machine: &Key, answers: &[Answered<'_>], resets: Vec<&Operation<'_>>, report: &mut Report) {
-    let (refused, mut resets): (Vec<_>, Vec<_>) =
+    let (refused, mut resets): (Vec<&Operation<'_>>, Vec<&Operation<'_>>) =
         resets.into_iter().partition(|reset| reset.kind() == EventKind::Fail);
     sort_by_number(&mut resets, |reset| reset.call);
     // For each reset, the latest end of all resets invoked so far.
