@@ -164,6 +164,16 @@ pub(crate) fn verdict_of(checker: &dyn Checker, history: &History) -> CheckResul
     (finding.verdict, names)
 }
 
+/// The mark of the first anomaly with this name, and when the operations that it cites began, in milliseconds.
+#[track_caller]
+pub(crate) fn explanation(checker: &dyn Checker, history: &History, name: &str) -> (String, Vec<u64>) {
+    let finding = checked(checker, history);
+    let anomaly = finding.anomalies.iter().find(|anomaly| anomaly.name == name).expect(name);
+    let cited = history.events.iter().filter(|event| anomaly.events.contains(&event.index));
+    let starts = cited.filter(|event| event.kind == EventKind::Invoke).map(|event| event.time / 1_000_000);
+    (anomaly.details["mark"].as_str().unwrap_or_default().to_owned(), starts.collect())
+}
+
 /// The result of a checker that finds exactly this anomaly.
 pub(crate) fn found(name: &str) -> CheckResult {
     (Verdict::Invalid, vec![name.to_owned()])
@@ -194,8 +204,7 @@ pub(crate) fn anomalies(
     let history = with_final_reads(lines, others);
     let mut names = BTreeSet::new();
     for checker in workload.checkers(plan) {
-        let finding = checker.check(&history);
-        says_what_is_wrong(&finding);
+        let finding = checked(&*checker, &history);
         assert_ne!(finding.verdict, Verdict::Unknown, "{}: {}", finding.checker, finding.summary);
         names.extend(finding.anomalies.into_iter().map(|anomaly| anomaly.name));
     }

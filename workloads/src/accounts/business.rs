@@ -10,10 +10,12 @@ mod tests;
 
 use std::net::SocketAddr;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Plan, Workload};
 use serde_json::Value;
 
+use super::checkers::BANK_RULES;
 use super::load::Load;
 use super::op::AccountOp;
 use super::{ABOUT, Accounts, NAME, RETRIES, final_reads, total_checker};
@@ -21,6 +23,8 @@ use crate::draw::{MIX, SKEW};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::{Constant, response_to, with_shared_checkers};
+
+pub(super) const RULES: &[CheckerRules] = &[BANK_RULES, model::RULES];
 
 /// The workload.
 pub(super) struct Business;

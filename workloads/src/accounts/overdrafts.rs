@@ -38,14 +38,17 @@ fn cite_transfer(anomaly: &mut Anomaly, operations: &[Operation<'_>]) -> Option<
     let mut accounts = read.output()?["balances"].as_object()?.keys();
     let account = accounts.find(|id| balance(read, id).is_some_and(i64::is_negative))?;
     let covered = operations.iter().filter(|op| op.ret < read.call && balance(op, account) >= Some(0));
-    let since = covered.map(|op| op.call).max().unwrap_or(0);
-    let transfer = operations
+    let last_covered = covered.max_by_key(|op| op.call);
+    let since = last_covered.map_or(0, |op| op.call);
+    let fall = last_covered.and_then(|op| balance(op, account)?.checked_sub(balance(read, account)?));
+    let amount = |op: &Operation<'_>| op.input()["amount"].as_i64();
+    let meanwhile = operations
         .iter()
-        .filter(|op| op.input()["from"] == *account && op.kind() != EventKind::Fail)
-        .filter(|op| op.ret >= since && op.call <= read.ret)
-        .max_by_key(|op| op.input()["amount"].as_i64())?;
-    let cited =
-        format!(" The largest transfer that may have overdrawn {account} is {}.", with_input(transfer));
+        .filter(|op| op.input()["from"] == *account && op.ret >= since && op.call <= read.ret);
+    // A refused transfer is only a suspect if the balance has fallen by its amount.
+    let suspects = meanwhile.filter(|op| op.kind() != EventKind::Fail || amount(op) == fall);
+    let transfer = suspects.max_by_key(|op| (amount(op) == fall, amount(op)))?;
+    let cited = format!(" The transfer that most likely overdrew {account} is {}.", with_input(transfer));
     anomaly.message.push_str(&cited);
     anomaly.events.splice(..0, transfer.events());
     Some(())

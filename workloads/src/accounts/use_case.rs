@@ -6,9 +6,9 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Workload};
 use serde_json::{Value, json};
 
-use super::Accounts;
-use super::business::Business;
+use super::business::{self, Business};
 use super::op::AccountOp;
+use super::{Accounts, checkers};
 use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
@@ -18,11 +18,11 @@ impl UseCase for Accounts {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        checkers::RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        business::RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

@@ -1,6 +1,7 @@
 //! The parts of responses that are kept in the history. The client writes them, the checkers read them.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +47,7 @@ pub(super) struct Stock {
     pub(super) level: i64,
     #[serde(deserialize_with = "or_empty")]
     pub(super) vector: Vector,
-    pub(super) rule: Rule,
+    pub(super) rule: Resolution,
     #[serde(deserialize_with = "or_empty")]
     pub(super) siblings: Vec<Sibling>,
 }
@@ -54,11 +55,20 @@ pub(super) struct Stock {
 /// How to resolve concurrent stock-takes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
-pub(super) enum Rule {
+pub(super) enum Resolution {
     /// The stock-take that results in the lowest level wins.
     Merge,
     /// The stock-take of this warehouse wins if it is a sibling; otherwise as for `Merge`.
     Priority { warehouse: String },
+}
+
+impl fmt::Display for Resolution {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Resolution::Merge => f.write_str("`merge`"),
+            Resolution::Priority { warehouse } => write!(f, "`priority` of {warehouse}"),
+        }
+    }
 }
 
 /// A stock-take that no other one had seen.

@@ -12,6 +12,7 @@ mod totals;
 use std::net::SocketAddr;
 
 use ordeal_checkers::{Convergence, Linearizable};
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
 use serde::Deserialize;
 
@@ -29,6 +30,16 @@ use crate::objects::end_state::{Contents, replicas};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
+
+const OWN_UPDATES: Rule = Rule {
+    sentence: "A warehouse knows its own updates",
+    anomalies: &["nonlinearizable"],
+    cause: "an update is acknowledged before it is stored, or a merge overwrites it",
+    evidence: "operation(s)",
+};
+
+pub(super) const RULES: &[CheckerRules] =
+    &[totals::RULES, CheckerRules::new("linearizable(level)", &[OWN_UPDATES]), checkers::CONVERGENCE_RULES];
 
 /// What an operation does to a SKU of one warehouse. Reads at other nodes may be stale.
 fn change(op: &Operation<'_>) -> Option<Change> {

@@ -4,7 +4,7 @@ use ordeal_checkers::format::Asked;
 use ordeal_core::{Key, Op, Operation, names};
 use serde_json::{Value, json};
 
-use super::answers::Rule;
+use super::answers::Resolution;
 use crate::typed_op::NotMine;
 
 /// The workload's name.
@@ -30,11 +30,11 @@ pub(super) fn warehouse(op: &Operation<'_>) -> Option<String> {
 }
 
 /// How stock-takes of this SKU are resolved. `first` is the name that [`PRIORITY_WAREHOUSE`] gives itself.
-pub(super) fn rule(sku: &str, first: &str) -> Rule {
+pub(super) fn rule(sku: &str, first: &str) -> Resolution {
     if sku.starts_with(PRIORITY_PREFIX) {
-        Rule::Priority { warehouse: first.to_owned() }
+        Resolution::Priority { warehouse: first.to_owned() }
     } else {
-        Rule::Merge
+        Resolution::Merge
     }
 }
 

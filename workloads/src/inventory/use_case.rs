@@ -6,10 +6,10 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Workload};
 use serde_json::{Map, Value, json};
 
-use super::Inventory;
 use super::answers::request_id;
-use super::business::Business;
+use super::business::{self, Business};
 use super::op::InventoryOp;
+use super::{Inventory, checkers};
 use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
@@ -19,11 +19,11 @@ impl UseCase for Inventory {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        checkers::RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        business::RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

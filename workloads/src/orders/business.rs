@@ -14,6 +14,7 @@ mod tests;
 
 use std::net::SocketAddr;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
 use super::checkers::quiet_ms;
@@ -22,6 +23,8 @@ use super::{ABOUT, NAME, Orders, RETRIES};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope, stated};
 use crate::responses::with_shared_checkers;
+
+pub(super) const RULES: &[CheckerRules] = &[checker::RULES];
 
 /// The workload.
 pub(super) struct Business;

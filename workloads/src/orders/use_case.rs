@@ -6,8 +6,8 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Workload};
 use serde_json::{Value, json};
 
-use super::business::Business;
-use super::{OrderOp, Orders};
+use super::business::{self, Business};
+use super::{OrderOp, Orders, checkers};
 use crate::use_case::{Exchange, UseCase};
 
 impl UseCase for Orders {
@@ -16,11 +16,11 @@ impl UseCase for Orders {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        checkers::RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        business::RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

@@ -9,11 +9,12 @@ use std::net::SocketAddr;
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register};
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, Client, EndState, Event, EventKind, Generator, Op, Outcome, Plan, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::checkers::{FEEDS, constants};
+use super::checkers::{FEEDS, LINEARIZABLE_RULES, UNNUMBERED_FEED_RULES, constants};
 use super::faults::LEASE;
 use super::http::{PAGES_MAX, Page, ScoreBody, put_goal};
 use super::load::Load;
@@ -27,6 +28,8 @@ use crate::http::{Effect, HttpClient, endless, judge, outcome, result};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
 use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
+
+pub(super) const RULES: &[CheckerRules] = &[UNNUMBERED_FEED_RULES, LINEARIZABLE_RULES];
 
 /// The workload.
 pub(super) struct Business;

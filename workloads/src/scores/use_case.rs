@@ -6,9 +6,9 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Workload};
 use serde_json::{Value, json};
 
-use super::business::Business;
+use super::business::{self, Business};
 use super::op::{Score, ScoreOp};
-use super::{Scores, faults};
+use super::{Scores, checkers, faults};
 use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
@@ -18,11 +18,11 @@ impl UseCase for Scores {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        checkers::RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        business::RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

@@ -7,6 +7,7 @@ mod tests;
 
 use std::net::SocketAddr;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Promise, Workload};
 
 use super::customers::Customers;
@@ -16,6 +17,8 @@ use super::{ABOUT, NAME, RETRIES, Telecom, checkers, checkers_of_calls, http};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::scope;
 use crate::responses::with_shared_checkers;
+
+pub(super) const RULES: &[CheckerRules] = checkers::RULES_OF_CALLS;
 
 /// The workload.
 pub(super) struct Business;

@@ -6,11 +6,11 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Topology, Workload};
 use serde_json::{Value, json};
 
-use super::Telecom;
 use super::answers::{in_order, new_call, request_id};
-use super::business::Business;
+use super::business::{self, Business};
 use super::limits::DATA_NODES;
 use super::op::TelecomOp;
+use super::{Telecom, checkers};
 use crate::promises::{has_pattern, stated};
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
@@ -20,11 +20,11 @@ impl UseCase for Telecom {
     }
 
     fn rules(&self) -> &'static [CheckerRules] {
-        &[]
+        checkers::RULES
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        &[]
+        business::RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {

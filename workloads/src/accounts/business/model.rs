@@ -1,12 +1,22 @@
 //! Linearizability of each balance. Without versions, only a search can order the responses.
 
 use ordeal_checkers::Linearizable;
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Key, Model, Operation};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::accounts::answers::Transfer;
 use crate::projected::{Part, Projected};
+
+const BALANCE: Rule = Rule {
+    sentence: "A balance reflects every earlier transfer, once",
+    anomalies: &["nonlinearizable"],
+    cause: "a balance is changed without a lock, or a transfer is lost or repeated",
+    evidence: "operation(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new("linearizable(balance)", &[BALANCE]);
 
 pub(super) fn checker() -> Box<dyn Checker> {
     Box::new(Projected { checker: Linearizable::new(Balance), parts: by_account })

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::*;
 use crate::accounts::op::OPENING;
 use crate::accounts::{Opening, Transfer};
-use crate::by_hand::{Line, anomalies, event_of, history};
+use crate::by_hand::{Line, anomalies, event_of, explanation, history};
 
 fn plan() -> Plan {
     Plan { keys: 2, ..Plan::nothing(NAME, "memory") }
@@ -127,4 +127,17 @@ fn a_negative_balance_cites_the_transfer() {
     ];
     let found = total_checker(&plan()).check(&history(&lines, Vec::new())).anomalies.remove(0);
     assert!(found.message.contains(&amount.to_string()) && found.events.len() == 4, "{found:?}");
+}
+
+#[test]
+fn a_refused_transfer_is_cited_if_the_balance_has_fallen_by_its_amount() {
+    let snapshot = |from_ms, moved: i64| {
+        let balances = json!({"balances": {"a0": account("a0", -moved), "a1": account("a1", moved)}});
+        line(from_ms, AccountOp::Snapshot(vec!["a0".into(), "a1".into()]), &balances)
+    };
+    let refused = transfer(20, OPENING + 1, &json!({})).ended("fail");
+    let lines =
+        [snapshot(0, 0), transfer(10, 1, &json!({})).ended("info"), refused, snapshot(30, OPENING + 1)];
+    let (_, cited) = explanation(&*total_checker(&plan()), &history(&lines, Vec::new()), "negative-value");
+    assert_eq!(cited, [20, 30]);
 }

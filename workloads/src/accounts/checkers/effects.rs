@@ -1,28 +1,68 @@
 //! Every transfer takes effect once, completely and permanently.
 //!
-//! - Each version of an account has one balance (`two-balances`) and was created by one transfer
-//!   (`version-made-twice`).
-//! - A transfer has one effect, no matter how many attempts there were (`repeated-transfer`), and its receipt belongs
-//!   to it (`other-receipt`).
-//! - Consecutive balances differ by the amount of one transfer that was requested and may have succeeded
-//!   (`unexplained-balance`).
-//! - The version of an account is at most one more than the number of transfers that may have changed it
-//!   (`version-skipped`).
-//! - A response is about the requested account (`other-account`).
-//! - Accounts do not disappear (`missing-account`), the final balances include every acknowledged transfer
-//!   (`lost-transfer`), and a transfer that changed one account also changed the other (`half-transfer`).
+//! Amounts are unique, so the difference between two consecutive balances names the transfer that made it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
+use serde::Deserialize;
 
+use super::super::answers::{Receipt, Transfer};
 use super::{Facts, Versions, change_of};
 use crate::batch::Batch;
 use crate::report::{Report, acknowledged, anomaly_of, answered, place_at, which};
+use crate::retries::tested_by_retries;
 
 const NAME: &str = "effects";
+
+const DURABLE: Rule = Rule {
+    sentence: "An acknowledged transfer is never lost",
+    anomalies: &["lost-transfer"],
+    cause: "it is acknowledged before both accounts or the decision are on disk",
+    evidence: "acknowledged transfer(s)",
+};
+const ATOMIC: Rule = Rule {
+    sentence: "A transfer changes both accounts or neither",
+    anomalies: &["half-transfer"],
+    cause: "a participant in doubt decides alone, or forgets its vote in a crash",
+    evidence: "transfer(s) of unknown outcome",
+};
+const ONCE: Rule = Rule {
+    sentence: "A retried transfer has one effect and one receipt",
+    anomalies: &["repeated-transfer"],
+    cause: "request ids are not stored with the account, or do not move with it",
+    evidence: "retried transfer(s)",
+};
+const ONE_VERSION: Rule = Rule {
+    sentence: "A version of an account has one balance and one transfer",
+    anomalies: &["two-balances", "version-made-twice"],
+    cause: "an account is not locked during a transfer, or a commit was undone",
+    evidence: "version(s)",
+};
+const EXPLAINED: Rule = Rule {
+    sentence: "Only a successful transfer changes an account, by its amount",
+    anomalies: &["unexplained-balance", "version-skipped"],
+    cause: "a refused or retried transfer is applied, or one overwrites another",
+    evidence: "version(s)",
+};
+const KEPT: Rule = Rule {
+    sentence: "An open account never disappears",
+    anomalies: &["missing-account"],
+    cause: "a partition gets a new owner without its data, or the routing changes",
+    evidence: "read(s)",
+};
+pub(super) const OWN_RESPONSE: Rule = Rule {
+    sentence: "A response is about what was asked for",
+    anomalies: &["other-account", "other-receipt"],
+    cause: "responses are mixed up, or a lookup uses the wrong key",
+    evidence: "response(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[DURABLE, ATOMIC, ONCE, ONE_VERSION, EXPLAINED, KEPT, OWN_RESPONSE]);
 
 /// The checker for this many accounts.
 pub(in crate::accounts) fn effects_checker(accounts: u64) -> impl Checker {
@@ -40,7 +80,7 @@ fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Find
     anomalies.extend(missing(&facts));
     let finals = final_versions(history, &facts);
     anomalies.extend(lost(&facts, &finals));
-    anomalies.extend(halves(&facts, &versions_of, &finals));
+    let traced = halves(&facts, &versions_of, &finals, &mut anomalies);
     let made = facts.requests.values().filter(|request| !request.receipts.is_empty()).count();
     let snapshots = facts.seen.iter().filter(|seen| seen.op.f() == "snapshot").count();
     let mut report = Report::of(anomalies, &facts.unread);
@@ -56,10 +96,26 @@ fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Find
         count(snapshots, "snapshot"),
         count(finals.len(), "account")
     );
-    report
+    let versions = versions_of.values().map(BTreeMap::len).sum();
+    let retried = facts.requests.values().filter(|it| it.attempts.len() > 1 && !it.receipts.is_empty());
+    let finding = report
         .finding(NAME, checked, made == 0 || snapshots == 0)
         .with("transfers", made)
         .with("snapshots", snapshots)
+        .tested(&DURABLE, made)
+        .tested(&ONE_VERSION, versions)
+        .tested(&EXPLAINED, versions)
+        .tested(&KEPT, facts.seen.len())
+        .tested(&OWN_RESPONSE, made + facts.seen.len());
+    let finding = tested_by_retries(finding, &ONCE, retried.count());
+    if traced > 0 {
+        finding.tested(&ATOMIC, traced)
+    } else {
+        finding.not_tested(
+            &ATOMIC,
+            "no transfer without a receipt was seen to take effect; `--faults kill` causes some",
+        )
+    }
 }
 
 /// Versions with two balances, or made by two transfers.
@@ -78,7 +134,12 @@ fn conflicting_versions(facts: &Facts<'_>) -> Vec<Anomaly> {
                 account.version,
                 which(first)
             );
-            anomalies.push(anomaly_of("two-balances", Some(&account.id), message, &[first, op]));
+            let mark = format!(
+                "{} has balance {} at version {}, not {balance}",
+                account.id, account.balance, account.version
+            );
+            let found = anomaly_of("two-balances", Some(&account.id), message, &[first, op]);
+            anomalies.push(found.blaming(op.index()).marking(mark));
         }
         let Some(request) = request.map(|request| &request.transfer.request_id) else { continue };
         let (maker, by) = makers.entry(at).or_insert((request, op));
@@ -90,7 +151,9 @@ fn conflicting_versions(facts: &Facts<'_>) -> Vec<Anomaly> {
                 place_at(by),
                 place_at(op)
             );
-            anomalies.push(anomaly_of("version-made-twice", Some(&account.id), message, &[by, op]));
+            let mark = format!("version {} of {} again", account.version, account.id);
+            anomalies
+                .push(anomaly_of("version-made-twice", Some(&account.id), message, &[by, op]).marking(mark));
         }
     }
     anomalies
@@ -102,23 +165,54 @@ fn repeated(facts: &Facts<'_>) -> Vec<Anomaly> {
     for (id, request) in &facts.requests {
         let Some((first, by)) = request.receipts.first() else { continue };
         for (other, op) in request.receipts.iter().filter(|(other, _)| other != first) {
+            let wrong = difference(other, first);
             let message = format!(
-                "transfer {id} was made twice: as version {} (answered by {}) and as version {} (answered by \
-                 {}).",
-                first.from.version,
-                place_at(by),
-                other.from.version,
-                place_at(op)
+                "{} for transfer {id} with another receipt than {}: {wrong}.",
+                answered(op),
+                place_at(by)
             );
-            anomalies.push(anomaly_of("repeated-transfer", Some(&first.from.id), message, &[by, op]));
+            anomalies.push(
+                anomaly_of("repeated-transfer", Some(&first.from.id), message, &[by, op]).marking(wrong),
+            );
         }
         let asked = (&request.transfer.from, &request.transfer.to, request.transfer.amount, id);
         if (&first.from.id, &first.to.id, first.amount, &first.request_id) != asked {
-            let message = format!("{} with the receipt of another transfer than {id}.", answered(by));
-            anomalies.push(anomaly_of("other-receipt", Some(&first.from.id), message, &[by]));
+            let Receipt { request_id, amount, from, to } = first;
+            let other = format!("{request_id}, {amount} from {} to {}", from.id, to.id);
+            let message = format!("{} for transfer {id} with another receipt: {other}.", answered(by));
+            let found = anomaly_of("other-receipt", Some(&from.id), message, &[by]);
+            anomalies.push(found.marking(format!("the receipt of {other}")));
         }
     }
     anomalies
+}
+
+/// How a receipt differs from the first one for its request.
+fn difference(receipt: &Receipt, first: &Receipt) -> String {
+    for (is, was) in [(&receipt.from, &first.from), (&receipt.to, &first.to)] {
+        if is.id != was.id {
+            return format!("account {}, not {}", is.id, was.id);
+        } else if is.version != was.version {
+            return format!("{} has version {}, not {}", is.id, is.version, was.version);
+        } else if is.balance != was.balance {
+            return format!("{} has balance {}, not {}", is.id, is.balance, was.balance);
+        }
+    }
+    format!("{} of {}, not {} of {}", receipt.request_id, receipt.amount, first.request_id, first.amount)
+}
+
+/// Why no transfer explains this change of an account, with the request that has that amount, if any.
+fn lookalike<'a>(facts: &Facts<'a>, account: &str, change: i64) -> (String, Option<&'a Operation<'a>>) {
+    let fits = |transfer: &Transfer| change_of(transfer, account) == Some(change);
+    if let Some((id, request)) = facts.requests.iter().find(|(_, request)| fits(&request.transfer)) {
+        return (format!("by {id}, whose receipt has another version"), request.cited());
+    }
+    let refused =
+        facts.refused.iter().find_map(|op| Some((Transfer::deserialize(op.input()).ok().filter(fits)?, *op)));
+    match refused {
+        Some((transfer, op)) => (format!("by {}, which was refused", transfer.request_id), Some(op)),
+        None => ("which is the amount of no transfer".to_owned(), None),
+    }
 }
 
 /// Consecutive versions whose balances do not match a transfer.
@@ -133,19 +227,26 @@ fn unexplained(facts: &Facts<'_>, versions_of: &Versions<'_>) -> Vec<Anomaly> {
             let maker = known.made_by.as_ref().and_then(|id| facts.requests.get(id));
             let change = known.balance - before.balance;
             if maker.and_then(|request| change_of(&request.transfer, account)) != Some(change) {
-                let moved = maker.and_then(|request| {
-                    let (id, moved) = (&request.transfer.request_id, change_of(&request.transfer, account)?);
-                    Some(format!("transfer {id} in between moved {moved}"))
-                });
+                let (why, transfer) = match maker {
+                    Some(request) => {
+                        let moved = change_of(&request.transfer, account).unwrap_or(0);
+                        (format!("but {} moves {moved:+}", request.transfer.request_id), request.cited())
+                    }
+                    None => lookalike(facts, account, change),
+                };
                 let message = format!(
-                    "{} with balance {} at version {version}, but version {last} had {}, and {}.",
+                    "{} with balance {} at version {version}, after {} at version {last}: it changed {change:+}, {why}.",
                     answered(known.observed),
                     known.balance,
-                    before.balance,
-                    moved.unwrap_or_else(|| format!("no transfer moved {change}"))
+                    before.balance
                 );
-                let shown_by = [before.observed, known.observed];
-                anomalies.push(anomaly_of("unexplained-balance", Some(account), message, &shown_by));
+                let shown_by = Vec::from_iter([before.observed, known.observed].into_iter().chain(transfer));
+                let found = anomaly_of("unexplained-balance", Some(account), message, &shown_by);
+                anomalies.push(
+                    found
+                        .blaming(known.observed.index())
+                        .marking(format!("{account} changed {change:+}, {why}")),
+                );
             }
             let Some(maker) = maker else { continue };
             if let Some((first, op)) = made.insert(&maker.transfer.request_id, (version, known.observed)) {
@@ -156,8 +257,10 @@ fn unexplained(facts: &Facts<'_>, versions_of: &Versions<'_>) -> Vec<Anomaly> {
                     place_at(op),
                     place_at(known.observed)
                 );
-                let shown_by = [op, known.observed];
-                anomalies.push(anomaly_of("repeated-transfer", Some(account), message, &shown_by));
+                let shown_by = Vec::from_iter([op, known.observed].into_iter().chain(maker.cited()));
+                let mark = format!("{account} has {id} as version {first} and {version}");
+                let found = anomaly_of("repeated-transfer", Some(account), message, &shown_by);
+                anomalies.push(found.blaming(known.observed.index()).marking(mark));
             }
         }
     }
@@ -186,7 +289,13 @@ fn skipped(facts: &Facts<'_>) -> Vec<Anomaly> {
                     answered(op),
                     account.version
                 );
-                anomaly_of("version-skipped", Some(&account.id), message, &[op])
+                let mark = format!(
+                    "{} has version {}, at most {} is possible",
+                    account.id,
+                    account.version,
+                    possible + 1
+                );
+                anomaly_of("version-skipped", Some(&account.id), message, &[op]).marking(mark)
             });
         }
     }
@@ -211,7 +320,8 @@ fn missing(facts: &Facts<'_>) -> Vec<Anomaly> {
                     answered(seen.op),
                     which(first)
                 );
-                anomalies.push(anomaly_of("missing-account", Some(account), message, &[first, seen.op]));
+                let found = anomaly_of("missing-account", Some(account), message, &[first, seen.op]);
+                anomalies.push(found.marking(format!("{account} no longer exists")));
             }
         }
     }
@@ -248,7 +358,9 @@ fn lost(facts: &Facts<'_>, finals: &Finals<'_>) -> Vec<Anomaly> {
                     account.version,
                     which(last)
                 );
-                anomalies.push(anomaly_of("lost-transfer", Some(&account.id), message, &[op, last]));
+                let mark = format!("{} has version {version}, after {}", account.id, account.version);
+                anomalies
+                    .push(anomaly_of("lost-transfer", Some(&account.id), message, &[op, last]).marking(mark));
             }
         }
     }
@@ -256,7 +368,13 @@ fn lost(facts: &Facts<'_>, finals: &Finals<'_>) -> Vec<Anomaly> {
 }
 
 /// Transfers without a receipt that changed one account but not the other, whose versions are all known.
-fn halves(facts: &Facts<'_>, versions_of: &Versions<'_>, finals: &Finals<'_>) -> Vec<Anomaly> {
+/// Returns how many transfers without a receipt were found in both accounts.
+fn halves(
+    facts: &Facts<'_>,
+    versions_of: &Versions<'_>,
+    finals: &Finals<'_>,
+    anomalies: &mut Vec<Anomaly>,
+) -> usize {
     let made = |account: &str, request: &str| {
         let chain = versions_of.get(account)?;
         chain.values().find(|known| known.made_by.as_deref() == Some(request))
@@ -270,9 +388,10 @@ fn halves(facts: &Facts<'_>, versions_of: &Versions<'_>, finals: &Finals<'_>) ->
         })
         .map(|(account, _)| account.as_str())
         .collect();
-    let mut anomalies = Vec::new();
+    let mut traced = 0;
     for (id, request) in facts.requests.iter().filter(|(_, request)| request.receipts.is_empty()) {
         let (from, to) = (&*request.transfer.from, &*request.transfer.to);
+        traced += usize::from(made(from, id).is_some() && made(to, id).is_some());
         for (one, other) in [(from, to), (to, from)] {
             let (Some(half), None, true) = (made(one, id), made(other, id), whole.contains(other)) else {
                 continue;
@@ -286,8 +405,12 @@ fn halves(facts: &Facts<'_>, versions_of: &Versions<'_>, finals: &Finals<'_>) ->
                 which(half.observed),
                 which(last)
             );
-            anomalies.push(anomaly_of("half-transfer", Some(one), message, &[half.observed, last]));
+            let shown_by = Vec::from_iter(request.cited().into_iter().chain([half.observed, last]));
+            let found = anomaly_of("half-transfer", Some(one), message, &shown_by);
+            anomalies.push(
+                found.blaming(last.index()).marking(format!("{other} lacks {id}, which changed {one}")),
+            );
         }
     }
-    anomalies
+    traced
 }

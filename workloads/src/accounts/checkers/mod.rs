@@ -7,6 +7,7 @@ mod partition_moves;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use effects::effects_checker;
+use ordeal_core::internal::rules::{CheckerRules, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Key, Operation};
 pub(super) use order::ORDER;
 pub(super) use partition_moves::moves_checker;
@@ -15,6 +16,29 @@ use serde_json::Value;
 
 use super::answers::{Account, Balances, Receipt, Transfer};
 use crate::report::{anomaly_of, answered, output_of, result, which};
+
+const TOTAL: Rule = Rule {
+    sentence: "Every snapshot has the same total",
+    anomalies: &["wrong-total"],
+    cause: "a transfer is not atomic, or the accounts are read at different moments",
+    evidence: "snapshot(s)",
+};
+const COVERED: Rule = Rule {
+    sentence: "No account is overdrawn",
+    anomalies: &["negative-value"],
+    cause: "the balance is checked and changed in two steps, without a lock",
+    evidence: "snapshot(s)",
+};
+const COMPLETE: Rule = Rule {
+    sentence: "A snapshot has a balance for each account, and no others",
+    anomalies: &["missing-account", "unexpected-account", "no-number"],
+    cause: "accounts that could not be read are left out, or `ids` is ignored",
+    evidence: "snapshot(s)",
+};
+
+pub(super) const BANK_RULES: CheckerRules = CheckerRules::new("bank", &[TOTAL, COVERED, COMPLETE]);
+
+pub(super) const RULES: &[CheckerRules] = &[effects::RULES, BANK_RULES, order::RULES, partition_moves::RULES];
 
 /// A transfer with all its attempts.
 struct Request<'a> {
@@ -26,6 +50,11 @@ struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
+    /// The first attempt with a receipt, or else the first one.
+    fn cited(&self) -> Option<&'a Operation<'a>> {
+        self.receipts.first().map(|(_, op)| *op).or(self.first_call())
+    }
+
     /// The first attempt: the effect is not before its invocation.
     fn first_call(&self) -> Option<&'a Operation<'a>> {
         self.attempts.iter().copied().min_by_key(|op| op.call)
@@ -45,6 +74,8 @@ struct AccountsRead<'a> {
 struct Facts<'a> {
     /// By request id.
     requests: BTreeMap<String, Request<'a>>,
+    /// The attempts of transfers that certainly failed.
+    refused: Vec<&'a Operation<'a>>,
     seen: Vec<AccountsRead<'a>>,
     /// Anomalies: responses about accounts that were not requested. The other checks ignore these responses.
     others: Vec<Anomaly>,
@@ -60,7 +91,8 @@ impl<'a> Facts<'a> {
 
     fn take(&mut self, op: &'a Operation<'a>) -> Result<(), String> {
         match op.f() {
-            "transfer" if op.kind() != EventKind::Fail => {
+            "transfer" if op.kind() == EventKind::Fail => self.refused.push(op),
+            "transfer" => {
                 let transfer = Transfer::deserialize(op.input());
                 let transfer =
                     transfer.map_err(|e| format!("the input of {} is not a transfer: {e}", which(op)))?;
@@ -98,7 +130,8 @@ impl<'a> Facts<'a> {
                 Some(account) if account.id == id => seen.accounts.push(account),
                 Some(account) => {
                     let message = format!("{} with account {} instead of {id}.", answered(op), account.id);
-                    self.others.push(anomaly_of("other-account", Some(&id), message, &[op]));
+                    let mark = format!("account {}, not {id}", account.id);
+                    self.others.push(anomaly_of("other-account", Some(&id), message, &[op]).marking(mark));
                 }
                 None => seen.missing.push(id),
             }
@@ -162,8 +195,11 @@ impl<'a> Facts<'a> {
 fn not_asked_for<T>(op: &Operation<'_>, answer: &BTreeMap<String, T>) -> Vec<Anomaly> {
     let asked = asked_for(op);
     let others = answer.keys().filter(|id| !asked.contains(id.as_str()));
-    let message = |id: &String| format!("{} with account {id}, which was not asked for.", answered(op));
-    others.map(|id| anomaly_of("other-account", Some(id), message(id), &[op])).collect()
+    let anomaly = |id: &String| {
+        let message = format!("{} with account {id}, which was not asked for.", answered(op));
+        anomaly_of("other-account", Some(id), message, &[op]).marking(format!("{id} was not asked for"))
+    };
+    others.map(anomaly).collect()
 }
 
 /// An error if the response omits requested accounts.

@@ -1,5 +1,5 @@
 //! Strict serializability: one order of all transfers and reads explains every version that was returned, and agrees
-//! with real time (`not-serializable`).
+//! with real time.
 //!
 //! The dependencies follow from the versions (Adya 1999): the transfer that created a version precedes the reads of it,
 //! and those precede the transfer that created the next version. In addition, an operation that ended before another
@@ -10,8 +10,9 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use ordeal_checkers::format::{count, listed};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Finding, History, Operation};
+use ordeal_core::{Anomaly, Finding, History, Operation};
 
 use super::super::answers::Transfer;
 use super::Facts;
@@ -23,6 +24,15 @@ const NAME: &str = "order";
 const IN_SENTENCE: usize = 3;
 /// The most nodes of the graph for which a shortest cycle is searched.
 const CYCLE_STARTS_MAX: usize = 64;
+
+const SERIAL: Rule = Rule {
+    sentence: "All transfers and reads fit into one order",
+    anomalies: &["not-serializable"],
+    cause: "a read ignores a transfer in progress, or accounts are read one by one",
+    evidence: "operation(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[SERIAL]);
 
 pub(in crate::accounts) const ORDER: Batch = Batch::new(NAME, check);
 
@@ -42,11 +52,49 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             listed(&short, IN_SENTENCE, ", "),
             observed.join("; ")
         );
-        anomalies.push(anomaly_of("not-serializable", None, message, &shown_by));
+        let found = anomaly_of("not-serializable", None, message, &shown_by);
+        anomalies.push(match cycle[..] {
+            [one, other] => marked_pair(found, &facts, [&graph.points[one], &graph.points[other]]),
+            _ => found,
+        });
     }
     let (effects, reads) = (graph.effects, facts.seen.len());
     let checked = format!("order of {} and {}", count(effects, "transfer"), count(reads, "read"));
-    Report::of(anomalies, &facts.unread).finding(NAME, checked, effects == 0 || reads == 0)
+    Report::of(anomalies, &facts.unread)
+        .finding(NAME, checked, effects == 0 || reads == 0)
+        .tested(&SERIAL, effects + reads)
+}
+
+/// Marks a cycle of two operations if the later one is behind the earlier, or if a read has seen half of a transfer.
+fn marked_pair(found: Anomaly, facts: &Facts<'_>, mut pair: [&Point<'_>; 2]) -> Anomaly {
+    sort_by_number(&mut pair, |point| point.call);
+    let [Some(first), Some(second)] = pair.map(|point| point.shown_by) else { return found };
+    let accounts_of = |wanted: &Operation<'_>| {
+        let observed = facts.observed().filter(|(_, op, _)| op.index() == wanted.index());
+        Vec::from_iter(observed.map(|(account, ..)| account))
+    };
+    // An account of which `op` shows an older version than `other`.
+    let behind = |op: &Operation<'_>, other: &Operation<'_>| {
+        let newer = accounts_of(other);
+        accounts_of(op).into_iter().find_map(|old| {
+            let new = newer.iter().find(|new| new.id == old.id && new.version > old.version)?;
+            Some((old, new.version))
+        })
+    };
+    if pair[0].ret < pair[1].call {
+        let Some((old, newer)) = behind(second, first) else { return found };
+        return found
+            .blaming(second.index())
+            .marking(format!("{} has version {}, after {newer}", old.id, old.version));
+    }
+    let (transfer, read) = if first.f() == "transfer" { (first, second) } else { (second, first) };
+    let is_fractured = transfer.f() == "transfer" && read.f() != "transfer" && accounts_of(read).len() > 1;
+    match (behind(read, transfer), transfer.input()["request_id"].as_str()) {
+        (Some((old, _)), Some(id)) if is_fractured => found
+            .blaming(read.index())
+            .marking(format!("{} lacks {id}, but the other account has it", old.id)),
+        _ => found,
+    }
 }
 
 /// A node of the graph: something that takes effect at one moment, or a moment in real time.
@@ -85,7 +133,7 @@ impl<'a> Graph<'a> {
                         graph.effects += 1;
                         let ret = request.receipts.iter().map(|(_, op)| op.ret).min();
                         let first = request.first_call();
-                        let shown_by = request.receipts.first().map(|(_, op)| *op).or(first);
+                        let shown_by = request.cited();
                         let place = shown_by.map_or_else(String::new, |op| format!(" ({})", place_at(op)));
                         let Transfer { from, to, amount, .. } = &request.transfer;
                         graph.add(Point {

@@ -1,21 +1,15 @@
 //! The owners of partitions, and the moves when nodes join.
 //!
-//! - Every response lists the partitions 0, 1, … once each, always the same number of them (`partition-missing`), each
-//!   with a member as its owner (`unknown-owner`), and contains only requested accounts (`other-account`).
-//! - The initial members stay, and so does every node that the harness has added, until it removes a node
-//!   (`member-lost`).
-//! - The partition of an account never changes (`partition-changed`).
-//! - A partition has one owner per epoch (`two-owners`), and epochs never decrease in real time (`epoch-went-back`).
-//! - When nodes have joined, no more partitions have moved than necessary (`moved-needlessly`), and in the end the
-//!   partition counts of all members differ by at most one (`unbalanced`).
-//!
-//! The verdict is vacuous if nodes joined but no partition moved.
+//! The initial members stay, and so does every node that the harness has added, until it removes a node. The partitions
+//! are spread evenly if the counts of all members differ by at most one. The verdict is vacuous if nodes joined but no
+//! partition moved.
 
 use std::collections::BTreeMap;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,
@@ -23,12 +17,60 @@ use ordeal_core::{
 
 use super::super::answers::{Owned, Partitions};
 use super::super::op::WITHOUT_PARTITIONS;
+use super::effects::OWN_RESPONSE;
 use super::{all_answered, not_asked_for};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
 use crate::report::{Report, anomaly_of, answered, ended_ns, parsed, which};
 
 const NAME: &str = "partitions";
+
+const WHOLE: Rule = Rule {
+    sentence: "The map has each partition once, with a member as owner",
+    anomalies: &["partition-missing", "unknown-owner"],
+    cause: "members and owners are not changed in one step",
+    evidence: "partition map(s)",
+};
+const MEMBER: Rule = Rule {
+    sentence: "A node stays a member until it leaves",
+    anomalies: &["member-lost"],
+    cause: "the membership is not stored, or a node that is down is dropped",
+    evidence: "partition map(s)",
+};
+const FIXED: Rule = Rule {
+    sentence: "An account stays in its partition",
+    anomalies: &["partition-changed"],
+    cause: "the partition is computed from the number of nodes",
+    evidence: "partition map(s)",
+};
+const ONE_OWNER: Rule = Rule {
+    sentence: "A partition has one owner in an epoch",
+    anomalies: &["two-owners"],
+    cause: "a partition moves without a new epoch, or two nodes assign it",
+    evidence: "partition map(s)",
+};
+const FORWARDS: Rule = Rule {
+    sentence: "The epoch of a partition never goes back",
+    anomalies: &["epoch-went-back"],
+    cause: "a node answers from an old copy of the map",
+    evidence: "partition map(s)",
+};
+const FEW_MOVES: Rule = Rule {
+    sentence: "No more partitions move than balance needs",
+    anomalies: &["moved-needlessly"],
+    cause: "all partitions are assigned anew when a node joins",
+    evidence: "join(s)",
+};
+const BALANCED: Rule = Rule {
+    sentence: "In the end, the partitions are spread evenly",
+    anomalies: &["unbalanced"],
+    cause: "a new member gets too few partitions, or an interrupted move is stuck",
+    evidence: "partition(s)",
+};
+const OWN_ACCOUNTS: Rule = Rule { anomalies: &["other-account"], ..OWN_RESPONSE };
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[WHOLE, MEMBER, FIXED, ONE_OWNER, FORWARDS, FEW_MOVES, BALANCED, OWN_ACCOUNTS]);
 
 type Answer<'a> = (Partitions, &'a Operation<'a>);
 
@@ -91,10 +133,16 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     if is_vacuous {
         checked += "; give the system more partitions than nodes";
     }
-    let finding = report.finding(NAME, checked, is_vacuous).with("moves", moved).with("joined", joined);
-    let left_out =
-        if joined == 0 { "moves of partitions (no node joined)" } else { "performance as the cluster grows" };
-    finding.with(LEFT_OUT, [left_out])
+    let mut finding = report.finding(NAME, checked, is_vacuous).with("moves", moved).with("joined", joined);
+    for rule in [WHOLE, MEMBER, FIXED, ONE_OWNER, FORWARDS, OWN_ACCOUNTS] {
+        finding = finding.tested(&rule, answers.len());
+    }
+    let finding = finding.tested(&BALANCED, partitions);
+    if joined > 0 {
+        finding.tested(&FEW_MOVES, joined).with(LEFT_OUT, ["performance as the cluster grows"])
+    } else {
+        finding.not_tested(&FEW_MOVES, "no node joined; `--faults join` tests it")
+    }
 }
 
 /// The members in the first map, if it is from before any join or move. Only the system knows which of its nodes own
@@ -136,7 +184,7 @@ fn members_lost(
             answered(op),
             map.nodes.join(", ")
         );
-        Some(anomaly_of("member-lost", None, message, &[op]))
+        Some(anomaly_of("member-lost", None, message, &[op]).marking(format!("nodes lacks {name}")))
     };
     answers.iter().filter_map(lost).collect()
 }
@@ -216,7 +264,8 @@ fn whole(answers: &[Answer<'_>]) -> Vec<Anomaly> {
                 which(by),
                 first.partitions.len()
             );
-            anomalies.push(anomaly_of("partition-missing", None, message, &[by, op]));
+            let mark = format!("{} partitions, not {}", named.len(), first.partitions.len());
+            anomalies.push(anomaly_of("partition-missing", None, message, &[by, op]).marking(mark));
         }
     }
     anomalies
@@ -231,7 +280,8 @@ fn unknown_owners(answers: &[Answer<'_>]) -> Vec<Anomaly> {
         {
             let message =
                 format!("{} that partition {partition} belongs to {node}, which is no member.", answered(op));
-            anomalies.push(anomaly_of("unknown-owner", None, message, &[op]));
+            let mark = format!("{node} owns partition {partition}, but is not in nodes");
+            anomalies.push(anomaly_of("unknown-owner", None, message, &[op]).marking(mark));
         }
     }
     anomalies
@@ -250,7 +300,9 @@ fn one_partition_each(answers: &[Answer<'_>]) -> Vec<Anomaly> {
                     answered(op),
                     which(by)
                 );
-                anomalies.push(anomaly_of("partition-changed", Some(account), message, &[by, op]));
+                let mark = format!("{account} is in partition {partition}, not {first}");
+                anomalies
+                    .push(anomaly_of("partition-changed", Some(account), message, &[by, op]).marking(mark));
             }
         }
     }
@@ -271,7 +323,8 @@ fn one_owner_each(answers: &[Answer<'_>]) -> Vec<Anomaly> {
                     answered(op),
                     which(by)
                 );
-                anomalies.push(anomaly_of("two-owners", None, message, &[by, op]));
+                let mark = format!("partition {partition} is at {node}, not {first}, in epoch {epoch}");
+                anomalies.push(anomaly_of("two-owners", None, message, &[by, op]).marking(mark));
             }
         }
     }
@@ -302,7 +355,8 @@ fn forwards(answers: &[Answer<'_>]) -> Vec<Anomaly> {
                     answered(op),
                     which(by)
                 );
-                anomalies.push(anomaly_of("epoch-went-back", None, message, &[by, op]));
+                let mark = format!("partition {partition} has epoch {epoch}, after {newer}");
+                anomalies.push(anomaly_of("epoch-went-back", None, message, &[by, op]).marking(mark));
             }
         }
     }

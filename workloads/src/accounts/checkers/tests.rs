@@ -1,6 +1,7 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_checkers::Bank;
+use ordeal_core::internal::rules::rule_results;
 use ordeal_core::{Checker, Plan, Verdict};
 use serde_json::{Value, json};
 
@@ -8,7 +9,9 @@ use super::super::{NAME, as_bank_read};
 use super::*;
 use crate::accounts::op::{ACCOUNTS_MAX, account_count};
 use crate::adapter::Adapter;
-use crate::by_hand::{Line, VALID, assert_includes, check, event, found, verdict_of, with_final_reads};
+use crate::by_hand::{
+    Line, VALID, assert_includes, check, event, explanation, found, verdict_of, with_final_reads,
+};
 
 fn account(id: &str, version: u64, balance: i64) -> Value {
     json!({"id": id, "version": version, "balance": balance})
@@ -100,6 +103,31 @@ fn a_balance_that_no_transfer_explains_is_found() {
     let mut twice = good();
     twice.push(read(70, 5, 91));
     assert_includes(check(&effects_checker(2), &twice), "repeated-transfer");
+}
+
+#[test]
+fn an_unexplained_balance_is_traced_to_the_transfer_with_its_amount() {
+    for (balance, mark, cited) in [
+        (90, "a changed -4, by t4, which was refused", vec![50, 60, 70]),
+        (92, "a changed -2, by t2, whose receipt has another version", vec![20, 50, 70]),
+        (85, "a changed -9, which is the amount of no transfer", vec![50, 70]),
+    ] {
+        let history = with_final_reads(&with(read(70, 5, balance)), Vec::new());
+        assert_eq!(
+            explanation(&effects_checker(2), &history, "unexplained-balance"),
+            (mark.to_owned(), cited)
+        );
+    }
+}
+
+#[test]
+fn a_cycle_of_two_operations_has_a_mark() {
+    let mark = |read| {
+        let history = with_final_reads(&[transfer(10, 1, (2, 99), (2, 101)), read], Vec::new());
+        explanation(&ORDER, &history, "not-serializable").0
+    };
+    assert_eq!(mark(read(20, 1, 100)), "a has version 1, after 2");
+    assert_eq!(mark(snapshot(12, (2, 99), (1, 100))), "b lacks t1, but the other account has it");
 }
 
 #[test]
@@ -298,8 +326,8 @@ fn a_departure_does_not_excuse_earlier_moves() {
 fn the_finding_says_what_was_not_tested() {
     let finding = |line| moves_checker(2).check(&with_final_reads(&[line], Vec::new()));
     assert!(finding(map(910, FIRST, 2, 1).ended("fail")).summary.contains("pattern=false"));
-    let left_out = &finding(map(910, FIRST, 2, 1)).measurements[ordeal_core::internal::LEFT_OUT];
-    assert_eq!(*left_out, json!(["moves of partitions (no node joined)"]));
+    let results = rule_results(&finding(map(910, FIRST, 2, 1)), Some(&partition_moves::RULES));
+    assert!(json!(results).to_string().contains("no node joined; `--faults join` tests it"), "{results:?}");
 }
 
 /// A correct bank: each operation takes effect at one moment between invocation and completion. Some transfers have an

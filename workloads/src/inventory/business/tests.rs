@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Line, anomalies};
+use crate::by_hand::{Line, anomalies, explanation, with_final_reads};
 
 const NONE: [&str; 0] = [];
 
@@ -31,6 +31,17 @@ fn a_shared_sku_ends_with_the_sum_of_its_movements() {
     for wrong in [70, 80, 1075, 0] {
         assert_eq!(ending(wrong), ["wrong-total"], "{wrong}");
     }
+}
+
+#[test]
+fn a_wrong_total_cites_a_movement_only_if_no_other_fits() {
+    let cited = |level| {
+        let moved = |from, delta: i64| Line::new(from, "move", json!([delta, from]), json!(delta)).on("m0");
+        let lines =
+            [moved(1, 5), moved(2, 5), moved(3, 70), moved(4, 9).ended("fail"), read(910, "n1", "m0", level)];
+        explanation(&totals::TOTALS, &with_final_reads(&lines, Vec::new()), "wrong-total").1
+    };
+    assert_eq!([cited(10), cited(89), cited(75)], [vec![3, 910], vec![4, 910], vec![910]]);
 }
 
 #[test]

@@ -10,7 +10,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::{LEFT_OUT, TimeBound};
+use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::batch::Batch;
@@ -23,6 +24,15 @@ const UNAVAILABLE_NS_MIN: u64 = 1_000_000_000;
 /// It is a violation if this many updates in a row fail, or if clients wait this long.
 const REFUSED_MIN: usize = 4;
 const WAITED_NS_MIN: u64 = 3_000_000_000;
+
+const AVAILABLE: Rule = Rule {
+    sentence: "A warehouse accepts updates during a partition",
+    anomalies: &["stopped-accepting"],
+    cause: "an update waits for another warehouse, or for a majority",
+    evidence: "update(s) during partitions",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[AVAILABLE]);
 
 pub(in super::super) const AVAILABILITY: Batch = Batch::new(NAME, check);
 
@@ -99,9 +109,10 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         .with("warehouses_judged", checked)
         .with("accepted_during_partitions", accepted);
     if checked > 0 {
-        return finding;
+        finding.tested(&AVAILABLE, accepted)
+    } else {
+        finding.not_tested(&AVAILABLE, "no partition lasted a second; `--faults partition` tests it")
     }
-    finding.with(LEFT_OUT, ["updates during partitions (`--faults partition` tests them)"])
 }
 
 /// From when on the node must be available in this partition, if at all.

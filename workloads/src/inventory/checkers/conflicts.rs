@@ -7,17 +7,32 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Finding, History, Key, Operation};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
 
-use super::updates::{AllUpdates, Update};
+use super::updates::{AllUpdates, Update, Updates};
 use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, contains};
 use crate::inventory::op::with_quantity;
-use crate::report::{Report, answered, node};
+use crate::report::{Report, anomaly, answered, node};
 
 const NAME: &str = "conflicts";
+
+const REPORTED: Rule = Rule {
+    sentence: "Concurrent stock-takes are reported as a conflict",
+    anomalies: &["conflict-missed"],
+    cause: "one stock-take replaces another without a comparison of their vectors",
+    evidence: "conflict(s)",
+};
+const ONLY_CONCURRENT: Rule = Rule {
+    sentence: "Only concurrent stock-takes are reported as a conflict",
+    anomalies: &["false-conflict", "invented-conflict"],
+    cause: "a conflict is recorded without a comparison of the vectors",
+    evidence: "stock-take(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[REPORTED, ONLY_CONCURRENT]);
 
 pub(in super::super) const CONFLICTS: Batch = Batch::new(NAME, check);
 
@@ -61,7 +76,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             .filter(|update| update.counted.is_some())
             .map(|update| gathered.warehouse(update))
             .collect();
-        let sku = Sku { key, counts, pairs: all, unknown };
+        let sku = Sku { key, updates, counts, pairs: all, unknown };
         for (op, answer) in answers.values() {
             sku.check_report(op, answer.get(&key.to_string()).map_or(&[][..], Vec::as_slice), &mut report);
         }
@@ -75,11 +90,13 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let finding = report
         .finding(NAME, checked, takes == 0 || answers.is_empty())
         .with("stock_takes", takes)
-        .with("conflicts", due);
+        .with("conflicts", due)
+        .tested(&ONLY_CONCURRENT, takes);
     if due > 0 {
-        return finding;
+        finding.tested(&REPORTED, due)
+    } else {
+        finding.not_tested(&REPORTED, "no stock-takes were concurrent; `--faults partition` causes that")
     }
-    finding.with(LEFT_OUT, ["conflicts (no stock-takes were concurrent; `--faults partition` causes that)"])
 }
 
 /// The conflicts among the acknowledged stock-takes.
@@ -98,6 +115,7 @@ fn pairs(counts: &BTreeMap<Dot, StockTake<'_, '_>>) -> BTreeSet<Pair> {
 /// What is known about a SKU.
 struct Sku<'g, 'h> {
     key: &'h Key,
+    updates: &'g Updates<'h>,
     counts: BTreeMap<Dot, StockTake<'g, 'h>>,
     /// The conflicts that must be reported.
     pairs: BTreeSet<Pair>,
@@ -111,7 +129,8 @@ impl<'h> Sku<'_, 'h> {
         for missing in self.pairs.difference(&reported) {
             let (takes, vectors) = self.words(missing);
             let message = format!("{} without the conflict between {takes}. {vectors}", answered(op));
-            report.note("conflict-missed", Some(self.key), &self.shown_by(op, missing), message);
+            let found = anomaly("conflict-missed", Some(self.key), &self.shown_by(op, missing), message);
+            report.add(found.marking("lacks these two; neither saw the other"));
         }
         for beyond in reported.difference(&self.pairs) {
             let unacknowledged = |dot: &&Dot| !self.counts.contains_key(*dot);
@@ -121,18 +140,26 @@ impl<'h> Sku<'_, 'h> {
                     let seen = "though one had seen the other";
                     let message =
                         format!("{} with a conflict between {takes}, {seen}. {vectors}", answered(op));
-                    report.note("false-conflict", Some(self.key), &self.shown_by(op, beyond), message);
+                    let found =
+                        anomaly("false-conflict", Some(self.key), &self.shown_by(op, beyond), message);
+                    report.add(found.marking("has these two, but one saw the other"));
                 }
                 Some((warehouse, _)) if self.unknown.contains(warehouse.as_str()) => {}
-                Some((warehouse, number)) => {
-                    let message = format!(
-                        "{} with a conflict of update {number} of {warehouse}, which was no stock-take.",
-                        answered(op)
-                    );
-                    report.note("invented-conflict", Some(self.key), &[op], message);
-                }
+                Some(dot) => report.add(self.invented(op, dot)),
             }
         }
+    }
+
+    /// A conflict with an update that cannot be a stock-take.
+    fn invented(&self, op: &Operation<'h>, dot: &Dot) -> Anomaly {
+        let (warehouse, number) = dot;
+        let movement = self.updates.done().find(|(_, done)| done.dot() == *dot).map(|(update, _)| &update.op);
+        let what = if movement.is_some() { "a movement" } else { "no accepted stock-take" };
+        let wrong = format!("update {number} of {warehouse} is {what}");
+        let message =
+            format!("{} with a conflict of update {number} of {warehouse}, which is {what}.", answered(op));
+        let shown_by = Vec::from_iter(movement.into_iter().chain([op]));
+        anomaly("invented-conflict", Some(self.key), &shown_by, message).marking(wrong)
     }
 
     /// Two acknowledged stock-takes, and a sentence about what each of them had seen.

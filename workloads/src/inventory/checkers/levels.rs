@@ -1,42 +1,99 @@
 //! Levels: the state that a warehouse returns follows exactly from the updates in its vector.
 //!
 //! Each acknowledged update has a number at its warehouse, so a vector shows which of them it includes. The remaining
-//! numbers are updates of unknown outcome: there must be enough of these, and the level is then a range. For every
-//! read, this checks
-//! - the siblings: the stock-takes, with their counts, that no other stock-take in the vector had seen;
-//! - the level: what follows from the siblings and the movements that they had not seen, by the rule of the SKU;
-//! - the rule: the one that the contract defines for the SKU;
-//! - that all nodes return the same state for the same vector.
-//!
-//! Right after a stock-take, the level is the count; after a movement, it is what a read would return. The final reads
-//! include every update that was acknowledged before.
+//! numbers are updates of unknown outcome: there must be enough of these, and the level is then a range. Right after a
+//! stock-take, the level is the count; after a movement, it is what a read would return.
 
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Phases;
-use ordeal_core::{Finding, History, Key, Operation};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
 
+use super::siblings::{SIBLING_KEPT, SIBLING_REPLACED, StockTakes, TRUE_SIBLING};
 use super::updates::{AllUpdates, Update, Updates};
 use crate::batch::Batch;
-use crate::inventory::answers::{Done, Dot, Rule, Sibling, Stock, Vector, contains, number_of, request_id};
+use crate::inventory::answers::{Dot, Resolution, Stock, Vector, contains, number_of};
 use crate::inventory::op::{PRIORITY_WAREHOUSE, rule, with_quantity};
-use crate::report::{Report, answered, which};
+use crate::report::{Report, anomaly, answered};
+use crate::retries::tested_by_retries;
 
 const NAME: &str = "levels";
+
+const DURABLE: Rule = Rule {
+    sentence: "Every acknowledged update reaches every warehouse",
+    anomalies: &["lost-update"],
+    cause: "it is acknowledged before it is on disk, or replication gives up",
+    evidence: "acknowledged update(s)",
+};
+const APPLIED_ONCE: Rule = Rule {
+    sentence: "A retried update is applied once",
+    anomalies: &["applied-twice"],
+    cause: "the request id is not stored with the update, or not looked up",
+    evidence: "retried request(s)",
+};
+const OWN_NUMBER: Rule = Rule {
+    sentence: "A warehouse gives each update its own number",
+    anomalies: &["number-used-twice"],
+    cause: "the counter is not on disk when the update is acknowledged",
+    evidence: "acknowledged update(s)",
+};
+const LEVEL: Rule = Rule {
+    sentence: "The level follows from the updates in the vector",
+    anomalies: &["wrong-level"],
+    cause: "a merge drops concurrent movements, or ignores the rule of the SKU",
+    evidence: "read(s)",
+};
+const ONE_STATE: Rule = Rule {
+    sentence: "Equal vectors mean equal levels and siblings",
+    anomalies: &["one-vector-two-states"],
+    cause: "a merge depends on the order of arrival, or does not update the vector",
+    evidence: "read(s)",
+};
+const RESOLUTION: Rule = Rule {
+    sentence: "A SKU has the `rule` that its name prescribes",
+    anomalies: &["wrong-rule"],
+    cause: "the prefix `p` is ignored, or priority is not with the first warehouse",
+    evidence: "read(s)",
+};
+const ONLY_ACCEPTED: Rule = Rule {
+    sentence: "A vector only counts updates that may have succeeded",
+    anomalies: &["unasked-update"],
+    cause: "a refused or retried request is applied, or numbers are skipped",
+    evidence: "read(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(
+    NAME,
+    &[
+        DURABLE,
+        APPLIED_ONCE,
+        OWN_NUMBER,
+        LEVEL,
+        ONE_STATE,
+        RESOLUTION,
+        ONLY_ACCEPTED,
+        TRUE_SIBLING,
+        SIBLING_KEPT,
+        SIBLING_REPLACED,
+    ],
+);
 
 pub(in super::super) const LEVELS: Batch = Batch::new(NAME, check);
 
 /// The updates of one warehouse.
 #[derive(Default)]
-struct WarehouseUpdates {
+struct WarehouseUpdates<'h> {
     /// The acknowledged updates, sorted by number, each with the sum of all movements up to it.
     known: Vec<(u64, i64)>,
     /// The movements with an unknown outcome, sorted by amount.
     unknown: Vec<i64>,
+    /// The updates that certainly failed.
+    refused: Vec<Operation<'h>>,
 }
 
-impl WarehouseUpdates {
+impl WarehouseUpdates<'_> {
     /// How many acknowledged updates have at most this number, and the sum of their movements.
     fn up_to(&self, number: u64) -> (u64, i64) {
         let count = self.known.partition_point(|(known, _)| *known <= number);
@@ -68,10 +125,10 @@ impl WarehouseUpdates {
 /// What is known about a SKU.
 struct Sku<'g, 'h> {
     key: &'h Key,
-    rule: Rule,
+    rule: Resolution,
     updates: &'g Updates<'h>,
-    counts: BTreeMap<Dot, (&'g Update<'h>, &'g Done)>,
-    warehouses: BTreeMap<String, WarehouseUpdates>,
+    stock_takes: StockTakes<'g, 'h>,
+    warehouses: BTreeMap<String, WarehouseUpdates<'h>>,
 }
 
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
@@ -85,13 +142,22 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             reads.entry(key).or_default().push((*op, stock));
         }
     }
-    let (mut reads_checked, mut acknowledged, mut unread, mut ambiguous) = (0, 0, 0, 0);
+    let mut reads_checked = 0;
+    let mut siblings = 0;
+    let mut acknowledged = 0;
+    let mut unread = 0;
+    let mut ambiguous = 0;
+    let mut has_skipped_skus = false;
     for (key, updates) in &gathered.skus {
         let reads = reads.remove(*key).unwrap_or_default();
         acknowledged += updates.done().count();
         unread += usize::from(!reads.iter().any(|(op, _)| phases.is_final(op.invoke)));
-        let Some(sku) = Sku::of(key, updates, &gathered, &mut report) else { continue };
+        let Some(sku) = Sku::of(key, updates, &gathered, &mut report) else {
+            has_skipped_skus = true;
+            continue;
+        };
         reads_checked += reads.len();
+        siblings += reads.iter().map(|(_, stock)| stock.siblings.len()).sum::<usize>();
         sku.counted_levels(&mut report);
         sku.check_updates(&mut report);
         ambiguous += sku.check_reads(&reads, &phases, &mut report);
@@ -100,11 +166,25 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         report.undecided(format!("{unread} SKUs were not read at the end"));
     }
     let checked = format!("{reads_checked} reads after {acknowledged} acknowledged updates");
-    report
+    let finding = report
         .finding(NAME, checked, acknowledged == 0 || reads_checked == 0)
         .with("acknowledged", acknowledged)
         .with("reads", reads_checked)
         .with("reads_with_a_range", ambiguous)
+        .tested(&OWN_NUMBER, acknowledged);
+    let finding = tested_by_retries(finding, &APPLIED_ONCE, gathered.retries);
+    if has_skipped_skus || unread > 0 {
+        return finding;
+    }
+    finding
+        .tested(&DURABLE, acknowledged)
+        .tested(&LEVEL, reads_checked)
+        .tested(&ONE_STATE, reads_checked)
+        .tested(&RESOLUTION, reads_checked)
+        .tested(&ONLY_ACCEPTED, reads_checked)
+        .tested(&TRUE_SIBLING, siblings)
+        .tested(&SIBLING_KEPT, siblings)
+        .tested(&SIBLING_REPLACED, siblings)
 }
 
 impl<'g, 'h> Sku<'g, 'h> {
@@ -126,10 +206,11 @@ impl<'g, 'h> Sku<'g, 'h> {
                     with_quantity(&other.op),
                     with_quantity(&update.op)
                 );
-                report.note("number-used-twice", Some(key), &[&other.op, &update.op], message);
+                let found = anomaly("number-used-twice", Some(key), &[&other.op, &update.op], message);
+                report.add(found.marking(format!("number {number} again")));
             }
         }
-        let mut warehouses: BTreeMap<String, WarehouseUpdates> = BTreeMap::new();
+        let mut warehouses: BTreeMap<String, WarehouseUpdates<'h>> = BTreeMap::new();
         for ((warehouse, number), update) in by_dot {
             let of_warehouse = warehouses.entry(warehouse).or_default();
             let before = of_warehouse.known.last().map_or(0, |(_, sum)| *sum);
@@ -138,22 +219,25 @@ impl<'g, 'h> Sku<'g, 'h> {
         for update in updates.unknown() {
             warehouses.entry(gathered.warehouse(update).to_owned()).or_default().unknown.push(update.delta);
         }
+        for update in updates.refused() {
+            warehouses.entry(gathered.warehouse(update).to_owned()).or_default().refused.push(update.op);
+        }
         warehouses.values_mut().for_each(|of_warehouse| of_warehouse.unknown.sort_unstable());
         let rule = rule(&key.to_string(), gathered.name_of(PRIORITY_WAREHOUSE));
-        (!twice).then(|| Sku { key, rule, updates, counts: updates.counts(), warehouses })
+        (!twice).then(|| Sku { key, rule, updates, stock_takes: StockTakes::of(key, updates), warehouses })
     }
 
     /// Right after a stock-take, which has seen all others that its warehouse knows, the level must be the count.
     fn counted_levels(&self, report: &mut Report) {
-        for (update, done) in self.counts.values().filter(|(update, done)| update.counted != Some(done.level))
-        {
+        for (update, done) in self.updates.done() {
+            let Some(counted) = update.counted.filter(|counted| *counted != done.level) else { continue };
+            let level = done.level;
             let message = format!(
-                "{} counted {} pieces, but left a level of {}.",
-                with_quantity(&update.op),
-                update.counted.unwrap_or_default(),
-                done.level
+                "{} counted {counted} pieces, but left a level of {level}.",
+                with_quantity(&update.op)
             );
-            report.note("wrong-level", Some(self.key), &[&update.op], message);
+            let found = anomaly("wrong-level", Some(self.key), &[&update.op], message);
+            report.add(found.marking(format!("level {level}, not {counted}")));
         }
     }
 
@@ -170,26 +254,19 @@ impl<'g, 'h> Sku<'g, 'h> {
             let (op, stock) = read;
             let first = shown.entry(format!("{:?}", stock.vector)).or_insert(read);
             if first.1 != *stock {
-                let message = format!(
-                    "{} with another state than {} after the same updates. The levels are {} and {}.",
-                    answered(op),
-                    which(&first.0),
-                    stock.level,
-                    first.1.level
-                );
-                report.note("one-vector-two-states", Some(self.key), &[&first.0, op], message);
+                report.add(self.two_states(first, read));
             }
             if stock.rule != self.rule {
-                let rule = match &stock.rule {
-                    Rule::Merge => "the lowest level wins".to_owned(),
-                    Rule::Priority { warehouse } => format!("{warehouse} has priority"),
-                };
+                let due = &self.rule;
                 let message =
-                    format!("{} with the rule that {rule}, which is not that of this SKU.", answered(op));
-                report.note("wrong-rule", Some(self.key), &[op], message);
+                    format!("{} with the rule {}, but this SKU has {due}.", answered(op), stock.rule);
+                report.add(
+                    anomaly("wrong-rule", Some(self.key), &[op], message)
+                        .marking(format!("the rule is {due}")),
+                );
             }
             self.all_were_asked(op, stock, report);
-            self.siblings(op, stock, report);
+            self.stock_takes.check_siblings(op, stock, report);
             ambiguous += usize::from(self.check_level(op, stock, report));
             if phases.is_final(op.invoke) {
                 self.nothing_is_lost(op, stock, report);
@@ -198,13 +275,32 @@ impl<'g, 'h> Sku<'g, 'h> {
         ambiguous
     }
 
+    /// Two reads with the same vector that differ.
+    fn two_states(
+        &self,
+        (earlier, first): &(Operation<'h>, Stock),
+        (op, stock): &(Operation<'h>, Stock),
+    ) -> Anomaly {
+        let wrong = if stock.level != first.level {
+            format!("level {}, not {}", stock.level, first.level)
+        } else if stock.rule != first.rule {
+            "another rule".to_owned()
+        } else {
+            "other siblings".to_owned()
+        };
+        let message =
+            format!("{} with the same vector as {}, but with {wrong}.", answered(op), with_quantity(earlier));
+        let found = anomaly("one-vector-two-states", Some(self.key), &[earlier, op], message);
+        found.blaming(op.index()).marking(format!("same vector, but {wrong}"))
+    }
+
     /// Checks the level; returns whether a range of levels is possible.
     fn check_level(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) -> bool {
         let (least, most) = self.level(stock);
         if !(least..=most).contains(&stock.level) {
             let due = if least == most { format!("{least}") } else { format!("{least} to {most}") };
             let message = format!(
-                "{} with the level {}, but the updates that it counts make {due}.",
+                "{} with the level {}, but the updates in its vector make {due}.",
                 answered(op),
                 stock.level
             );
@@ -222,7 +318,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                 level: done.level,
                 vector: done.vector.clone(),
                 rule: self.rule.clone(),
-                siblings: self.siblings_at(&done.vector),
+                siblings: self.stock_takes.siblings_at(&done.vector),
             };
             self.all_were_asked(&update.op, &stock, report);
             if update.counted.is_none() && update.op.ret < known_until {
@@ -231,88 +327,34 @@ impl<'g, 'h> Sku<'g, 'h> {
         }
     }
 
-    /// The acknowledged stock-takes in this vector that no other one had seen.
-    fn siblings_at(&self, vector: &Vector) -> Vec<Sibling> {
-        let latest = vector.iter().filter_map(|(warehouse, number)| {
-            self.counts.range((warehouse.clone(), 0)..=(warehouse.clone(), *number)).next_back()
-        });
-        let latest: Vec<_> = latest.collect();
-        let is_replaced =
-            |dot: &Dot| latest.iter().any(|(other, (_, done))| *other != dot && contains(&done.vector, dot));
-        let siblings = latest.iter().filter(|(dot, _)| !is_replaced(dot));
-        siblings
-            .map(|(_, (update, done))| Sibling {
-                warehouse: done.warehouse.clone(),
-                number: done.number,
-                request_id: request_id(update.request),
-                counted: update.counted.unwrap_or_default(),
-                vector: done.vector.clone(),
-            })
-            .collect()
-    }
-
     /// Whether each update in the vector may be one that a client requested.
     fn all_were_asked(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) {
         let nothing = WarehouseUpdates::default();
         for (warehouse, number) in &stock.vector {
             let of_warehouse = self.warehouses.get(warehouse).unwrap_or(&nothing);
             let gaps = of_warehouse.gaps(0, *number);
-            if gaps > of_warehouse.unknown.len() as u64 {
-                let message = format!(
-                    "{} with {number} updates of {warehouse}, though clients can have made {} at most.",
-                    answered(op),
-                    number - gaps + of_warehouse.unknown.len() as u64
-                );
-                report.note("unasked-update", Some(self.key), &[op], message);
+            let excess = gaps.saturating_sub(of_warehouse.unknown.len() as u64);
+            if excess == 0 {
+                continue;
             }
-        }
-    }
-
-    fn siblings(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) {
-        let shown: Vec<Dot> = stock.siblings.iter().map(Sibling::dot).collect();
-        for sibling in &stock.siblings {
-            if !self.was_asked(sibling) {
-                let message = format!(
-                    "{} with a stock-take of {} pieces that nobody asked for. It is update {} of {}.",
-                    answered(op),
-                    sibling.counted,
-                    sibling.number,
-                    sibling.warehouse
-                );
-                report.note("invented-sibling", Some(self.key), &[op], message);
+            let most = number - excess;
+            let mut message = format!(
+                "{} with {number} updates of {warehouse}, but at most {most} of them can have succeeded.",
+                answered(op)
+            );
+            let mut mark = format!("vector has {warehouse}: {number}, at most {most} succeeded");
+            let mut shown_by = Vec::from_iter(of_warehouse.refused.iter().filter(|it| it.call < op.ret));
+            // Refusals are common, so they are only suspects if they account for the excess exactly.
+            if shown_by.len() as u64 == excess {
+                message +=
+                    &format!(" {warehouse} had refused {excess}, such as {}.", with_quantity(shown_by[0]));
+                mark = format!("vector has {warehouse}: {number}, as if refusals counted");
+            } else {
+                shown_by.clear();
             }
-        }
-        let seen = self.counts.iter().filter(|(dot, _)| contains(&stock.vector, dot));
-        for (dot, (update, done)) in seen {
-            let knows_of = |sibling: &&Sibling| sibling.dot() != *dot && contains(&sibling.vector, dot);
-            if !shown.contains(dot) && !stock.siblings.iter().any(|sibling| knows_of(&sibling)) {
-                let message = format!(
-                    "{} without the stock-take {}, which no other one had seen and replaced.",
-                    answered(op),
-                    with_quantity(&update.op)
-                );
-                report.note("sibling-missing", Some(self.key), &[op, &update.op], message);
-            }
-            let outlived = shown.iter().find(|other| *other != dot && contains(&done.vector, other));
-            if let Some((warehouse, number)) = outlived {
-                let message = format!(
-                    "{} with stock-take {number} of {warehouse}, though {} had seen and replaced it.",
-                    answered(op),
-                    with_quantity(&update.op)
-                );
-                report.note("sibling-outlived", Some(self.key), &[op, &update.op], message);
-            }
-        }
-    }
-
-    /// Whether a client made this stock-take, or may have made it.
-    fn was_asked(&self, sibling: &Sibling) -> bool {
-        let same = |update: &Update<'h>| {
-            request_id(update.request) == sibling.request_id && update.counted == Some(sibling.counted)
-        };
-        match self.counts.get(&sibling.dot()) {
-            Some((update, done)) => same(update) && done.vector == sibling.vector,
-            None => self.updates.unknown().any(same),
+            shown_by.push(op);
+            let found = anomaly("unasked-update", Some(self.key), &shown_by, message);
+            report.add(found.blaming(op.index()).marking(mark));
         }
     }
 
@@ -324,7 +366,7 @@ impl<'g, 'h> Sku<'g, 'h> {
             });
             moved.fold((counted, counted), |(a, b), (least, most)| (a + least, b + most))
         };
-        if let Rule::Priority { warehouse } = &stock.rule
+        if let Resolution::Priority { warehouse } = &stock.rule
             && let Some(named) = stock.siblings.iter().find(|sibling| sibling.warehouse == *warehouse)
         {
             return since(named.counted, &named.vector);
@@ -344,7 +386,8 @@ impl<'g, 'h> Sku<'g, 'h> {
                     done.number,
                     done.warehouse
                 );
-                report.note("lost-update", Some(self.key), &[op, &update.op], message);
+                let mark = format!("vector lacks update {} of {}", done.number, done.warehouse);
+                report.add(anomaly("lost-update", Some(self.key), &[op, &update.op], message).marking(mark));
             }
         }
     }

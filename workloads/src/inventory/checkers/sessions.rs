@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
@@ -14,9 +15,24 @@ use crate::batch::Batch;
 use crate::inventory::answers::{Vector, number_of};
 use crate::inventory::op::{asked, with_quantity};
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, answered, node};
+use crate::report::{Report, anomaly, answered, node};
 
 const NAME: &str = "sessions";
+
+const REMEMBERS: Rule = Rule {
+    sentence: "A warehouse never forgets an update that it has seen",
+    anomalies: &[
+        "vector-went-back",
+        "read-your-writes",
+        "monotonic-reads",
+        "monotonic-writes",
+        "writes-follow-reads",
+    ],
+    cause: "updates are shown or acknowledged before they are on disk",
+    evidence: "vector(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[REMEMBERS]);
 
 pub(in super::super) const SESSIONS: Batch = Batch::new(NAME, check);
 
@@ -82,7 +98,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         in_order(*key, all, &mut report);
     }
     let vectors = format!("{checked} answers compared with earlier ones of the same node");
-    report.finding(NAME, vectors, checked == 0).with("vectors", checked)
+    report.finding(NAME, vectors, checked == 0).with("vectors", checked).tested(&REMEMBERS, checked)
 }
 
 /// Compares each operation with those that had ended before it began.
@@ -112,12 +128,13 @@ fn in_order(key: Option<&Key>, all: &[Shown<'_>], report: &mut Report) {
             continue;
         };
         let (warehouse, number, before) = unseen;
+        let fewer = number_of(&shown.vector, warehouse);
         let message = format!(
-            "{} from {} updates of {warehouse}, after {} had counted {number}.",
+            "{} with {fewer} for {warehouse} in its `vector`, after {} had shown {number}.",
             answered(&shown.op),
-            number_of(&shown.vector, warehouse),
             with_quantity(&before.op)
         );
-        report.note(name, key, &[&before.op, &shown.op], message);
+        let mark = format!("vector has {warehouse}: {fewer}, after {number}");
+        report.add(anomaly(name, key, &[&before.op, &shown.op], message).marking(mark));
     }
 }

@@ -1,11 +1,14 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{RuleOutcome, rule_results};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{Line, VALID, assert_includes, check, checked, fault, found, history, verdict_of};
+use crate::by_hand::{
+    Line, VALID, assert_includes, check, checked, explanation, fault, found, history, verdict_of,
+    with_final_reads,
+};
 
 /// An update at this node, by its own client. Its number is the node's entry in the vector.
 #[allow(clippy::needless_pass_by_value, reason = "it is written as json! where it is called")]
@@ -279,9 +282,36 @@ fn the_first_warehouse_has_priority_under_its_own_name() {
 
 #[test]
 fn conflicts_and_availability_are_not_tested_unless_they_had_an_occasion() {
-    let lines = [update("count", "n1", 20, [7, 2], json!({"n1": 1}))];
-    for checker in [CONFLICTS, AVAILABILITY] {
-        let finding = checked(&checker, &history(&lines, Vec::new()));
-        assert!(finding.measurements.contains_key(LEFT_OUT), "{}", finding.checker);
+    let lines = [
+        update("count", "n1", 20, [7, 2], json!({"n1": 1})),
+        Line::new(950, "conflicts", Value::Null, json!({})),
+    ];
+    for (checker, rules) in [(CONFLICTS, conflicts::RULES), (AVAILABILITY, availability::RULES)] {
+        let finding = checked(&checker, &with_final_reads(&lines, Vec::new()));
+        let outcome = rule_results(&finding, Some(&rules)).remove(0).outcome;
+        assert!(
+            matches!(&outcome, RuleOutcome::NotTested { reason } if reason.contains("--faults")),
+            "{outcome:?}"
+        );
+    }
+}
+
+#[test]
+fn an_update_that_must_not_be_there_is_traced_to_its_request() {
+    let count = update("count", "n1", 20, [7, 2], json!({"n1": 1}));
+    let explained = |sent: &[Line], counted, name| {
+        let shown =
+            read("n1", 950, counted, json!({"n1": 1}), &[sibling("n1", 2, counted, &json!({"n1": 1}))]);
+        explanation(&LEVELS, &with_final_reads(&with(sent, [shown]), Vec::new()), name)
+    };
+    let refused = [count.clone().ended("fail")];
+    for (found, mark, cited) in [
+        (explained(&[], 7, "invented-sibling"), "r2 in siblings was never sent for this SKU", vec![950]),
+        (explained(&refused, 7, "invented-sibling"), "r2 in siblings was refused", vec![20, 950]),
+        (explained(&[count], 6, "invented-sibling"), "r2 in siblings counted 7, not 6", vec![20, 950]),
+        (explained(&[], 7, "unasked-update"), "vector has n1: 1, at most 0 succeeded", vec![950]),
+        (explained(&refused, 7, "unasked-update"), "vector has n1: 1, as if refusals counted", vec![20, 950]),
+    ] {
+        assert_eq!(found, (mark.to_owned(), cited));
     }
 }

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use ordeal_core::internal::rules::Marked;
 use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 
-use crate::inventory::answers::{Done, Dot};
+use crate::inventory::answers::{Done, Dot, request_id};
 use crate::inventory::op::{asked, with_quantity};
-use crate::report::{Report, node, place_at};
+use crate::report::{Report, anomaly, node, place_at};
 
 /// An update with all its attempts.
 pub(super) struct Update<'h> {
@@ -24,6 +25,13 @@ pub(super) struct Update<'h> {
     unknown: bool,
 }
 
+impl Update<'_> {
+    /// Whether every attempt certainly failed.
+    pub(super) fn is_refused(&self) -> bool {
+        self.done.is_none() && !self.unknown
+    }
+}
+
 /// The updates of a SKU.
 #[derive(Default)]
 pub(super) struct Updates<'h> {
@@ -34,12 +42,14 @@ pub(super) struct Updates<'h> {
 pub(super) struct AllUpdates<'h> {
     pub(super) skus: BTreeMap<&'h Key, Updates<'h>>,
     warehouses: HashMap<&'h str, String>,
+    /// How often an update was acknowledged again.
+    pub(super) retries: usize,
 }
 
 impl<'h> AllUpdates<'h> {
     /// Collects the updates. A request that was applied twice is an anomaly.
     pub(super) fn of(operations: &[Operation<'h>], report: &mut Report) -> Self {
-        let mut gathered = AllUpdates { skus: BTreeMap::new(), warehouses: HashMap::new() };
+        let mut gathered = AllUpdates { skus: BTreeMap::new(), warehouses: HashMap::new(), retries: 0 };
         for op in operations.iter().filter(|op| matches!(op.f(), "move" | "count")) {
             if let (Some(key), Some(asked)) = (op.key(), asked(op.input())) {
                 gathered.take(key, *op, asked, report);
@@ -69,6 +79,7 @@ impl<'h> AllUpdates<'h> {
             unknown: false,
         });
         update.unknown |= unknown;
+        self.retries += usize::from(done.is_some() && update.done.is_some());
         match (&update.done, done) {
             (Some(before), Some(again)) if before.dot() != again.dot() => {
                 let message = format!(
@@ -79,7 +90,8 @@ impl<'h> AllUpdates<'h> {
                     again.number,
                     again.warehouse
                 );
-                report.note("applied-twice", Some(key), &[&update.op, &op], message);
+                let mark = format!("number {}, not {}", again.number, before.number);
+                report.add(anomaly("applied-twice", Some(key), &[&update.op, &op], message).marking(mark));
             }
             (None, Some(done)) => (update.op, update.done) = (op, Some(done)),
             _ => {}
@@ -106,6 +118,16 @@ impl<'h> Updates<'h> {
     /// The updates with an unknown outcome.
     pub(super) fn unknown(&self) -> impl Iterator<Item = &Update<'h>> {
         self.all.values().filter(|update| update.done.is_none() && update.unknown)
+    }
+
+    /// The updates that certainly failed.
+    pub(super) fn refused(&self) -> impl Iterator<Item = &Update<'h>> {
+        self.all.values().filter(|update| update.is_refused())
+    }
+
+    /// The update with this request id.
+    pub(super) fn with_id(&self, id: &str) -> Option<&Update<'h>> {
+        self.all.values().find(|update| request_id(update.request) == id)
     }
 
     /// The acknowledged stock-takes, by warehouse and number.

@@ -1,13 +1,12 @@
-//! The checker of the core. Besides the [stock](super::stock), it checks each order:
+//! The checker of the core. Besides the [stock](super::stock), it checks the status and the price of each order.
 //!
-//! - Its status agrees with the response to its sender (`read-otherwise`), and never goes back (`went-back`).
-//! - It is processed in the end (`accepted-not-processed`).
-//! - It has the best promotion that preceded it, or a better one that may have, and that price (`wrong-price`).
+//! An order must have the best promotion that preceded it, or a better one that may have.
 
 use ordeal_checkers::Phases;
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Checker, Finding, History, Operation};
+use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -15,12 +14,30 @@ use super::http::Order;
 use super::observed::{Sent, Sku, by_sku};
 use super::stock::Bounds;
 use crate::batch::Batch;
-use crate::orders::checkers::{quiet_ms, total_price, with_advice};
+use crate::orders::checkers::{
+    FORWARDS, LEVEL, NEVER_OVERSOLD, ORDER_READ, PRICE, quiet_ms, total_price, with_advice,
+};
 use crate::orders::event::{Status, Taken, What};
 use crate::report::{Report, anomaly, answered, which};
 use crate::responses::{Constant, response_to};
 
 const NAME: &str = "sales";
+
+const REJECTION: Rule = Rule {
+    sentence: "An order is only rejected if the stock is too low",
+    anomalies: &["wrong-outcome"],
+    cause: "a delivery is lost, or an order is subtracted twice",
+    evidence: "rejected order(s)",
+};
+const COMPLETE: Rule = Rule {
+    sentence: "Every accepted order is processed",
+    anomalies: &["accepted-not-processed"],
+    cause: "buffered orders only move on when another event arrives",
+    evidence: "processed order(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[PRICE, NEVER_OVERSOLD, REJECTION, LEVEL, ORDER_READ, FORWARDS, COMPLETE]);
 
 /// `window_ms`: the promise, if it is stated.
 pub(super) fn sales(window_ms: Option<u64>) -> impl Checker {
@@ -72,9 +89,8 @@ fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>
                     answered(read),
                     limit_ms.unwrap_or(0)
                 );
-                report.add(
-                    anomaly("accepted-not-processed", read.key(), &[sent.op, read], message).time_bound(),
-                );
+                let found = anomaly("accepted-not-processed", read.key(), &[sent.op, read], message);
+                report.add(found.time_bound().marking("still buffered in the end"));
             }
             Some(_) => report.undecided(format!(
                 "order {id} was still buffered; set a limit with `--promise window-ms=N`"
@@ -95,7 +111,16 @@ fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>
         "{confirmed} orders confirmed, {reduced} at a lower price; {sold_out} sold out; {levels} reads of stock"
     );
     let is_vacuous = [reduced, sold_out, levels].contains(&0);
-    report.finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
+    let reads = events().map(|sent| sent.reads.len()).sum();
+    report
+        .finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
+        .tested(&PRICE, confirmed)
+        .tested(&NEVER_OVERSOLD, confirmed)
+        .tested(&REJECTION, sold_out)
+        .tested(&LEVEL, levels)
+        .tested(&ORDER_READ, reads)
+        .tested(&FORWARDS, reads)
+        .tested(&COMPLETE, confirmed + sold_out)
 }
 
 fn statuses(sent: &Sent<'_>, report: &mut Report) {
@@ -106,9 +131,9 @@ fn statuses(sent: &Sent<'_>, report: &mut Report) {
             Status::Buffered => sent.outcome(),
             _ => None,
         };
-        let (name, earlier, did) = match (order.status, further) {
+        let (name, earlier, was) = match (order.status, further) {
             (_, Some((shown, earlier))) if earlier.ret < read.call => {
-                ("went-back", *earlier, format!("had shown {}", json!(shown.status)))
+                ("went-back", *earlier, format!("was shown as {}", json!(shown.status)))
             }
             (Status::None, _) if sent.taken.is_some() && sent.op.ret < read.call => {
                 ("went-back", sent.op, format!("was answered with {}", json!(sent.taken)))
@@ -116,21 +141,27 @@ fn statuses(sent: &Sent<'_>, report: &mut Report) {
             (Status::Late, _) if sent.taken == Some(Taken::Accepted) => {
                 ("read-otherwise", sent.op, "was accepted".to_owned())
             }
-            (Status::Applied, _) => ("read-otherwise", sent.op, "must be confirmed or rejected".to_owned()),
+            (Status::Applied, _) => ("read-otherwise", sent.op, "was sent as an order".to_owned()),
             (Status::Buffered | Status::Confirmed | Status::Rejected, _) if !sent.is_possible() => {
-                ("read-otherwise", sent.op, "was refused or late".to_owned())
+                ("read-otherwise", sent.op, declined(sent).to_owned())
             }
             _ => continue,
         };
+        let status = json!(order.status);
+        let id = &sent.event.id;
         let message = format!(
-            "{} with `status` {} for order {}, but {} {did}.",
+            "{} with `status` {status} for order {id}, but it {was} ({}).",
             answered(read),
-            json!(order.status),
-            sent.event.id,
             which(earlier)
         );
-        report.note(name, read.key(), &[earlier, read], message);
+        let found = anomaly(name, read.key(), &[earlier, read], message);
+        report.add(found.blaming(read.index()).marking(format!("status {status}, but it {was}")));
     }
+}
+
+/// Why an event cannot have been accepted.
+fn declined(sent: &Sent<'_>) -> &'static str {
+    if sent.op.kind() == EventKind::Fail { "was refused" } else { "was answered as late" }
 }
 
 /// The `percent` of a promotion that may have been accepted, and is in force at this time.
@@ -158,11 +189,22 @@ fn prices(sku: &Sku<'_>, report: &mut Report) {
         let best = earlier.max_by_key(|it| discount(it, timestamp));
         let expected = total_price(quantity, price, percent.unwrap_or(0));
         let (promotion, but) = if order.promotion.is_some() && percent.is_none() {
-            (named, format!("that is not in force at its timestamp {timestamp}"))
+            let why = match named {
+                None => "was never sent for this SKU",
+                Some(named) if !named.is_possible() => declined(named),
+                Some(_) => "is not in force at its timestamp",
+            };
+            (named, format!("that promotion {why}"))
         } else if let Some(best) = best.filter(|best| discount(best, timestamp) > percent) {
-            (Some(*best), format!("{} is the best at its timestamp {timestamp}", best.event.id))
+            (Some(*best), format!("promotion {} is the best at its timestamp", best.event.id))
         } else if order.price != Some(expected) {
-            (named, format!("{quantity} at {price} with {} % off cost {expected}", percent.unwrap_or(0)))
+            (
+                named,
+                format!(
+                    "quantity {quantity} at price {price} with {} % off is {expected}",
+                    percent.unwrap_or(0)
+                ),
+            )
         } else {
             continue;
         };
@@ -174,6 +216,6 @@ fn prices(sku: &Sku<'_>, report: &mut Report) {
             sent.event.id
         );
         let shown_by: Vec<_> = promotion.map(|it| it.op).into_iter().chain([sent.op, read]).collect();
-        report.note("wrong-price", read.key(), &shown_by, message);
+        report.add(anomaly("wrong-price", read.key(), &shown_by, message).blaming(read.index()).marking(but));
     }
 }

@@ -1,10 +1,9 @@
 //! Bounds of the stock of a SKU, which hold for every order of processing that the core permits.
 //!
-//! - A `level` is within them (`wrong-level`), and never negative (`negative-stock`).
-//! - An order is confirmed only if there may be enough (`oversold`), and rejected only if there may not
-//!   (`wrong-outcome`).
+//! A `level` must be within them. An order is confirmed only if there may be enough, and rejected only if there may not.
 
 use ordeal_core::Operation;
+use ordeal_core::internal::rules::Marked;
 
 use super::observed::{Sent, Sku};
 use crate::orders::event::{Status, What};
@@ -97,7 +96,8 @@ impl<'a> Bounds<'a> {
                 answered(read),
                 sent.event.id
             );
-            report.add(anomaly_of(name, Some(sent.event.sku()), message, &[sent.op, read]));
+            let found = anomaly_of(name, Some(sent.event.sku()), message, &[sent.op, read]);
+            report.add(found.blaming(read.index()).marking(format!("quantity {quantity} {but} in stock")));
         }
     }
 

@@ -2,7 +2,9 @@ use ordeal_core::{Checker, Rng, Verdict};
 use serde_json::{Value, json};
 
 use super::checker::sales;
-use crate::by_hand::{CheckResult, Line, VALID, assert_includes, found, history, phase, says_what_is_wrong};
+use crate::by_hand::{
+    CheckResult, Line, VALID, assert_includes, explanation, found, history, phase, says_what_is_wrong,
+};
 
 fn send(at_ms: u64, id: &str, mut event: Value) -> Line {
     event["id"] = json!(id);
@@ -58,6 +60,14 @@ fn each_wrong_response_is_found() {
         lines[line].output = output;
         assert_includes(check(None, &lines), name);
     }
+}
+
+#[test]
+fn a_promotion_that_was_refused_is_called_so() {
+    let mut lines = sale();
+    lines[1] = lines[1].clone().ended("fail");
+    let explained = explanation(&sales(None), &history(&lines, Vec::new()), "wrong-price");
+    assert_eq!(explained, ("that promotion was refused".to_owned(), vec![20, 30, 50]));
 }
 
 #[test]

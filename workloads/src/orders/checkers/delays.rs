@@ -1,14 +1,14 @@
-//! No event waits in the buffer longer than event time requires, the buffer never exceeds its capacity
-//! (`buffer-over-capacity`), and in the end it is drained (`buffer-not-drained`, see `drain.rs`).
+//! How long events wait in the buffer, and how many. `drain.rs` says when it must be empty.
 //!
 //! An accepted order that is not processed is `overdue` once two sources have certainly advanced one window past its
 //! timestamp, or two windows if it has dependencies. This only depends on event time, so it holds under any fault. The
 //! delay in real time, from acceptance until an event was first seen processed, is measured but not checked.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 
@@ -22,6 +22,27 @@ use crate::report::{Report, anomaly_of, answered, ended_ns, node};
 
 const NAME: &str = "delays";
 
+const IN_TIME: Rule = Rule {
+    sentence: "An order is processed once event time has passed it",
+    anomalies: &["overdue"],
+    cause: "the buffer has lost the order, or is not emptied when the watermark moves",
+    evidence: "read(s) of an order",
+};
+const BOUNDED: Rule = Rule {
+    sentence: "The buffer never exceeds its capacity",
+    anomalies: &["buffer-over-capacity"],
+    cause: "the capacity is checked and the event added in two steps",
+    evidence: "status report(s)",
+};
+const DRAINED: Rule = Rule {
+    sentence: "In the end, the buffer is drained",
+    anomalies: &["buffer-not-drained"],
+    cause: "event time does not advance while no event arrives",
+    evidence: "node(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[IN_TIME, BOUNDED, DRAINED]);
+
 /// The checker for this many nodes. `planned_ms`: the window by which the run has timed its final reads.
 pub(in crate::orders) fn delays_checker(nodes: usize, planned_ms: u64) -> impl Checker {
     Batch::new(NAME, move |history, operations| check(history, operations, nodes, planned_ms))
@@ -32,8 +53,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
     let mut report = Report::of(Vec::new(), &observed.unread);
     overdue(observed, &mut report);
     over_capacity(observed, &mut report);
-    let mut left_out = BTreeSet::new();
-    let drained = drained(observed, planned_ms, &mut left_out, &mut report);
+    let (drained, unplanned_ms) = drained(observed, planned_ms, &mut report);
     if drained < nodes {
         report.undecided(format!("{drained} of {nodes} nodes reported their final buffer"));
     }
@@ -43,9 +63,8 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
         end.is_some_and(|end| ended_with_status(end, 429))
     });
     let full = full.count();
-    if full == 0 {
-        left_out.insert("a full buffer (raise `--rate`, or lower its capacity)".to_owned());
-    }
+    let left_out: &[&str] =
+        if full == 0 { &["a full buffer (raise `--rate`, or lower its capacity)"] } else { &[] };
     let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
     let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();
     let checked = match (at(50), at(99)) {
@@ -55,12 +74,21 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
         _ => "no processed event was observed".to_owned(),
     };
     let is_vacuous = delays_ms.is_empty() || fullest == 0;
-    report
+    let finding = report
         .finding(NAME, with_advice(checked, is_vacuous), is_vacuous)
         .with("delay_ms", json!({ "p50": at(50), "p99": at(99), "max": delays_ms.last() }))
         .with("buffered_max", fullest)
         .with("refused_as_full", full)
-        .with(LEFT_OUT, Vec::from_iter(left_out))
+        .with(LEFT_OUT, left_out)
+        .tested(&IN_TIME, observed.orders.len())
+        .tested(&BOUNDED, observed.statuses.len());
+    match unplanned_ms {
+        Some(window_ms) => {
+            let reason = format!("the run ended too early; `--promise window-ms={window_ms}` waits for it");
+            finding.not_tested(&DRAINED, &reason)
+        }
+        None => finding.tested(&DRAINED, drained),
+    }
 }
 
 fn overdue(observed: &Observed<'_>, report: &mut Report) {
@@ -85,7 +113,10 @@ fn overdue(observed: &Observed<'_>, report: &mut Report) {
                 sent.event.timestamp,
                 if order.outcome.status == Status::Buffered { "still buffered" } else { "not processed" }
             );
-            report.add(anomaly_of("overdue", Some(&order.order), message, &[op]));
+            let found = anomaly_of("overdue", Some(&order.order), message, &observed.shown(&order.order, op));
+            report.add(
+                found.blaming(op.index()).marking(format!("overdue: event time was {reached} or later")),
+            );
         }
     }
 }
@@ -98,17 +129,15 @@ fn over_capacity(observed: &Observed<'_>, report: &mut Report) {
             status.buffered,
             status.capacity
         );
-        report.add(anomaly_of("buffer-over-capacity", None, message, &[op]));
+        let mark = format!("buffered {}, capacity {}", status.buffered, status.capacity);
+        report.add(anomaly_of("buffer-over-capacity", None, message, &[op]).marking(mark));
     }
 }
 
-/// Checks the buffers in the final reads. Returns how many nodes reported theirs.
-fn drained(
-    observed: &Observed<'_>,
-    planned_ms: u64,
-    left_out: &mut BTreeSet<String>,
-    report: &mut Report,
-) -> usize {
+/// Checks the buffers in the final reads. Returns how many nodes reported theirs, and their window if the run has not
+/// waited for it.
+fn drained(observed: &Observed<'_>, planned_ms: u64, report: &mut Report) -> (usize, Option<u64>) {
+    let mut unplanned_ms = None;
     let mut last = BTreeMap::new();
     for (status, op, _) in observed.statuses.iter().filter(|(.., is_final)| *is_final) {
         last.insert(node(op), (status, op));
@@ -116,7 +145,7 @@ fn drained(
     let drain = Drain::of(observed);
     for (status, op) in last.values().filter(|(status, _)| status.buffered > 0) {
         if let Some(window_ms) = drain.as_ref().and_then(|drain| drain.unplanned_window_ms(op, planned_ms)) {
-            left_out.insert(format!("draining the buffer (`--promise window-ms={window_ms}` waits for it)"));
+            unplanned_ms = Some(window_ms);
             continue;
         }
         let until = drain.as_ref().and_then(|drain| drain.until(op));
@@ -132,10 +161,11 @@ fn drained(
         if may_wait.is_none_or(|may_wait| status.buffered <= may_wait) {
             report.undecided(message);
         } else {
-            report.add(anomaly_of("buffer-not-drained", None, message, &[op]));
+            let mark = format!("{} still buffered in the end", status.buffered);
+            report.add(anomaly_of("buffer-not-drained", None, message, &[op]).marking(mark));
         }
     }
-    last.len()
+    (last.len(), unplanned_ms)
 }
 
 /// The time from the acceptance of each event until it was first seen processed, in milliseconds, sorted.

@@ -1,6 +1,6 @@
 //! The checkers of `orders`.
 //!
-//! - Shared parts: `observed.rs` has the parsed history, `rules.rs` the rules of the contract, `marks.rs` the bounds of
+//! - Shared parts: `observed.rs` has the parsed history, `shop.rs` what the contract prescribes, `marks.rs` the bounds of
 //!   event time, and `drain.rs` when the buffer must be drained.
 //! - Each of the other files checks one promise.
 
@@ -10,21 +10,25 @@ mod marks;
 mod observed;
 mod outcomes;
 mod promises;
-mod rules;
 mod sequences;
+mod shop;
 
 pub(super) use delays::delays_checker;
 pub(super) use drain::quiet_ms;
 pub(super) use observed::with_advice;
-pub(super) use outcomes::OUTCOMES;
+pub(super) use outcomes::{FORWARDS, LEVEL, NEVER_OVERSOLD, ORDER_READ, OUTCOMES, PRICE};
 pub(super) use promises::promises_checker;
-pub(super) use rules::total_price;
 pub(super) use sequences::sequences_checker;
+pub(super) use shop::total_price;
 
 use ordeal_core::Operation;
+use ordeal_core::internal::rules::CheckerRules;
 use serde_json::Value;
 
 use crate::responses::Constant;
+
+pub(super) const RULES: &[CheckerRules] =
+    &[sequences::RULES, promises::RULES, outcomes::RULES, delays::RULES];
 
 /// What never changes: the settings of the buffer, which all nodes share.
 pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {

@@ -137,13 +137,15 @@ impl<'a> Observed<'a> {
         self.finals.first()
     }
 
-    /// All attempts to send this event, followed by this operation, as evidence for an anomaly.
+    /// The attempts to send this event, followed by this operation, as evidence for an anomaly. Refused attempts are left
+    /// out if there are others.
     pub(super) fn shown<'b>(&self, id: &str, by: &'b Operation<'b>) -> Vec<&'b Operation<'b>>
     where
         'a: 'b,
     {
-        let attempts = self.sent.get(id).into_iter().flat_map(|sent| &sent.attempts);
-        attempts.map(|attempt| attempt.op).chain([by]).collect()
+        let Some(sent) = self.sent.get(id) else { return vec![by] };
+        let attempts = sent.attempts.iter().map(|attempt| attempt.op);
+        attempts.filter(|op| op.kind() != EventKind::Fail || sent.refused()).chain([by]).collect()
     }
 
     /// When all faults were healed and the last event that may have been accepted was sent, in nanoseconds.

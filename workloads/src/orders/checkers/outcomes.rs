@@ -1,24 +1,68 @@
 //! The outcome of an event follows from those before it: prices from promotions, and confirmations from the stock.
 //!
-//! - In the final reads, every processed event has the outcome that the contract requires (`wrong-price`, `oversold`,
-//!   `wrong-outcome`).
-//! - A read is about the requested object (`answered-otherwise`). It agrees with the sequence, and with earlier
-//!   responses to the senders of the order (`read-otherwise`, `wrong-level`). Stock is never negative
-//!   (`negative-stock`), and no read returns less than was known before it began (`went-back`).
+//! The final sequences are replayed, and reads of orders and stock are compared with the longest one.
 
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
+use serde_json::json;
 
 use super::super::event::{Outcome, Reason, Status, Step, Stock, Taken};
 use super::observed::{Final, Observed, with_advice};
-use super::rules::Shop;
+use super::shop::Shop;
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 
 const NAME: &str = "outcomes";
+
+pub(in crate::orders) const PRICE: Rule = Rule {
+    sentence: "An order has the price of the best promotion in force",
+    anomalies: &["wrong-price"],
+    cause: "`until` is inclusive, the arrival time counts, or each piece is rounded",
+    evidence: "confirmed order(s)",
+};
+pub(in crate::orders) const NEVER_OVERSOLD: Rule = Rule {
+    sentence: "No more is sold than is in stock",
+    anomalies: &["oversold", "negative-stock"],
+    cause: "the stock is not checked, or not in one step with the sale",
+    evidence: "confirmed order(s)",
+};
+const REJECTION: Rule = Rule {
+    sentence: "Stock and dependencies decide whether an event is rejected",
+    anomalies: &["wrong-outcome"],
+    cause: "`depends_on` is ignored, or the stock is that of another moment",
+    evidence: "processed event(s)",
+};
+pub(in crate::orders) const LEVEL: Rule = Rule {
+    sentence: "A stock level follows from the processed events",
+    anomalies: &["wrong-level"],
+    cause: "an event changes the stock twice, not at all, or although it was refused",
+    evidence: "read(s) of stock",
+};
+pub(in crate::orders) const ORDER_READ: Rule = Rule {
+    sentence: "A read of an order shows what became of it",
+    anomalies: &["read-otherwise"],
+    cause: "a refused or late order is kept, or an outcome is shown before it is final",
+    evidence: "read(s) of an order",
+};
+pub(in crate::orders) const FORWARDS: Rule = Rule {
+    sentence: "A read shows at least what earlier responses showed",
+    anomalies: &["went-back"],
+    cause: "a node answers from its own state, which is behind or lost in a crash",
+    evidence: "read(s)",
+};
+const OWN_RESPONSE: Rule = Rule {
+    sentence: "A response is about what was asked for",
+    anomalies: &["answered-otherwise"],
+    cause: "responses are mixed up, or a lookup uses the wrong key",
+    evidence: "read(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[PRICE, NEVER_OVERSOLD, REJECTION, LEVEL, ORDER_READ, FORWARDS, OWN_RESPONSE]);
 
 pub(in crate::orders) const OUTCOMES: Batch = Batch::new(NAME, check);
 
@@ -27,7 +71,9 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::of(Vec::new(), &observed.unread);
     for (other, op) in &observed.foreign {
         let message = format!("{} about {other}, which was not asked for.", answered(op));
-        report.add(anomaly_of("answered-otherwise", Some(other), message, &[op]));
+        report.add(
+            anomaly_of("answered-otherwise", Some(other), message, &[op]).marking(format!("about {other}")),
+        );
     }
     unprocessed(observed, &mut report);
     let Some(reference) = observed.reference() else {
@@ -58,6 +104,13 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         .with("reduced", reduced)
         .with("sold_out", sold_out)
         .with("missing_dependency", orphaned)
+        .tested(&PRICE, confirmed)
+        .tested(&NEVER_OVERSOLD, confirmed)
+        .tested(&REJECTION, reference.steps.len())
+        .tested(&LEVEL, observed.stocks.len())
+        .tested(&ORDER_READ, observed.orders.len())
+        .tested(&FORWARDS, read)
+        .tested(&OWN_RESPONSE, read)
 }
 
 /// Every event in a sequence must have the correct outcome.
@@ -77,7 +130,13 @@ fn replay(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
                 answered(of.op),
                 step.position
             );
-            report.add(anomaly_of(name, Some(id), message, &observed.shown(id, of.op)));
+            let mut shown_by = observed.shown(id, of.op);
+            if found.promotion != expected.promotion {
+                let promotions = found.promotion.iter().chain(&expected.promotion);
+                shown_by.extend(promotions.flat_map(|promotion| observed.shown(promotion, of.op)));
+            }
+            let mark = format!("{id} is {found}, not {expected}");
+            report.add(anomaly_of(name, Some(id), message, &shown_by).marking(mark));
         }
         shop.take(&step.event, &step.outcome);
     }
@@ -100,18 +159,25 @@ fn levels(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
         let (sku, level) = (&stock.sku, stock.level);
         if level < 0 {
             let message = format!("{} with a stock of {level} pieces.", answered(op));
-            report.add(anomaly_of("negative-stock", Some(sku), message, &[op]));
-        } else if stock.processed > known || shop.level(sku) != level {
-            let message = format!(
-                "{} with a stock of {level} after {} events, but the first {} of {} leave {}.",
-                answered(op),
-                stock.processed,
-                stock.processed.min(known),
-                which(reference.op),
-                shop.level(sku)
-            );
-            report.add(anomaly_of("wrong-level", Some(sku), message, &[op, reference.op]));
+            report.add(anomaly_of("negative-stock", Some(sku), message, &[op]).marking("level below zero"));
+            continue;
         }
+        let processed = stock.processed;
+        let (but, mark) = if processed > known {
+            (format!("has only {known} in the end"), format!("processed {processed}, but {known} in the end"))
+        } else if shop.level(sku) != level {
+            let due = shop.level(sku);
+            (format!("shows that these leave {due}"), format!("level {level}, but these events leave {due}"))
+        } else {
+            continue;
+        };
+        let message = format!(
+            "{} with a stock of {level} after {processed} events, but {} {but}.",
+            answered(op),
+            which(reference.op)
+        );
+        let found = anomaly_of("wrong-level", Some(sku), message, &[op, reference.op]);
+        report.add(found.blaming(op.index()).marking(mark));
     }
 }
 
@@ -119,20 +185,21 @@ fn levels(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
 fn orders(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
     for (order, op) in &observed.orders {
         let Some(position) = order.position else { continue };
-        let step = reference.steps.get(position as usize).filter(|step| step.event.id == order.order);
-        if step.is_none_or(|step| step.outcome != order.outcome) {
-            let found = step.map_or_else(
-                || "has another event there".to_owned(),
-                |step| format!("has it {}", step.outcome),
-            );
-            let message = format!(
-                "{} with this order {} at position {position}, but {} {found}.",
-                answered(op),
-                order.outcome,
-                which(reference.op)
-            );
-            report.add(anomaly_of("read-otherwise", Some(&order.order), message, &[op, reference.op]));
-        }
+        let id = &order.order;
+        let in_the_end = match reference.steps.get(position as usize) {
+            None => "no event".to_owned(),
+            Some(step) if step.event.id != *id => format!("event {}", step.event.id),
+            Some(step) if step.outcome != order.outcome => format!("{id} {}", step.outcome),
+            Some(_) => continue,
+        };
+        let message = format!(
+            "{} with this order {} at position {position}, but {} has {in_the_end} there.",
+            answered(op),
+            order.outcome,
+            which(reference.op)
+        );
+        let found = anomaly_of("read-otherwise", Some(id), message, &[op, reference.op]);
+        report.add(found.blaming(op.index()).marking(format!("in the end, its position has {in_the_end}")));
     }
 }
 
@@ -157,7 +224,12 @@ fn unprocessed(observed: &Observed<'_>, report: &mut Report) {
             (Status::Late | Status::Buffered, ..)
                 if began_ns.is_none_or(|began_ns| began_ns > ended_ns(op)) =>
             {
-                ("read-otherwise", "nobody had sent it, or it was refused", None)
+                match sent.and_then(|sent| sent.attempts.first()).map(|first| first.op) {
+                    Some(refused) if refused.call <= op.ret => {
+                        ("read-otherwise", "it had been refused", Some(refused))
+                    }
+                    _ => ("read-otherwise", "nobody had sent it", None),
+                }
             }
             (Status::Late, Some(earlier), None) => ("read-otherwise", "it had been accepted", Some(earlier)),
             (Status::Buffered, None, Some(earlier)) => {
@@ -169,7 +241,8 @@ fn unprocessed(observed: &Observed<'_>, report: &mut Report) {
         let by = earlier.map_or_else(String::new, |earlier| format!(" by {}", which(earlier)));
         let message = format!("{} that this order is {}, but {why}{by}.", answered(op), order.outcome);
         let shown_by: Vec<_> = earlier.into_iter().chain([*op]).collect();
-        report.add(anomaly_of(name, Some(&order.order), message, &shown_by));
+        let mark = format!("status {}, but {why}", json!(status));
+        report.add(anomaly_of(name, Some(&order.order), message, &shown_by).marking(mark));
     }
 }
 
@@ -199,25 +272,26 @@ fn known<'a>(observed: &Observed<'a>) -> Vec<Known<'a>> {
 /// Reads are linearizable: each reflects at least what was known when it began.
 fn went_back(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
     let known = known(observed);
-    let mut knows_less = |op: &Operation<'_>, processed: u64, what: String| {
+    let mut knows_less = |op: &Operation<'_>, processed: u64, what: String, shown: &str| {
         let before = known.partition_point(|known| known.from < op.call).checked_sub(1);
         let Some(earlier) = before.map(|at| known[at]).filter(|earlier| earlier.processed > processed) else {
             return;
         };
         let message =
             format!("{} {what}, after {} had shown {}.", answered(op), which(earlier.op), earlier.processed);
-        report.add(anomaly_of("went-back", None, message, &[earlier.op, op]));
+        let mark = format!("{shown}, after {} were processed", earlier.processed);
+        report.add(anomaly_of("went-back", None, message, &[earlier.op, op]).marking(mark));
     };
     for (stock, op) in &observed.stocks {
         let what = format!("as of {}", count(stock.processed as usize, "processed event"));
-        knows_less(op, stock.processed, what);
+        knows_less(op, stock.processed, what, &format!("processed {}", stock.processed));
     }
     let positions: HashMap<&str, u64> =
         reference.steps.iter().map(|step| (&*step.event.id, step.position)).collect();
     for (order, op) in observed.orders.iter().filter(|(order, _)| order.position.is_none()) {
         if let Some(position) = positions.get(&*order.order) {
             let what = format!("without order {}, as of {position} processed events or fewer", order.order);
-            knows_less(op, *position, what);
+            knows_less(op, *position, what, &format!("lacks position {position}"));
         }
     }
 }

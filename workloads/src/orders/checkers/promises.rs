@@ -1,11 +1,8 @@
-//! Responses to events are final, and an event is only late for a valid reason.
-//!
-//! - Every retry returns the first response (`answered-otherwise`).
-//! - A late event is at or before the watermark in the response (`late-without-reason`).
-//! - No watermark is higher than the accepted events, and the periods without any, permit (`watermark-too-high`).
-//! - No event at or before the watermark, or its lower bound, is accepted (`accepted-too-late`).
+//! Responses to events are final, and agree with the bounds of event time in `marks.rs`.
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, sorting};
+use serde_json::json;
 
 use super::super::event::{Answer, Taken};
 use super::marks::Marks;
@@ -14,6 +11,34 @@ use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 
 const NAME: &str = "promises";
+
+const ONE_RESPONSE: Rule = Rule {
+    sentence: "An event has one response, also if it is retried",
+    anomalies: &["answered-otherwise"],
+    cause: "a retry is decided anew, or the response precedes a durable decision",
+    evidence: "answered event(s)",
+};
+const ONLY_LATE: Rule = Rule {
+    sentence: "Only an event at or before the watermark is late",
+    anomalies: &["late-without-reason"],
+    cause: "lateness is decided by another value than the watermark in the response",
+    evidence: "late event(s)",
+};
+const NOT_LATE: Rule = Rule {
+    sentence: "No event at or before the watermark is accepted",
+    anomalies: &["accepted-too-late"],
+    cause: "the check for lateness is missing, or uses an old watermark",
+    evidence: "accepted event(s)",
+};
+const WATERMARK: Rule = Rule {
+    sentence: "The watermark never runs ahead of event time",
+    anomalies: &["watermark-too-high"],
+    cause: "it follows a clock or a single source, or busy time counts as idle",
+    evidence: "watermark(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[ONE_RESPONSE, ONLY_LATE, NOT_LATE, WATERMARK]);
 
 /// The checker for a load with or without retries.
 pub(in crate::orders) fn promises_checker(has_retries: bool) -> impl Checker {
@@ -57,6 +82,10 @@ fn check(history: &History, operations: &[Operation<'_>], has_retries: bool) -> 
         .with("accepted", taken)
         .with("late", refused)
         .with("answered_again", again)
+        .tested(&ONE_RESPONSE, taken + refused)
+        .tested(&ONLY_LATE, refused)
+        .tested(&NOT_LATE, taken)
+        .tested(&WATERMARK, taken + refused + again + observed.statuses.len())
 }
 
 fn repeated(id: &str, sent: &Sent<'_>, found: &mut Vec<Anomaly>) {
@@ -64,11 +93,21 @@ fn repeated(id: &str, sent: &Sent<'_>, found: &mut Vec<Anomaly>) {
     let Some((first, at)) = answers.next() else { return };
     if first.id != id {
         let message = format!("{} about event {} instead of this one.", answered(at), first.id);
-        found.push(anomaly_of("answered-otherwise", Some(id), message, &[at]));
+        found.push(
+            anomaly_of("answered-otherwise", Some(id), message, &[at])
+                .marking(format!("id {}, not {id}", first.id)),
+        );
     } else if let Some((other, op)) = answers.find(|(other, _)| *other != first) {
         let message =
             format!("{} with {}, but {} had {}.", answered(op), in_words(other), which(at), in_words(first));
-        found.push(anomaly_of("answered-otherwise", Some(id), message, &[at, op]));
+        let mark = if other.id != first.id {
+            format!("id {}, not {id}", other.id)
+        } else if other.status != first.status {
+            format!("status {}, not {}", json!(other.status), json!(first.status))
+        } else {
+            format!("watermark {}, not {}", other.watermark, first.watermark)
+        };
+        found.push(anomaly_of("answered-otherwise", Some(id), message, &[at, op]).marking(mark));
     }
 }
 
@@ -81,18 +120,17 @@ fn in_words(answer: &Answer) -> String {
 /// A response must agree with the watermark that it contains.
 fn consistent(sent: &Sent<'_>, answer: &Answer, op: &Operation<'_>, found: &mut Vec<Anomaly>) {
     let (id, timestamp, watermark) = (&sent.event.id, sent.event.timestamp, answer.watermark);
-    let (name, taken, though) = match answer.status {
-        Taken::Late if timestamp > watermark => {
-            ("late-without-reason", "late", "which is not beyond its timestamp")
-        }
-        Taken::Accepted if timestamp <= watermark => ("accepted-too-late", "accepted", "which makes it late"),
+    let (name, taken, side) = match answer.status {
+        Taken::Late if timestamp > watermark => ("late-without-reason", "late", "after"),
+        Taken::Accepted if timestamp <= watermark => ("accepted-too-late", "accepted", "not after"),
         _ => return,
     };
     let message = format!(
-        "{} that this event with timestamp {timestamp} is {taken} at watermark {watermark}, {though}.",
+        "{} that this event is {taken}, though its timestamp {timestamp} is {side} the watermark {watermark}.",
         answered(op)
     );
-    found.push(anomaly_of(name, Some(id), message, &[op]));
+    let mark = format!("{taken}, but timestamp is {side} watermark");
+    found.push(anomaly_of(name, Some(id), message, &[op]).marking(mark));
 }
 
 fn watermark(watermark: u64, op: &Operation<'_>, marks: &Marks, window_ms: u64, found: &mut Vec<Anomaly>) {
@@ -103,7 +141,8 @@ fn watermark(watermark: u64, op: &Operation<'_>, marks: &Marks, window_ms: u64, 
              most. The nodes report a `window_ms` of {window_ms}.",
             answered(op)
         );
-        found.push(anomaly_of("watermark-too-high", None, message, &[op]));
+        let mark = format!("watermark can be {most} at most");
+        found.push(anomaly_of("watermark-too-high", None, message, &[op]).marking(mark));
     }
 }
 
@@ -118,6 +157,7 @@ fn accepted(id: &str, sent: &Sent<'_>, marks: &Marks, window_ms: u64, found: &mu
             answered(attempt.op),
             sent.event.timestamp
         );
-        found.push(anomaly_of("accepted-too-late", Some(id), message, &[attempt.op]));
+        let mark = format!("timestamp is late: watermark was {least} or more");
+        found.push(anomaly_of("accepted-too-late", Some(id), message, &[attempt.op]).marking(mark));
     }
 }

@@ -1,26 +1,75 @@
 //! Every node processes the same events in the same order: all accepted events once, in the order of the contract.
 //!
-//! - In the final reads, the sequence of every node is a prefix of the longest one (`sequences-differ`), and earlier
-//!   reads agree with it (`sequence-changed`).
-//! - The order follows from the events (`out-of-order`), no event appears twice (`processed-twice`), and positions have
-//!   no gaps (`sequence-gap`).
-//! - The final sequences contain every accepted event that had to be processed by then (`accepted-not-processed`, see
-//!   `drain.rs`), and no event that was never sent (`unknown-event`), certainly refused (`refused-yet-processed`) or
-//!   late (`late-yet-processed`).
+//! In the final reads, the sequence of every node is a prefix of the longest one. `drain.rs` says which events must have
+//! been processed by then.
 
 use std::collections::HashSet;
 
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
+use serde_json::{Map, json};
 
 use super::super::Event;
 use super::super::event::{Step, Taken};
 use super::drain::Drain;
 use super::observed::{Final, NO_WINDOW, Observed, with_advice};
-use super::rules::in_order;
+use super::shop::in_order;
 use crate::batch::Batch;
 use crate::report::{Report, acknowledged, anomaly_of, answered, node, which};
 
 const NAME: &str = "sequences";
+
+const IN_ORDER: Rule = Rule {
+    sentence: "Events are processed by timestamp, after their dependencies",
+    anomalies: &["out-of-order"],
+    cause: "an event does not wait for the watermark, or ties are broken otherwise",
+    evidence: "processed event(s)",
+};
+const SAME: Rule = Rule {
+    sentence: "All nodes process the same events in the same order",
+    anomalies: &["sequences-differ"],
+    cause: "the order depends on the node, or a restart loses its buffer",
+    evidence: "processed event(s)",
+};
+const STABLE: Rule = Rule {
+    sentence: "A processed event keeps its position and its outcome",
+    anomalies: &["sequence-changed"],
+    cause: "an event is shown as processed before that is durable",
+    evidence: "earlier read(s)",
+};
+const COMPLETE: Rule = Rule {
+    sentence: "Every accepted event is processed",
+    anomalies: &["accepted-not-processed"],
+    cause: "it is accepted before it is durable, or the buffer drops it",
+    evidence: "accepted event(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "An event is processed once, also if it is retried",
+    anomalies: &["processed-twice"],
+    cause: "the ids of earlier events are not stored, or not looked up",
+    evidence: "processed event(s)",
+};
+const ONLY_ACCEPTED: Rule = Rule {
+    sentence: "A refused or late event is never processed",
+    anomalies: &["refused-yet-processed", "late-yet-processed"],
+    cause: "the event is buffered before it is clear whether it is accepted",
+    evidence: "refused or late event(s)",
+};
+const AS_SENT: Rule = Rule {
+    sentence: "An event is processed as it was sent",
+    anomalies: &["unknown-event"],
+    cause: "a field is lost or changed when the event is stored",
+    evidence: "processed event(s)",
+};
+const GAPLESS: Rule = Rule {
+    sentence: "Positions in the sequence have no gaps",
+    anomalies: &["sequence-gap"],
+    cause: "positions do not begin at 0, or a dropped event uses one up",
+    evidence: "processed event(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[IN_ORDER, SAME, STABLE, COMPLETE, ONCE, ONLY_ACCEPTED, AS_SENT, GAPLESS]);
 
 /// The checker for this many nodes. `planned_ms`: the window by which the run has timed its final reads.
 pub(in crate::orders) fn sequences_checker(nodes: usize, planned_ms: u64) -> impl Checker {
@@ -53,45 +102,68 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
     let moved = moved(observed, &reference.steps);
     let checked =
         format!("{steps} events in the same order on {nodes} nodes; {moved} had arrived after later ones");
+    let accepted = observed.sent.values().filter(|sent| sent.accepted_ns().is_some()).count();
+    let declined = observed.sent.values().filter(|sent| sent.possible_ns().is_none()).count();
     report
         .finding(NAME, with_advice(checked, moved == 0), moved == 0)
         .with("processed", steps)
         .with("moved", moved)
+        .tested(&IN_ORDER, steps)
+        .tested(&SAME, steps)
+        .tested(&STABLE, observed.pages.len())
+        .tested(&COMPLETE, accepted)
+        .tested(&ONCE, steps)
+        .tested(&ONLY_ACCEPTED, declined)
+        .tested(&AS_SENT, steps)
+        .tested(&GAPLESS, steps)
 }
 
 fn agreement(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report) {
     for of in &observed.finals {
         if let Some((here, there)) = of.steps.iter().zip(&reference.steps).find(|(a, b)| a != b) {
-            let message = format!(
-                "{} with event {} at position {}, where {} has event {}{}. They became: {}; {}.",
-                answered(of.op),
-                here.event.id,
-                here.position,
-                which(reference.op),
-                there.event.id,
-                if here.event.id == there.event.id { " with another outcome" } else { "" },
-                here.outcome,
-                there.outcome
-            );
-            report.add(anomaly_of("sequences-differ", Some(&here.event.id), message, &[of.op, reference.op]));
+            let (is, was) = difference(here, there);
+            let message = format!("{} with {is}, where {} has {was}.", answered(of.op), which(reference.op));
+            let found = anomaly_of("sequences-differ", Some(&here.event.id), message, &[of.op, reference.op]);
+            report.add(found.blaming(of.op.index()).marking(format!("{is}, not {was}")));
         }
     }
     for (page, op) in &observed.pages {
         let of = observed.finals.iter().find(|of| of.node == node(op)).unwrap_or(reference);
         let later = |step: &Step| of.steps.get(step.position as usize);
         if let Some(step) = page.events.iter().find(|step| later(step) != Some(*step)) {
-            let found =
-                later(step).map_or_else(|| "nothing".to_owned(), |step| format!("event {}", step.event.id));
-            let message = format!(
-                "{} with event {} at position {}, where {} has {found} in the end.",
-                answered(op),
-                step.event.id,
-                step.position,
-                which(of.op)
-            );
-            report.add(anomaly_of("sequence-changed", Some(&step.event.id), message, &[op, of.op]));
+            let (is, was) = match later(step) {
+                Some(later) => difference(later, step),
+                None => (format!("no event at position {}", step.position), step.event.id.clone()),
+            };
+            let message =
+                format!("{}, in the end, with {is}, where {} had {was}.", answered(of.op), which(op));
+            let found = anomaly_of("sequence-changed", Some(&step.event.id), message, &[op, of.op]);
+            report.add(found.blaming(of.op.index()).marking(format!("{is}, not {was}")));
         }
     }
+}
+
+/// What each of two different steps has in the same place.
+fn difference(step: &Step, other: &Step) -> (String, String) {
+    let id = &step.event.id;
+    if *id != other.event.id {
+        (format!("{id} at position {}", step.position), other.event.id.clone())
+    } else if step.position != other.position {
+        (format!("{id} at position {}", step.position), format!("position {}", other.position))
+    } else if step.outcome != other.outcome {
+        (format!("{id} {}", step.outcome), format!("{id} {}", other.outcome))
+    } else {
+        let (is, was) = changed_field(&step.event, &other.event);
+        (format!("{id} with {is}"), was)
+    }
+}
+
+/// The first field in which two events differ, as each has it.
+fn changed_field(event: &Event, other: &Event) -> (String, String) {
+    let [fields, others] = [json!(event), json!(other)];
+    let mut names = fields.as_object().into_iter().flat_map(Map::keys);
+    let name = names.find(|name| fields[name] != others[name]).map_or("depends_on", String::as_str);
+    (format!("{name} {}", fields[name]), format!("{name} {}", others[name]))
 }
 
 /// Every event must be at its position, and appear once.
@@ -108,7 +180,8 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
                 step.position
             );
             let id = &step.event.id;
-            report.add(anomaly_of("processed-twice", Some(id), message, &observed.shown(id, of.op)));
+            let found = anomaly_of("processed-twice", Some(id), message, &observed.shown(id, of.op));
+            report.add(found.marking(format!("has {id} twice")));
         }
     }
     if let Some((place, step)) = (0..).zip(&of.steps).find(|(place, step)| step.position != *place) {
@@ -118,61 +191,71 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
             step.event.id,
             step.position
         );
-        report.add(anomaly_of("sequence-gap", Some(&step.event.id), message, &[of.op]));
+        let mark = format!("{} has position {}, not {place}", step.event.id, step.position);
+        report.add(anomaly_of("sequence-gap", Some(&step.event.id), message, &[of.op]).marking(mark));
     }
     let Some(window_ms) = observed.window_ms() else { return };
     let expected = in_order(&events, window_ms);
     let wrong = expected.iter().enumerate().find(|(place, event)| place != *event);
     if let Some((place, expected)) = wrong {
         let (is, must) = (events[place], events[*expected]);
+        let (field, why) = why_first(must.place(), is.place());
         let message = format!(
             "{} with event {} of timestamp {} before event {} of timestamp {}, which had to come first. That one \
-             belongs at position {place}: {}.",
+             belongs at position {place}: {why}.",
             answered(of.op),
             is.id,
             is.timestamp,
             must.id,
-            must.timestamp,
-            why_first(must.place(), is.place())
+            must.timestamp
         );
-        let mut shown_by = observed.shown(&is.id, of.op);
-        shown_by.extend(observed.shown(&must.id, of.op));
-        report.add(anomaly_of("out-of-order", Some(&is.id), message, &shown_by));
+        // One attempt of each is enough, so that both fit into the example.
+        let shown_by = [observed.shown(&is.id, of.op)[0], observed.shown(&must.id, of.op)[0], of.op];
+        let mark = format!("{} before {}, despite {field}", is.id, must.id);
+        report.add(anomaly_of("out-of-order", Some(&is.id), message, &shown_by).marking(mark));
     }
 }
 
-/// The rule that puts one event before another, given the timestamp, source and id of each.
-fn why_first(first: (u64, &str, &str), second: (u64, &str, &str)) -> String {
+/// The field that puts one event before another, and how, given the timestamp, source and id of each.
+fn why_first(first: (u64, &str, &str), second: (u64, &str, &str)) -> (&'static str, String) {
     let (timestamp, source, id) = first;
     let (other_timestamp, other_source, other_id) = second;
     if first > second {
-        format!("{other_id} had to wait for its `depends_on`")
+        ("`depends_on`", format!("{other_id} had to wait for its `depends_on`"))
     } else if timestamp != other_timestamp {
-        "its `timestamp` is lower".to_owned()
+        ("`timestamp`", "its `timestamp` is lower".to_owned())
     } else if source != other_source {
-        format!("`source` breaks the tie, and {source} sorts before {other_source}")
+        ("`source`", format!("`source` breaks the tie, and {source} sorts before {other_source}"))
     } else {
-        format!("both have the `source` {source}, so `id` breaks the tie, and {id} sorts before {other_id}")
+        (
+            "`id`",
+            format!(
+                "both have the `source` {source}, so `id` breaks the tie, and {id} sorts before {other_id}"
+            ),
+        )
     }
 }
 
 /// Every event must have been sent, and not refused.
 fn origin(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
     for step in &of.steps {
-        let (name, why) = match observed.sent.get(&step.event.id) {
-            Some(sent) if sent.event != step.event => ("unknown-event", "had been sent otherwise"),
-            None => ("unknown-event", "nobody ever sent"),
-            Some(sent) if sent.refused() => ("refused-yet-processed", "had certainly been refused"),
-            Some(sent)
-                if sent.answered(Taken::Late).is_some() && sent.answered(Taken::Accepted).is_none() =>
-            {
-                ("late-yet-processed", "had been answered as late")
+        let id = &step.event.id;
+        let (name, why) = match observed.sent.get(id) {
+            Some(sent) if sent.event != step.event => {
+                let (is, was) = changed_field(&step.event, &sent.event);
+                ("unknown-event", format!("was sent with {was}, not {is}"))
+            }
+            None => ("unknown-event", "was never sent".to_owned()),
+            Some(sent) if sent.refused() => ("refused-yet-processed", "was refused".to_owned()),
+            Some(sent) if sent.possible_ns().is_none() => {
+                ("late-yet-processed", "was answered as late".to_owned())
             }
             Some(_) => continue,
         };
         let message =
             format!("{} with this event at position {}, which {why}.", answered(of.op), step.position);
-        report.add(anomaly_of(name, Some(&step.event.id), message, &observed.shown(&step.event.id, of.op)));
+        let found = anomaly_of(name, Some(id), message, &observed.shown(id, of.op));
+        report.add(found.marking(format!("has {id}, which {why}")));
     }
 }
 
@@ -202,7 +285,8 @@ fn completeness(
                 acknowledged(attempt.op),
                 which(of.op)
             );
-            report.add(anomaly_of("accepted-not-processed", Some(id), message, &[attempt.op, of.op]));
+            let found = anomaly_of("accepted-not-processed", Some(id), message, &[attempt.op, of.op]);
+            report.add(found.marking(format!("lacks {id} in the end")));
         } else if !is_early {
             report.undecided(format!("{id} may still have waited on {} in the end", node(of.op)));
         }
@@ -232,7 +316,8 @@ mod tests {
             ((5, "s2", "o"), "`id` breaks"),
             ((4, "s2", "o"), "`depends_on`"),
         ] {
-            assert!(why_first((5, "s2", "k"), second).contains(rule), "{rule}");
+            let (field, why) = why_first((5, "s2", "k"), second);
+            assert!(rule.starts_with(field) && why.contains(rule), "{rule}");
         }
     }
 }

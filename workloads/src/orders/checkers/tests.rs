@@ -1,11 +1,14 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
+use ordeal_core::internal::rules::rule_results;
 use ordeal_core::{Checker, History, Verdict};
 use serde_json::{Value, json};
 
-use super::rules::in_order;
+use super::shop::in_order;
 use super::*;
-use crate::by_hand::{self, CheckResult, Line, VALID, assert_includes, found, phase, verdict_of};
+use crate::by_hand::{
+    self, CheckResult, Line, VALID, assert_includes, explanation, found, phase, verdict_of,
+};
 use crate::orders::{Event, What};
 
 mod correct_node;
@@ -276,6 +279,24 @@ fn wrong_outcomes_are_found() {
 }
 
 #[test]
+fn explanations_name_what_differs_and_cite_refusals() {
+    let all = story();
+    let explained = |checker: &dyn Checker, more, name| explanation(checker, &history(&whole(more)), name);
+    let changed = processed(&json!({"position": 1, "event": all[1].0, "outcome": all[4].1}));
+    let (mark, _) = explained(&sequences_checker(2, u64::MAX), vec![changed], "sequence-changed");
+    assert_eq!(mark, "m1 applied, not m1 rejected as sold-out");
+    let (mark, _) = explained(&OUTCOMES, vec![read_stock(400, 2, 7)], "wrong-level");
+    assert_eq!(mark, "processed 7, but 5 in the end");
+    let refused = send(300, &order("o9", 1_040, 1, &[]), "", 0).ended("fail");
+    for (more, mark, cited) in [
+        (vec![refused, buffered(400, "o9")], r#"status "buffered", but it had been refused"#, vec![300, 400]),
+        (vec![buffered(400, "o9")], r#"status "buffered", but nobody had sent it"#, vec![400]),
+    ] {
+        assert_eq!(explained(&OUTCOMES, more, "read-otherwise"), (mark.to_owned(), cited));
+    }
+}
+
+#[test]
 fn overdue_orders_are_found_by_event_time() {
     let later = |from| {
         let further = |id, source| stock(id, source, 1_120, 1);
@@ -318,8 +339,10 @@ fn a_window_that_outlasts_the_run_leaves_only_the_last_events_untested() {
     let mut story = story()[..4].to_vec();
     let waiting = with_long_window(with(&story));
     assert_eq!(check(&sequences_checker(2, 1_000), &waiting), VALID);
-    let delays = delays_checker(2, 1_000).check(&history(&waiting));
-    assert!(delays.measurements[ordeal_core::internal::LEFT_OUT].to_string().contains("window-ms=10000"));
+    // An event that was seen processed keeps the finding from being vacuous.
+    let seen = [waiting, vec![processed(&steps(&story)[1])]].concat();
+    let results = rule_results(&delays_checker(2, 1_000).check(&history(&seen)), Some(&delays::RULES));
+    assert!(json!(results).to_string().contains("window-ms=10000"), "{results:?}");
 
     let later = stock("k7", "s1", 11_031, 1);
     story.push((later.clone(), outcome("applied", None, None, None)));

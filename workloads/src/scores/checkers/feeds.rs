@@ -1,20 +1,56 @@
-//! Streams of events: every acknowledged goal is in the stream of its match once, at the position that was
-//! acknowledged, and the numbers have no gaps. Later reads return the same events, a score that was read belongs to the
-//! event with its number, and the stream contains no goal that certainly failed or was never reported.
+//! Streams of events: they are compared with one another, with the goals that were sent, and with the scores read.
 
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::{Asked, count};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::{in_words, responded, seen, which};
 use crate::batch::Batch;
-use crate::report::Report;
+use crate::report::{Report, anomaly};
 use crate::scores::op::{Score, ScoreOp};
 
 const NAME: &str = "feeds";
+
+const DURABLE: Rule = Rule {
+    sentence: "An acknowledged goal stays in the stream",
+    anomalies: &["lost-goal"],
+    cause: "the goal is acknowledged before the database has it on disk",
+    evidence: "acknowledged goal(s)",
+};
+const ONE_EVENT: Rule = Rule {
+    sentence: "A goal becomes one event, also if it is retried",
+    anomalies: &["repeated-goal"],
+    cause: "the request id is not stored with the event, or not looked up",
+    evidence: "event(s)",
+};
+const IMMUTABLE: Rule = Rule {
+    sentence: "An event keeps its place and its score",
+    anomalies: &["event-changed", "misplaced-goal", "score-not-in-stream"],
+    cause: "a place in the stream is given out before the event is on disk",
+    evidence: "event(s)",
+};
+const ONLY_ACCEPTED: Rule = Rule {
+    sentence: "The stream only has goals that were sent and not refused",
+    anomalies: &["refused-goal", "unknown-goal"],
+    cause: "an error is called definite although the goal may still be written",
+    evidence: "event(s)",
+};
+const GAPLESS: Rule = Rule {
+    sentence: "Events are numbered without gaps",
+    anomalies: &["event-gap"],
+    cause: "a failed write uses up a number, or `from` is off by one",
+    evidence: "event(s)",
+};
+
+pub(super) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[DURABLE, ONE_EVENT, IMMUTABLE, ONLY_ACCEPTED, GAPLESS]);
+/// Those of the business core, whose events have no numbers.
+pub(in crate::scores) const UNNUMBERED_FEED_RULES: CheckerRules =
+    CheckerRules::new(NAME, &[DURABLE, ONE_EVENT, IMMUTABLE, ONLY_ACCEPTED]);
 
 pub(in crate::scores) const FEEDS: Batch = Batch::new(NAME, check);
 
@@ -49,13 +85,21 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         }
     }
     let mut found = 0;
+    let mut events = 0;
     for (of, all) in &matches {
         all.pages.iter().for_each(|page| check_page(of, page, &mut report));
         let stream = check_agreement(of, all, &mut report);
+        events += stream.len();
         check_origin(of, all, &stream, &mut report);
         found += check_acknowledged(of, all, &mut report);
     }
-    report.finding(NAME, format!("{} checked in the streams", count(found, "acknowledged goal")), found == 0)
+    report
+        .finding(NAME, format!("{} checked in the streams", count(found, "acknowledged goal")), found == 0)
+        .tested(&DURABLE, found)
+        .tested(&ONE_EVENT, events)
+        .tested(&IMMUTABLE, events)
+        .tested(&ONLY_ACCEPTED, events)
+        .tested(&GAPLESS, events)
 }
 
 fn take<'h, 'o>(all: &mut Match<'h, 'o>, op: &'o Operation<'h>) -> Result<(), String> {
@@ -89,7 +133,8 @@ fn check_page(of: &Key, page: &Page<'_, '_>, report: &mut Report) {
                  from {first} on.",
                 responded(page.op)
             );
-            report.note("event-gap", Some(of), &[page.op], message);
+            let mark = format!("sequence {number} in the place of {expected}");
+            report.add(anomaly("event-gap", Some(of), &[page.op], message).marking(mark));
             return;
         }
     }
@@ -108,17 +153,19 @@ fn check_agreement<'o>(
         for event in &page.events {
             let (before, earlier) = *stream.entry(event.0).or_insert((event, page.op));
             if before != event {
+                let (is, was) = if event.1 == before.1 {
+                    (format!("request {}", event.2), before.2.clone())
+                } else {
+                    (in_words(&event.1), in_words(&before.1))
+                };
                 let message = format!(
-                    "{} with goal {} as event {}, where {} had goal {}. The scores are {} and {}.",
+                    "{} with {is} as event {}, where {} had {was}.",
                     responded(page.op),
-                    event.2,
                     event.0,
-                    which(earlier),
-                    before.2,
-                    in_words(&event.1),
-                    in_words(&before.1)
+                    which(earlier)
                 );
-                report.note("event-changed", Some(of), &[earlier, page.op], message);
+                let mark = format!("event {} is {is}, not {was}", event.0);
+                report.add(anomaly("event-changed", Some(of), &[earlier, page.op], message).marking(mark));
                 stream.insert(event.0, (event, page.op));
             }
             let (place, earlier) = *places.entry(&event.2).or_insert((event.0, page.op));
@@ -130,7 +177,14 @@ fn check_agreement<'o>(
                     event.0,
                     which(earlier)
                 );
-                report.note("repeated-goal", Some(of), &[earlier, page.op], message);
+                let goal = all.goals.get(&event.2).copied();
+                let shown_by = Vec::from_iter(goal.into_iter().chain([earlier, page.op]));
+                let mark = format!("{} is event {place} and event {}", event.2, event.0);
+                report.add(
+                    anomaly("repeated-goal", Some(of), &shown_by, message)
+                        .blaming(page.op.index())
+                        .marking(mark),
+                );
                 places.insert(&event.2, (event.0, page.op));
             }
         }
@@ -147,7 +201,9 @@ fn check_agreement<'o>(
                 in_words(&event.1),
                 which(page)
             );
-            report.note("score-not-in-stream", Some(of), &[shown.op, page], message);
+            let mark = format!("event {} is {}", shown.sequence, in_words(&event.1));
+            let found = anomaly("score-not-in-stream", Some(of), &[shown.op, page], message);
+            report.add(found.blaming(shown.op.index()).marking(mark));
         }
     }
     stream
@@ -163,8 +219,13 @@ fn check_origin(
     for (event, page) in stream.values() {
         match all.goals.get(&event.2) {
             None => {
-                let message = format!("{} with goal {}, which no client has sent.", responded(page), event.2);
-                report.note("unknown-goal", Some(of), &[page], message);
+                let message = format!(
+                    "{} with goal {}, which no client has sent for this match.",
+                    responded(page),
+                    event.2
+                );
+                let mark = format!("{} was never sent for this match", event.2);
+                report.add(anomaly("unknown-goal", Some(of), &[page], message).marking(mark));
             }
             Some(goal) if goal.kind() == EventKind::Fail => {
                 let message = format!(
@@ -173,7 +234,8 @@ fn check_origin(
                     event.2,
                     which(goal)
                 );
-                report.note("refused-goal", Some(of), &[goal, page], message);
+                let found = anomaly("refused-goal", Some(of), &[goal, page], message);
+                report.add(found.blaming(page.index()).marking(format!("has the refused goal {}", event.2)));
             }
             Some(_) => {}
         }
@@ -197,7 +259,10 @@ fn check_acknowledged(of: &Key, all: &Match<'_, '_>, report: &mut Report) -> usi
                     acknowledged(goal, name),
                     which(whole.op)
                 );
-                report.note("lost-goal", Some(of), &[goal, whole.op], message);
+                report.add(
+                    anomaly("lost-goal", Some(of), &[goal, whole.op], message)
+                        .marking(format!("lacks {name}")),
+                );
             }
             (Some(event), Some(sequence)) if event.0 != sequence => {
                 let message = format!(
@@ -206,7 +271,8 @@ fn check_acknowledged(of: &Key, all: &Match<'_, '_>, report: &mut Report) -> usi
                     which(whole.op),
                     event.0
                 );
-                report.note("misplaced-goal", Some(of), &[goal, whole.op], message);
+                let mark = format!("{name} is event {}, not {sequence}", event.0);
+                report.add(anomaly("misplaced-goal", Some(of), &[goal, whole.op], message).marking(mark));
             }
             _ => {}
         }

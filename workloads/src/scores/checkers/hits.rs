@@ -2,6 +2,7 @@
 //! vacuous.
 
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Finding, History, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -9,6 +10,8 @@ use super::which;
 use crate::batch::Batch;
 
 const NAME: &str = "hits";
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[]);
 
 pub(in crate::scores) const HITS: Batch = Batch::new(NAME, check);
 

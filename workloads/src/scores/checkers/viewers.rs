@@ -1,20 +1,28 @@
-//! Scores never go back.
+//! Scores never go back, for one client or across all of them.
 //!
-//! For one client, the numbers of a match's scores never decrease (`score-went-back`). Across all clients, a read
-//! returns at least the newest score that was returned or acknowledged before it began (`stale-score`). The
-//! linearizability checker detects the same and more; this one needs no search, also checks reads of the database, and
-//! its messages are about scores.
+//! The linearizability checker detects the same and more; this one needs no search, also checks reads of the database,
+//! and its messages are about scores.
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Finding, History, Key, Operation};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 
 use super::{ObservedScore, responded, seen, which};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::Report;
+use crate::report::{Report, anomaly};
 
 const NAME: &str = "viewers";
+
+pub(super) const LATEST: Rule = Rule {
+    sentence: "Every node answers from the latest score",
+    anomalies: &["stale-score", "score-went-back"],
+    cause: "a goal is acknowledged while a cache or replica may serve the old score",
+    evidence: "read(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[LATEST]);
 
 pub(in crate::scores) const VIEWERS: Batch = Batch::new(NAME, check);
 
@@ -34,7 +42,10 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         check_match(of, seen, &mut report);
     }
     let noun = if matches.len() == 1 { "match" } else { "matches" };
-    report.finding(NAME, format!("{checked} scores of {} {noun}", matches.len()), checked == 0)
+    let reads = matches.values().flatten().filter(|seen| seen.op.f() != "goal").count();
+    report
+        .finding(NAME, format!("{checked} scores of {} {noun}", matches.len()), checked == 0)
+        .tested(&LATEST, reads)
 }
 
 /// Compares each response with those that had arrived before it was requested.
@@ -60,21 +71,30 @@ fn check_match(of: &Key, seen: &[ObservedScore<'_, '_>], report: &mut Report) {
             continue;
         }
         let older_than = |before: &&ObservedScore<'_, '_>| now.sequence < before.sequence;
-        let tell = |before: &ObservedScore<'_, '_>| {
-            format!(
-                "{} with the score of event {}{}, after {} had shown that of event {}.",
-                responded(now.op),
-                now.sequence,
-                if now.op.output().is_some_and(|answer| answer[2] == true) { " from its cache" } else { "" },
-                which(before.op),
-                before.sequence
-            )
-        };
         if let Some(&before) = by_viewer.get(&now.op.process()).filter(|before| older_than(before)) {
-            report.note("score-went-back", Some(of), &[before.op, now.op], tell(before));
+            report.add(older("score-went-back", of, before, now));
         }
         if let Some(before) = newest.filter(older_than) {
-            report.note("stale-score", Some(of), &[before.op, now.op], tell(before));
+            report.add(older("stale-score", of, before, now));
         }
     }
+}
+
+/// A read that is behind an earlier response.
+fn older(name: &str, of: &Key, before: &ObservedScore<'_, '_>, now: &ObservedScore<'_, '_>) -> Anomaly {
+    let newer = before.sequence;
+    let (shown, mark) = if now.op.f() == "events" {
+        (format!("without event {newer}"), format!("lacks event {newer}"))
+    } else {
+        let older = now.sequence;
+        let is_hit = now.op.output().is_some_and(|answer| answer[2] == true);
+        let source = if is_hit { " from its cache" } else { "" };
+        (
+            format!("with the score of event {older}{source}"),
+            format!("sequence {older}{source}, after {newer}"),
+        )
+    };
+    let message =
+        format!("{} {shown}, after {} had shown event {newer}.", responded(now.op), which(before.op));
+    anomaly(name, Some(of), &[before.op, now.op], message).marking(mark)
 }

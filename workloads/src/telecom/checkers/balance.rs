@@ -1,9 +1,9 @@
 //! At the end the load is balanced, because customers were moved.
 //!
 //! This checks the visits in the final reads: a steady load without faults, by clients that count which nodes serve
-//! them. In the second half of the visits, no data node serves more than the promised share above the mean
-//! (`uneven-load`). The verdict is unknown if a single customer exceeds that share, or if an owner still changed during
-//! the visits. It is vacuous if no customer was moved.
+//! them. In the second half of the visits, no data node serves more than the promised share above the mean. The
+//! verdict is unknown if a single customer exceeds that share, or if an owner still changed during the visits. It is
+//! vacuous if no customer was moved.
 //!
 //! A slow system gets only a sample of the visits. Its excess must then be more than chance explains.
 
@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation};
@@ -30,6 +31,15 @@ const DEVIATIONS: f64 = 3.0;
 /// The highest share of visits without a response for which the rest is still checked.
 const UNSERVED_MAX: f64 = 0.05;
 
+const BALANCED: Rule = Rule {
+    sentence: "In the end, the load is balanced",
+    anomalies: &["uneven-load"],
+    cause: "hot shards are not split and moved, or an unfinished move blocks the next",
+    evidence: "read(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[BALANCED]);
+
 /// The checker for these promises.
 pub(in crate::telecom) fn balance_checker(imbalance_percent: u64, balance_ms: u64) -> impl Checker {
     Batch::new(NAME, move |history, operations| {
@@ -47,7 +57,8 @@ fn check(
     let answers = Answers::of(operations);
     let mut report = Report::of(Vec::new(), &answers.unread);
     let moved = moved(&answers);
-    let nodes = answers.routings.iter().max_by_key(|(_, op)| op.ret).map(|(routing, _)| &routing.nodes);
+    let last_table = answers.routings.iter().max_by_key(|(_, op)| op.ret);
+    let nodes = last_table.map(|(routing, _)| &routing.nodes);
     let mut served: BTreeMap<&str, u64> =
         nodes.into_iter().flatten().map(|node| (node.as_str(), 0)).collect();
     let visits = last_visits(history, operations, &mut report);
@@ -93,14 +104,19 @@ fn check(
             "{hot} serves {ratio:.2} times the mean, but shards still moved; raise the promise `balance-ms`"
         ));
     } else if is_uneven {
-        let shown: Vec<&Operation<'_>> = visits.last().map(|(_, op)| *op).into_iter().collect();
+        // No single read is wrong, but the routing table is.
+        let shown = Vec::from_iter(last_table.map(|(_, op)| *op).or(visits.last().map(|(_, op)| *op)));
         let message = format!(
             "{hot} served {ratio:.2} times the mean of the reads at the end, though at most {ratio_max:.2} times is \
              promised (imbalance-percent={imbalance_percent}, balance-ms={balance_ms}). In this run, {checked}."
         );
         report.add(anomaly_of("uneven-load", None, message, &shown).time_bound());
     }
-    report.finding(NAME, checked, moved == 0).with("max_to_mean", ratio).with("customers_moved", moved)
+    report
+        .finding(NAME, checked, moved == 0)
+        .with("max_to_mean", ratio)
+        .with("customers_moved", moved)
+        .tested(&BALANCED, total as usize)
 }
 
 /// The second half of the visits in the final reads.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{FaultWindow, Finding, History, Operation, Timeline, Verdict};
 use serde_json::json;
 
@@ -12,6 +13,8 @@ use super::{Answers, customer_of};
 use crate::batch::Batch;
 
 const NAME: &str = "handovers";
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[]);
 
 pub(in crate::telecom) const HANDOVERS: Batch = Batch::new(NAME, check);
 

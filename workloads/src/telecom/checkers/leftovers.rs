@@ -1,16 +1,15 @@
 //! After healing, nothing is left of interrupted splits and moves.
 //!
-//! - Every customer is served in at least one of the two rounds of final reads (`customer-unreachable`).
-//! - The shards on the nodes match the routing table: no shard is missing at its owner (`orphan-shard`), and no other
-//!   node keeps a copy (`leftover-copy`). A split or move in progress causes such differences for a moment, so they
-//!   only count if every response shows them for as long as a move may take, starting as long after healing. The age of
-//!   the nodes' reports does not count towards that time.
+//! A customer must be served in one of the two rounds of final reads. A split or move in progress makes the shards on
+//! the nodes differ from the routing table for a moment. So a difference only counts if every response shows it for as
+//! long as a move may take, starting as long after healing. The age of the nodes' reports does not count towards that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation};
 
@@ -21,6 +20,21 @@ use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, which};
 
 const NAME: &str = "leftovers";
+
+const SERVED: Rule = Rule {
+    sentence: "In the end, every customer is served",
+    anomalies: &["customer-unreachable"],
+    cause: "a shard stays frozen, or its data is deleted before the copy is durable",
+    evidence: "customer(s)",
+};
+const TIDY: Rule = Rule {
+    sentence: "In the end, the nodes' shards match the routing table",
+    anomalies: &["orphan-shard", "leftover-copy"],
+    cause: "an interrupted split or move is neither completed nor rolled back",
+    evidence: "report(s) of the load",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[SERVED, TIDY]);
 
 /// The checker for a system whose moves may take this long.
 pub(in crate::telecom) fn leftovers_checker(move_ms: u64) -> impl Checker {
@@ -52,7 +66,10 @@ fn check(history: &History, operations: &[Operation<'_>], move_ms: u64) -> Findi
     }
     let checked =
         format!("{} of all nodes compared with the routing table", count(snapshots.len(), "answer"));
-    report.finding(NAME, checked, false)
+    report
+        .finding(NAME, checked, false)
+        .tested(&SERVED, finally_read(operations).len())
+        .tested(&TIDY, snapshots.len())
 }
 
 /// A difference from the routing table: the shard, the name of the anomaly, the node.
@@ -132,7 +149,7 @@ fn differences(routing: &Routing, load: &Load) -> Differences {
                 let (shard, state, epoch) = (held.shard, &held.state, held.epoch);
                 let is = format!("{} kept a copy of shard {shard} ({state}, epoch {epoch})", node.node);
                 let should = match owners.get(&shard) {
-                    Some(owner) if *owner == node.node => "it should own that shard".to_owned(),
+                    Some(owner) if *owner == node.node => "the state must be `owned`".to_owned(),
                     Some(owner) => format!("{owner} owns that shard"),
                     None => "there is no such shard".to_owned(),
                 };
@@ -142,18 +159,22 @@ fn differences(routing: &Routing, load: &Load) -> Differences {
     }
     for (shard, node) in owners {
         if !owned.contains(&shard) {
-            let is = format!("{node} did not hold shard {shard}");
-            let should = "it is to own that shard".to_owned();
+            let is = format!("{node} did not report shard {shard} as `owned`");
+            let should = "the routing table names it as the owner".to_owned();
             differences.insert((shard, "orphan-shard", node.to_owned()), (is, should));
         }
     }
     differences
 }
 
+/// The customers of the final reads.
+fn finally_read<'a>(operations: &'a [Operation<'a>]) -> BTreeSet<&'a str> {
+    operations.iter().filter(|op| op.f() == "final-read").filter_map(customer_of).collect()
+}
+
 /// A customer without a final read; "any customer" if there are no final reads.
 fn unasked<'a>(operations: &'a [Operation<'a>]) -> Option<&'a str> {
-    let finals: BTreeSet<&str> =
-        operations.iter().filter(|op| op.f() == "final-read").filter_map(customer_of).collect();
+    let finals = finally_read(operations);
     if finals.is_empty() {
         return Some("any customer");
     }
@@ -174,7 +195,9 @@ fn unreachable(operations: &[Operation<'_>]) -> Vec<Anomaly> {
     let tell = |(customer, (_, op)): (&str, (bool, &Operation<'_>))| {
         let message =
             format!("no node serves this customer after everything was healed, as {} shows.", which(op));
-        anomaly_of("customer-unreachable", Some(customer), message, &[op]).time_bound()
+        anomaly_of("customer-unreachable", Some(customer), message, &[op])
+            .time_bound()
+            .marking("not served, though all faults are healed")
     };
     unserved.map(tell).collect()
 }

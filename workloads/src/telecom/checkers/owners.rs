@@ -1,11 +1,9 @@
-//! Each customer has one owner at a time.
-//!
-//! - All responses for a shard at one epoch come from the same node (`two-owners`).
-//! - Once a customer was served at an epoch, it is not served at an earlier one (`old-epoch-served`).
+//! Each customer has one owner at a time. Every response names its node, its shard and the epoch.
 
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::By;
@@ -15,6 +13,21 @@ use crate::real_time::went_back;
 use crate::report::{Report, anomaly_of, which};
 
 const NAME: &str = "owners";
+
+const ONE_OWNER: Rule = Rule {
+    sentence: "A shard has one owner in an epoch",
+    anomalies: &["two-owners"],
+    cause: "a shard changes its owner or its range without a new epoch",
+    evidence: "response(s)",
+};
+const FENCED: Rule = Rule {
+    sentence: "A customer is never served at an older epoch",
+    anomalies: &["old-epoch-served"],
+    cause: "the old owner still serves a shard after the new one has begun",
+    evidence: "response(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[ONE_OWNER, FENCED]);
 
 pub(in crate::telecom) const OWNERS: Batch = Batch::new(NAME, check);
 
@@ -36,7 +49,9 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
                 first.node,
                 which(earlier)
             );
-            anomalies.push(anomaly_of("two-owners", Some(customer), message, &[earlier, op]));
+            let mark = format!("node {}, not {}, at epoch {}", by.node, first.node, by.epoch);
+            let found = anomaly_of("two-owners", Some(customer), message, &[earlier, op]);
+            anomalies.push(found.blaming(op.index()).marking(mark));
         }
     }
     let answered: usize = by_customer.values().map(Vec::len).sum();
@@ -53,9 +68,14 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
                 which(earlier),
                 newer.epoch
             );
-            anomalies.push(anomaly_of("old-epoch-served", Some(customer), message, &[earlier, op]));
+            let mark = format!("epoch {}, after {}", by.epoch, newer.epoch);
+            anomalies
+                .push(anomaly_of("old-epoch-served", Some(customer), message, &[earlier, op]).marking(mark));
         }
     }
     let checked = format!("{answered} answers by {}", count(owners.len(), "owner"));
-    Report::of(anomalies, &answers.unread).finding(NAME, checked, answered == 0)
+    Report::of(anomalies, &answers.unread)
+        .finding(NAME, checked, answered == 0)
+        .tested(&ONE_OWNER, answered)
+        .tested(&FENCED, answered)
 }

@@ -1,14 +1,9 @@
 //! Every call is recorded once and permanently, and the totals are correct.
-//!
-//! - No customer has a call twice (`call-recorded-twice`), or one that nobody had requested by then (`unasked-call`).
-//! - Every read after a call was acknowledged contains it (`lost-call`).
-//! - The balance is the cost of all calls, the plan is that of the last one, and the version is their number. The
-//!   response to a new call returns the values right after it (`wrong-record`).
-//! - A retry returns the same as the first attempt (`retry-done-again`).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 
@@ -19,6 +14,33 @@ use crate::report::{Report, anomaly_of, answered, place_at, which};
 
 const NAME: &str = "records";
 
+pub(super) const DURABLE: Rule = Rule {
+    sentence: "A customer keeps all acknowledged calls, in one order",
+    anomalies: &["lost-call"],
+    cause: "a call is acknowledged before it is on disk, or is left behind in a move",
+    evidence: "read(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A call is recorded once, also if it is retried",
+    anomalies: &["call-recorded-twice", "retry-done-again"],
+    cause: "request ids are not stored with the calls, or do not move with them",
+    evidence: "acknowledged call(s)",
+};
+const ONLY_ACCEPTED: Rule = Rule {
+    sentence: "A customer only has calls that were sent and not refused",
+    anomalies: &["unasked-call"],
+    cause: "an error is called definite although the call may still be recorded",
+    evidence: "read(s)",
+};
+const TOTALS: Rule = Rule {
+    sentence: "Balance, plan and version follow from the calls",
+    anomalies: &["wrong-record"],
+    cause: "the totals are not changed in one step with the list of calls",
+    evidence: "read(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[DURABLE, ONCE, ONLY_ACCEPTED, TOTALS]);
+
 pub(in crate::telecom) const RECORDS: Batch = Batch::new(NAME, check);
 
 /// A request, with the earliest time at which it may have taken effect.
@@ -28,11 +50,17 @@ struct Request<'a> {
     call: u64,
 }
 
+/// The attempts of each request, also those that were refused, in the order of their starts.
+type Attempts<'a> = HashMap<u64, Vec<&'a Operation<'a>>>;
+
 fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let answers = Answers::of(operations);
     let mut requests: HashMap<u64, Request<'_>> = HashMap::new();
-    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
-        if let (Some((request, cost)), Some(customer)) = (asked(op), customer_of(op)) {
+    let mut attempts = Attempts::new();
+    for op in operations {
+        let (Some((request, cost)), Some(customer)) = (asked(op), customer_of(op)) else { continue };
+        attempts.entry(request).or_default().push(op);
+        if op.kind() != EventKind::Fail {
             let known = requests.entry(request).or_insert(Request { customer, cost, call: op.call });
             known.call = known.call.min(op.call);
         }
@@ -41,8 +69,8 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let acknowledged = acknowledged(&answers);
     for (customer, read, op) in &answers.reads {
         let known = |request: &u64| requests.get(request).filter(|known| known.customer == *customer);
-        report.add_all(twice(customer, read, op));
-        report.add_all(unasked(customer, read, op, &known));
+        report.add_all(twice(customer, read, op, &attempts));
+        report.add_all(unasked(customer, read, op, &known, &attempts));
         report.add_all(wrong(customer, read, op, &known));
         report.add_all(lost(customer, read, op, acknowledged.get(customer)));
     }
@@ -53,8 +81,14 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     }
     report.add_all(retries(&answers));
     let calls: usize = acknowledged.values().map(Vec::len).sum();
-    let checked = format!("{} acknowledged, {}", count(calls, "call"), count(answers.reads.len(), "read"));
-    report.finding(NAME, checked, calls == 0 || answers.reads.is_empty())
+    let reads = answers.reads.len();
+    let checked = format!("{} acknowledged, {}", count(calls, "call"), count(reads, "read"));
+    report
+        .finding(NAME, checked, calls == 0 || reads == 0)
+        .tested(&DURABLE, reads)
+        .tested(&ONCE, calls)
+        .tested(&ONLY_ACCEPTED, reads)
+        .tested(&TOTALS, reads)
 }
 
 /// The acknowledged calls of each customer, in order of acknowledgement.
@@ -71,11 +105,16 @@ fn acknowledged<'a>(answers: &Answers<'a>) -> Acknowledged<'a> {
     all
 }
 
-fn twice(customer: &str, read: &Customer, op: &Operation<'_>) -> Option<Anomaly> {
+fn twice(customer: &str, read: &Customer, op: &Operation<'_>, attempts: &Attempts<'_>) -> Option<Anomaly> {
     let mut seen = BTreeSet::new();
     let again = read.calls.iter().find(|call| !seen.insert(**call))?;
-    let message = format!("{} with call {} twice in `calls`.", answered(op), request_id(*again));
-    Some(anomaly_of("call-recorded-twice", Some(customer), message, &[op]))
+    let id = request_id(*again);
+    let message = format!("{} with call {id} twice in `calls`.", answered(op));
+    let sent = attempts.get(again).into_iter().flatten().copied();
+    let shown_by =
+        Vec::from_iter(sent.filter(|put| put.call < op.ret && put.kind() != EventKind::Fail).chain([op]));
+    let found = anomaly_of("call-recorded-twice", Some(customer), message, &shown_by);
+    Some(found.blaming(op.index()).marking(format!("calls has {id} twice")))
 }
 
 fn unasked<'r, 'a: 'r>(
@@ -83,15 +122,23 @@ fn unasked<'r, 'a: 'r>(
     read: &Customer,
     op: &Operation<'_>,
     known: &impl Fn(&u64) -> Option<&'r Request<'a>>,
+    attempts: &Attempts<'_>,
 ) -> Option<Anomaly> {
     let foreign = |call: &&u64| known(call).is_none_or(|request| request.call > op.ret);
     let call = read.calls.iter().find(foreign)?;
-    let message = format!(
-        "{} with call {} in `calls`, which nobody had sent for this customer.",
-        answered(op),
-        request_id(*call)
-    );
-    Some(anomaly_of("unasked-call", Some(customer), message, &[op]))
+    let first = attempts.get(call).and_then(|attempts| attempts.first().copied());
+    let wrong = match first {
+        None => "was never sent",
+        Some(put) if customer_of(put) != Some(customer) => "was sent for another customer",
+        Some(put) if put.call > op.ret => "was only sent later",
+        Some(_) => "was refused",
+    };
+    let id = request_id(*call);
+    let request = first.map_or_else(String::new, |put| format!(" ({})", which(put)));
+    let message = format!("{} with call {id} in `calls`, which {wrong}{request}.", answered(op));
+    let shown_by = Vec::from_iter(first.into_iter().chain([op]));
+    let found = anomaly_of("unasked-call", Some(customer), message, &shown_by);
+    Some(found.blaming(op.index()).marking(format!("{id} in calls {wrong}")))
 }
 
 fn wrong<'r, 'a: 'r>(
@@ -104,27 +151,28 @@ fn wrong<'r, 'a: 'r>(
     // Unknown calls are reported as another anomaly.
     let balance = costs?.iter().fold(0_i64, |sum, cost| sum.saturating_sub_unsigned(*cost));
     let plan = read.calls.last().map(|call| plan_of(*call));
-    let version = read.by.as_ref().map(|by| by.version);
-    if balance == read.balance
-        && plan == read.plan
-        && version.is_none_or(|version| version == read.calls.len() as u64)
-    {
-        return None;
-    }
-    let is = format!(
-        "a balance of {} and plan {}{}",
-        read.balance,
-        read.plan.as_deref().unwrap_or("none"),
-        version.map_or_else(String::new, |version| format!(" at version {version}"))
-    );
     let calls = read.calls.len();
+    let (field, is, due) = match &read.by {
+        _ if balance != read.balance => ("balance", read.balance.to_string(), balance.to_string()),
+        _ if plan != read.plan => {
+            ("plan", plan_in_words(read.plan.as_deref()), plan_in_words(plan.as_deref()))
+        }
+        Some(by) if by.version != calls as u64 => ("version", by.version.to_string(), calls.to_string()),
+        _ => return None,
+    };
     let message = format!(
-        "{} with {is}, but the {} make a balance of {balance} and {}.",
+        "{} with `{field}` {is}, but after {} it is {due}.",
         answered(op),
-        count(calls, "recorded call"),
-        plan.map_or_else(|| "no plan".to_owned(), |plan| format!("plan {plan}"))
+        count(calls, "recorded call")
     );
-    Some(anomaly_of("wrong-record", Some(customer), message, &[op]))
+    Some(
+        anomaly_of("wrong-record", Some(customer), message, &[op])
+            .marking(format!("{field} {is}, but its calls make {due}")),
+    )
+}
+
+fn plan_in_words(plan: Option<&str>) -> String {
+    plan.unwrap_or("null").to_owned()
 }
 
 /// The read with the most calls, for each customer.
@@ -156,16 +204,18 @@ fn wrong_receipt(
     let balance =
         costs.map(|costs: Vec<u64>| costs.iter().fold(0_i64, |sum, c| sum.saturating_sub_unsigned(*c)));
     let plan = plan_of(request);
-    if done.plan == plan && balance.is_none_or(|balance| balance == done.balance) {
-        return None;
-    }
-    let is = format!("a balance of {} and plan {}", done.balance, done.plan);
-    let message = format!(
-        "{} with {is}, but it had to be {}plan {plan}.",
-        answered(op),
-        balance.map_or_else(String::new, |balance| format!("a balance of {balance} and "))
-    );
-    Some(anomaly_of("wrong-record", Some(customer), message, &[op]))
+    let (field, is, due) = match balance {
+        _ if done.plan != plan => ("plan", done.plan.clone(), plan),
+        Some(balance) if balance != done.balance => {
+            ("balance", done.balance.to_string(), balance.to_string())
+        }
+        _ => return None,
+    };
+    let message = format!("{} with `{field}` {is}, but right after this call it is {due}.", answered(op));
+    Some(
+        anomaly_of("wrong-record", Some(customer), message, &[op])
+            .marking(format!("{field} {is}, not {due}")),
+    )
 }
 
 fn lost(
@@ -189,7 +239,10 @@ fn lost(
         request_id(*request),
         which(put)
     );
-    Some(anomaly_of("lost-call", Some(customer), message, &[*put, op]))
+    Some(
+        anomaly_of("lost-call", Some(customer), message, &[*put, op])
+            .marking(format!("calls lacks {}", request_id(*request))),
+    )
 }
 
 fn retries(answers: &Answers<'_>) -> Vec<Anomaly> {
@@ -207,7 +260,9 @@ fn retries(answers: &Answers<'_>) -> Vec<Anomaly> {
                 place_at(earlier),
                 place_at(op)
             );
-            anomalies.push(anomaly_of("retry-done-again", Some(customer), message, &[earlier, op]));
+            let mark = format!("version {version}, not {known}");
+            anomalies
+                .push(anomaly_of("retry-done-again", Some(customer), message, &[earlier, op]).marking(mark));
         }
     }
     anomalies

@@ -1,7 +1,7 @@
-//! Every routing table has each customer in exactly one shard (`customers-without-owner`, `customers-with-two-owners`),
-//! and its epoch is not older than one that any client had received before the request (`routing-went-back`).
+//! Every routing table covers all customers, and is at least as new as any epoch that a client had received before.
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 
@@ -13,6 +13,21 @@ use crate::real_time::went_back;
 use crate::report::{Report, anomaly_of, answered, which};
 
 const NAME: &str = "routing";
+
+const COVERED: Rule = Rule {
+    sentence: "The routing table has each customer in exactly one shard",
+    anomalies: &["customers-without-owner", "customers-with-two-owners"],
+    cause: "a split does not replace the old range by the new ones in one step",
+    evidence: "routing table(s)",
+};
+const CURRENT: Rule = Rule {
+    sentence: "The routing table never goes back to an older epoch",
+    anomalies: &["routing-went-back"],
+    cause: "a node answers from its own copy of the table, without asking the leader",
+    evidence: "routing table(s)",
+};
+
+pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[COVERED, CURRENT]);
 
 pub(in crate::telecom) const ROUTINGS: Batch = Batch::new(NAME, check);
 
@@ -29,7 +44,8 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             answered(op),
             which(earlier)
         );
-        anomalies.push(anomaly_of("routing-went-back", None, message, &[earlier, op]));
+        let mark = format!("epoch {older}, after {newer}");
+        anomalies.push(anomaly_of("routing-went-back", None, message, &[earlier, op]).marking(mark));
     }
     let epochs = answers.routings.iter().map(|(routing, _)| routing.epoch);
     let last = epochs.max().unwrap_or(0);
@@ -38,7 +54,11 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         tables => format!("{}, the last of epoch {last}", count(tables, "routing table")),
     };
     let report = Report::of(anomalies, &answers.unread);
-    report.finding(NAME, checked, answers.routings.is_empty()).with("epoch", last)
+    report
+        .finding(NAME, checked, answers.routings.is_empty())
+        .with("epoch", last)
+        .tested(&COVERED, answers.routings.len())
+        .tested(&CURRENT, answers.routings.len())
 }
 
 /// The anomaly if a customer is in no shard, or in two.
@@ -60,13 +80,12 @@ fn uncovered(routing: &Routing, op: &Operation<'_>) -> Option<Anomaly> {
     }
     let mut pairs = shards.windows(2).filter(|pair| pair[0].to != pair[1].from);
     let pair = pairs.next()?;
-    let end = |customer: &Option<String>| customer.clone().unwrap_or_else(|| "the end".to_owned());
     let between = format!(
         "with shard {} up to {}, though shard {}, the next one, begins at {}",
         pair[0].shard,
-        end(&pair[0].to),
+        pair[0].to.as_deref().unwrap_or("the end"),
         pair[1].shard,
-        end(&pair[1].from)
+        pair[1].from.as_deref().unwrap_or("the start")
     );
     let gap = match (&pair[0].to, &pair[1].from) {
         (Some(to), Some(from)) => in_order(to) < in_order(from),

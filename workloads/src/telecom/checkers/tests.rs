@@ -3,7 +3,9 @@
 use ordeal_core::{History, Verdict};
 
 use super::*;
-use crate::by_hand::{self, CheckResult, Line, VALID, assert_includes, checked, found, phase, verdict_of};
+use crate::by_hand::{
+    self, CheckResult, Line, VALID, assert_includes, checked, explanation, found, phase, verdict_of,
+};
 
 /// All faults are healed after 10 s, and the final reads begin after 20 s.
 fn history(lines: &[Line]) -> History {
@@ -85,6 +87,34 @@ fn every_call_is_recorded_once_and_adds_up() {
     let mut unreadable = read(60, &[], by("n5", 2));
     unreadable.output = json!({"calls": "?"});
     assert_eq!(check(&RECORDS, &and(unreadable)).0, Verdict::Unknown);
+}
+
+#[test]
+fn a_call_that_must_not_be_there_is_traced_to_its_request() {
+    let call = |from| put(from, 3, 1, by("n4", 1));
+    for (sent, mark, cited) in [
+        (vec![], "c3 in calls was never sent", vec![60]),
+        (vec![call(10).ended("fail")], "c3 in calls was refused", vec![10, 60]),
+        (vec![call(10).ended("fail"), call(70)], "c3 in calls was refused", vec![10, 60]),
+        (vec![call(70)], "c3 in calls was only sent later", vec![60, 70]),
+        (vec![call(10).on("r1/b")], "c3 in calls was sent for another customer", vec![10, 60]),
+    ] {
+        let lines = [sent, vec![read(60, &[3], by("n4", 1))]].concat();
+        assert_eq!(explanation(&RECORDS, &history(&lines), "unasked-call"), (mark.to_owned(), cited));
+    }
+}
+
+#[test]
+fn a_wrong_record_names_the_field_that_is_wrong() {
+    for (field, value, mark) in [
+        ("balance", json!(-10), "balance -10, but its calls make -20"),
+        ("plan", json!("p1"), "plan p1, but its calls make p2"),
+        ("version", json!(3), "version 3, but its calls make 2"),
+    ] {
+        let mut lines = life();
+        lines[5].output[field] = value;
+        assert_eq!(explanation(&RECORDS, &history(&lines), "wrong-record").0, mark);
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The rules of the contract: the order of events, and their outcomes.
+//! What the contract prescribes: the order of events, and their outcomes.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
