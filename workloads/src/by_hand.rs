@@ -5,8 +5,15 @@ use std::panic::Location;
 use std::path::Path;
 
 use ordeal_checkers::wording::first_sentence;
+use ordeal_core::internal::rules::{CheckerRules, Marked, RuleOutcome, rule_results};
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Op, Plan, Process, Verdict, Workload};
 use serde_json::{Value, json};
+
+use crate::rules::rules_of;
+
+/// The modules whose checkers several workloads use, each with the one that keeps their examples.
+const SHARED: [(&str, &str); 3] =
+    [("dumps", "register"), ("transactions", "append"), ("responses", "inventory")];
 
 /// An operation in a hand-written history.
 #[derive(Clone, Debug)]
@@ -125,24 +132,54 @@ pub(crate) fn checked(checker: &dyn Checker, history: &History) -> Finding {
     let finding = checker.check(history);
     says_what_is_wrong(&finding);
     if std::env::var_os("ORDEAL_KEEP_EXAMPLES").is_some() {
-        keep_examples(&finding, history, Location::caller().file());
+        keep_examples(&finding, history, workload_of(Location::caller()));
     }
     finding
 }
 
-/// Asserts that every anomaly has a self-contained first sentence and cites events.
+/// Asserts that every anomaly has a self-contained first sentence, cites events, and breaks a rule of the calling
+/// test's workload or of its business core.
+#[track_caller]
 pub(crate) fn says_what_is_wrong(finding: &Finding) {
+    let workload = workload_of(Location::caller());
+    let checker = &finding.checker;
+    let entries = [true, false].map(|has_pattern| rules_of(Some(workload), has_pattern, checker));
     for anomaly in &finding.anomalies {
-        first_sentence(anomaly).unwrap_or_else(|why| panic!("{}: {why}", anomaly.name));
-        assert!(!anomaly.events.is_empty(), "{}: the anomaly cites no events", anomaly.name);
+        let name = anomaly.name.as_str();
+        first_sentence(anomaly).unwrap_or_else(|why| panic!("{name}: {why}"));
+        assert!(!anomaly.events.is_empty(), "{name}: the anomaly cites no events");
+        let mut rules = entries.iter().flatten().flat_map(|entry| entry.all());
+        assert!(
+            rules.any(|rule| rule.anomalies.contains(&name)),
+            "{name}: no rule of `{checker}` has it ({workload})"
+        );
     }
 }
 
-/// Writes the history to `golden/WORKLOAD/ANOMALY.jsonl`, unless a shorter one exists. `test` is a file in the folder
-/// of the workload, or of the standard objects.
-fn keep_examples(finding: &Finding, history: &History, test: &str) {
-    let mut parts = test.trim_end_matches(".rs").split('/').skip_while(|part| *part != "src").skip(1);
-    let workload = parts.find(|part| *part != "objects").unwrap();
+/// The workload whose folder has this test.
+fn workload_of(test: &'static Location<'static>) -> &'static str {
+    let mut parts = test.file().trim_end_matches(".rs").split('/').skip_while(|part| *part != "src").skip(1);
+    let module = parts.find(|part| *part != "objects").unwrap_or_default();
+    SHARED.iter().find(|(shared, _)| *shared == module).map_or(module, |&(_, workload)| workload)
+}
+
+/// The mark of each anomaly.
+pub(crate) fn marks(finding: &Finding) -> Vec<&str> {
+    finding.anomalies.iter().map(|anomaly| anomaly.mark().unwrap()).collect()
+}
+
+/// For each listed rule, its evidence or else its status.
+pub(crate) fn outcomes(finding: &Finding, rules: &CheckerRules) -> Vec<String> {
+    let in_words = |outcome| match outcome {
+        RuleOutcome::Held { evidence } => evidence,
+        RuleOutcome::Broken { count, .. } => format!("broken × {count}"),
+        RuleOutcome::NotTested { .. } => "not tested".to_owned(),
+    };
+    rule_results(finding, Some(rules)).into_iter().map(|result| in_words(result.outcome)).collect()
+}
+
+/// Writes the history to `golden/WORKLOAD/ANOMALY.jsonl`, unless a shorter one exists.
+fn keep_examples(finding: &Finding, history: &History, workload: &str) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(workload);
     std::fs::create_dir_all(&folder).unwrap();
     let line = |event| serde_json::to_string(event).unwrap() + "\n";

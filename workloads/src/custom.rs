@@ -32,6 +32,8 @@ use crate::{Entry, Program, model};
 
 /// The workload's name.
 pub const NAME: &str = "custom";
+/// The finding that says that no model checks the results.
+pub(crate) const NO_MODEL: &str = "model";
 
 /// A one-line description.
 pub const ABOUT: &str = "operations of your own, from a manifest's [operations], checked by your model";
@@ -171,7 +173,7 @@ impl Workload for Custom {
             (None, Some(saved)) => Box::new(Digested::saved(saved)),
             (None, None) => {
                 let none =
-                    Finding::new("model", Verdict::Valid, "the manifest has none, so no result was checked");
+                    Finding::new(NO_MODEL, Verdict::Valid, "the manifest has none, so no result was checked");
                 Box::new(Fixed(
                     none.with(LEFT_OUT, ["the results of the operations (the manifest has no `model`)"]),
                 ))

@@ -41,6 +41,7 @@ pub mod business;
 mod catching_up;
 pub mod claims;
 pub mod command;
+mod contrast;
 pub mod custom;
 mod draw;
 mod final_reads;

@@ -9,6 +9,11 @@ use ordeal_checkers::format::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::contrast::contrast;
+
+/// The most characters of two values that had to be equal. Messages quote no more.
+const VALUE_CHARS: usize = 59;
+
 /// A response field that breaks the contract.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Mismatch {
@@ -53,7 +58,11 @@ impl Fields {
     }
 
     pub(crate) fn equal<T: PartialEq + Display>(&mut self, field: &str, actual: T, expected: T) -> &mut Self {
-        if actual == expected { self } else { self.require(false, field, actual, quoted(expected)) }
+        if actual == expected {
+            return self;
+        }
+        let [actual, expected] = contrast(&actual.to_string(), &expected.to_string(), VALUE_CHARS);
+        self.require(false, field, actual, quoted(expected))
     }
 
     /// Requires strictly ascending items.

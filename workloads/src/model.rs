@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_checkers::internal::WithHindsight;
 use ordeal_checkers::{Budget, Linearizable, Options};
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Event, Finding, Intake, Limits, Op, Operation, Verdict};
 
 use self::affinity::Core;
@@ -23,7 +24,7 @@ use self::hindsight::OfProgram;
 use self::oracle::Oracle;
 use crate::Program;
 use crate::attempts::{Merged, Requests, has_request_id};
-use crate::responses::Responses;
+use crate::responses::{Constants, Responses};
 
 /// The name of the finding.
 pub const NAME: &str = "linearizable(model)";
@@ -33,6 +34,14 @@ const REPEATED_FOR_VIOLATION: usize = 100_000;
 /// The longest time for that.
 const REPETITION: Duration = Duration::from_secs(10);
 
+const ALLOWED: Rule = Rule {
+    sentence: "In some order, your model allows every result",
+    anomalies: &["nonlinearizable"],
+    cause: "a read is stale, an update is lost or repeated, or the model is wrong",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[ALLOWED]);
+
 /// The checkers for this model. Operations with the same `request_id` in their input are attempts of one request.
 pub fn checkers(program: Program, options: &Options) -> Vec<Box<dyn Checker>> {
     vec![with_reads(program, options, Vec::new()), one_result()]
@@ -40,12 +49,13 @@ pub fn checkers(program: Program, options: &Options) -> Vec<Box<dyn Checker>> {
 
 /// The checker that all attempts of a request have the same result.
 pub(crate) fn one_result() -> Box<dyn Checker> {
-    Box::new(Responses(|op, _| {
+    let constants: Constants = |op, _| {
         let Some(output) = op.output().filter(|_| has_request_id(op)) else { return Vec::new() };
         let key = op.key().map(|key| format!(" of key {key}")).unwrap_or_default();
         let result = if output.is_null() { "(no value)".into() } else { output.clone() };
         vec![(format!("the result of `{} {}`{key}", op.f(), op.input()), result)]
-    }))
+    };
+    Box::new(Responses { constants, has_contract: false })
 }
 
 /// The search by this model, with functions that are known to only read.

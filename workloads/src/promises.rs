@@ -68,16 +68,19 @@ impl Repeats {
     }
 }
 
+/// The name of the findings that say what is not checked.
+pub(crate) const SCOPE: &str = "scope";
+
 /// The finding that says what a business core leaves out.
 pub(crate) fn scope(omitted: &str) -> Box<dyn Checker> {
     let summary = format!("only the business rules were checked (pattern=false), not {omitted}");
-    let finding = Finding::new("scope", Verdict::Valid, summary);
+    let finding = Finding::new(SCOPE, Verdict::Valid, summary);
     Box::new(Fixed(finding.with(LEFT_OUT, [format!("{omitted} (pattern=false)")])))
 }
 
 /// The finding that names the claims of a pattern that no run tests.
 pub(crate) fn untested(claims: &str) -> Box<dyn Checker> {
-    let finding = Finding::new("scope", Verdict::Valid, format!("the contract was checked, not {claims}"));
+    let finding = Finding::new(SCOPE, Verdict::Valid, format!("the contract was checked, not {claims}"));
     Box::new(Fixed(finding.with(LEFT_OUT, [claims])))
 }
 

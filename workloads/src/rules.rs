@@ -2,10 +2,25 @@
 
 use ordeal_core::internal::rules::CheckerRules;
 
+use crate::objects::{dumps, echo, jobs, lease, set, transactions, watch};
 use crate::patterns::find_pattern;
+use crate::{custom, model, promises, responses};
 
 /// Those of the standard objects, and those that all use cases share.
-pub static RULES: &[CheckerRules] = &[];
+pub static RULES: &[CheckerRules] = &[
+    responses::RULES,
+    CheckerRules::new(promises::SCOPE, &[]),
+    model::RULES,
+    CheckerRules::new(custom::NO_MODEL, &[]),
+    dumps::compare::RULES,
+    echo::RULES,
+    jobs::completion::RULES,
+    lease::lifetimes::RULES,
+    set::latest::RULES,
+    transactions::durability::RULES,
+    watch::deliveries::RULES,
+    watch::revisions::RULES,
+];
 
 /// The rules of the findings with this name. `has_pattern`: a use case has its whole contract, not only its core.
 pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {

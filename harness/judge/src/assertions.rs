@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::format::{count, cut, listed, quoted};
 use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::assertions::{Assertion, Demand};
+use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
 
 const NAME: &str = "assertions";
@@ -15,6 +16,25 @@ const UNCOVERED: &str = "uncovered";
 const ANOMALIES_MAX: usize = 100;
 const NAME_CHARS: usize = 60;
 const DETAILS_CHARS: usize = 100;
+
+const HOLD: Rule = Rule {
+    sentence: "The assertions in your programs hold",
+    anomalies: &["failed-assertion-*"],
+    cause: "the code reaches a state that it rules out, or the assertion is too strict",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[HOLD]);
+
+/// The result of that rule. Its anomalies are named after the assertions, so it covers whatever the finding has.
+pub(crate) fn results(finding: &Finding) -> Vec<RuleResult> {
+    let as_rule = |RuleResult { mut outcome, .. }| {
+        if let RuleOutcome::Broken { cause, .. } = &mut outcome {
+            HOLD.cause.clone_into(cause);
+        }
+        RuleResult { rule: HOLD.sentence.to_owned(), outcome }
+    };
+    rule_results(finding, None).into_iter().map(as_rule).collect()
+}
 
 fn events(history: &History) -> impl Iterator<Item = &Event> {
     history.events.iter().filter(|event| event.f == "assertion" && event.process.client().is_none())

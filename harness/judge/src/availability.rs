@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::quoted;
 use ordeal_checkers::internal::{at_time, keyless_anomaly};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::internal::{self, Settings, TimeBound};
 use ordeal_core::{
     CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
@@ -20,6 +21,14 @@ pub const AVAILABILITY: Promise = Promise {
     default: "0",
     check: |text| internal::Availability::parse(text).map(drop),
 };
+
+const AVAILABLE: Rule = Rule {
+    sentence: "The promised share of operations succeeds",
+    anomalies: &["unavailable"],
+    cause: "a node waits for peers that it cannot reach before it answers",
+    evidence: "operation(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(AVAILABILITY.name, &[AVAILABLE]);
 
 /// The effects under which a node need not answer.
 const DISABLING: [Effect; 7] = [
@@ -134,7 +143,9 @@ impl Intake for Outcomes {
         let share = succeeded as f64 / all as f64;
         let required = (self.promised * 1e8).round() / 1e6;
         let counts = format!("{succeeded} of {all} operations succeeded, and {required} % must");
-        let mut finding = Finding::new(AVAILABILITY.name, Verdict::Valid, &counts).with("ok_fraction", share);
+        let mut finding = Finding::new(AVAILABILITY.name, Verdict::Valid, &counts)
+            .with("ok_fraction", share)
+            .tested(&AVAILABLE, all);
         if excused > 0 {
             finding.summary += &format!("; {excused} more failed at nodes that a fault kept from answering");
         }
@@ -149,7 +160,9 @@ impl Intake for Outcomes {
         let message =
             format!("{node} did not serve {}{}. Only {counts}.", first.text, at_time(first.from_ns));
         let anomaly = keyless_anomaly("unavailable", message, first.events.to_vec(), Default::default());
-        finding.anomalies.push(anomaly.time_bound());
+        finding
+            .anomalies
+            .push(anomaly.blaming(first.events[0]).marking(format!("only {counts}")).time_bound());
         finding
     }
 }

@@ -13,7 +13,7 @@ use ordeal_core::{
     Verdict,
 };
 
-const NAME: &str = "client-exits";
+pub(crate) const NAME: &str = "client-exits";
 /// How long a cluster may still drop connections after its first success, while it elects a leader, for example.
 const AFTERMATH_NS: u64 = 3_000_000_000;
 /// Clients may notice the exit of a node this much earlier than the harness.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::series::Instants;
+use ordeal_core::internal::rules::STANDSTILLS;
 use ordeal_core::internal::{Settings, finding_names, outage_ms_min};
 use ordeal_core::{
     Checker, Condition, Event, EventKind, Finding, HarnessEvent, Intake, Judgement, Operation, Phase, Phases,
@@ -14,6 +15,8 @@ use ordeal_report::internal::UNTRIED;
 
 /// A run with less time in service says so beside its verdict.
 const IN_SERVICE_MIN: f64 = 0.2;
+/// Writes have come to a standstill if they still fail this long after the last success and the last fault.
+const STANDSTILL_NS_MIN: u64 = 10_000_000_000;
 
 /// Measures what was tested. Its finding is always valid.
 pub(crate) struct Coverage<'a> {
@@ -39,7 +42,8 @@ impl Checker for Coverage<'_> {
             of: self,
             events: Vec::new(),
             writes_ns: Instants::default(),
-            has_writes: false,
+            tried_ns: None,
+            last_acknowledged_ns: None,
         }))
     }
 }
@@ -50,14 +54,22 @@ struct Observed<'a> {
     events: Vec<Event>,
     /// When writes were acknowledged.
     writes_ns: Instants,
-    has_writes: bool,
+    /// When the first write began, and when the last one ended.
+    tried_ns: Option<(u64, u64)>,
+    last_acknowledged_ns: Option<u64>,
 }
 
 impl Intake for Observed<'_> {
     fn take(&mut self, op: &Operation<'_>) {
-        if self.of.workload.is_write(op.f(), op.input()) {
-            self.has_writes = true;
-            op.complete.filter(|end| end.kind == EventKind::Ok).inspect(|end| self.writes_ns.add(end.time));
+        if !self.of.workload.is_write(op.f(), op.input()) {
+            return;
+        }
+        let end_ns = op.complete.unwrap_or(op.invoke).time;
+        let (first_ns, last_ns) = self.tried_ns.unwrap_or((u64::MAX, 0));
+        self.tried_ns = Some((first_ns.min(op.invoke.time), last_ns.max(end_ns)));
+        if op.kind() == EventKind::Ok {
+            self.writes_ns.add(end_ns);
+            self.last_acknowledged_ns = self.last_acknowledged_ns.max(Some(end_ns));
         }
     }
 
@@ -100,6 +112,10 @@ impl Intake for Observed<'_> {
                 nodes.join(", ")
             ));
         }
+        if let Some(lasted_ns) = self.standstill_ns() {
+            let phrase = format!("no write succeeded in the last {} s", lasted_ns / 1_000_000_000);
+            finding = finding.with(STANDSTILLS, [phrase]);
+        }
         finding.summary = parts.join("; ");
         finding.with("restarts", restarts).with(CAVEATS, caveats)
     }
@@ -115,10 +131,26 @@ struct Writes {
 }
 
 impl Observed<'_> {
+    /// For how long no write had succeeded in the end; `None` unless that lasted well beyond the faults.
+    fn standstill_ns(&self) -> Option<u64> {
+        let (first_ns, mut end_ns) = self.tried_ns?;
+        for event in &self.events {
+            match RunEvent::of(event) {
+                Some(RunEvent::FinalWrite { error: None, .. }) => return None,
+                Some(RunEvent::FinalWrite { .. }) => end_ns = end_ns.max(event.time),
+                _ => {}
+            }
+        }
+        let since_ns = self.last_acknowledged_ns.unwrap_or(first_ns);
+        let healed_ns = Timeline::of(&self.events).faults.iter().map(|fault| fault.to_ns).max().unwrap_or(0);
+        (end_ns.saturating_sub(since_ns.max(healed_ns)) >= STANDSTILL_NS_MIN).then(|| end_ns - since_ns)
+    }
+
     /// `None` if the load has no writes, or has not ended.
     fn writes(&mut self) -> Option<Writes> {
         let Timeline { phases, faults, .. } = Timeline::of(&self.events);
-        let (from_ns, to_ns) = load(&phases).filter(|_| self.has_writes)?;
+        self.tried_ns?;
+        let (from_ns, to_ns) = load(&phases)?;
         let writes_ns = std::mem::take(&mut self.writes_ns).ranked();
         let before = |time_ns: u64| writes_ns.below(time_ns.min(to_ns));
         let (mut during, mut counted_ns) = (0, 0);

@@ -1,25 +1,40 @@
 //! The finding about the healed system: how long its replicas took to catch up, and whether it accepts writes.
 
 use ordeal_core::internal::finding_names;
+use ordeal_core::internal::rules::STANDSTILLS;
 use ordeal_core::{Finding, History, RunEvent, Verdict};
 
 /// `None` if the run recorded neither. What the replicas still lack is for the workload's checkers to judge.
-pub(crate) fn finding(history: &History) -> Option<Finding> {
-    let (mut verdict, mut parts) = (Verdict::Valid, Vec::new());
+/// `others`: the findings so far.
+pub(crate) fn finding(history: &History, others: &[Finding]) -> Option<Finding> {
+    let mut finding = Finding::new(finding_names::END_STATE, Verdict::Valid, "");
+    let mut parts = Vec::new();
     let seconds = |ms: u64| format!("{:.1} s", ms as f64 / 1e3);
     for event in history.events.iter().filter_map(RunEvent::of) {
         parts.push(match event {
-            RunEvent::Settled { after_ms, rounds: 2.., outstanding: 0 } => format!("replicas caught up within {}", seconds(after_ms)),
-            RunEvent::Settled { after_ms, rounds: 2.., .. } => format!("waited {} for reads to catch up (a manifest's `settle-ms` adds time)", seconds(after_ms)),
+            RunEvent::Settled { after_ms, rounds: 2.., outstanding: 0 } => {
+                format!("replicas caught up within {}", seconds(after_ms))
+            }
+            RunEvent::Settled { after_ms, rounds: 2.., .. } => format!(
+                "waited {} for reads to catch up (a manifest's `settle-ms` adds time)",
+                seconds(after_ms)
+            ),
             RunEvent::FinalWrite { error: None, .. } => "the healed system accepts writes".to_owned(),
             RunEvent::FinalWrite { operation, after_ms, error: Some(error) } => {
                 // Like a node that does not come back: the system may be waiting for an operator.
-                verdict = Verdict::Unknown;
-                let limit = seconds(after_ms);
-                format!("the healed system accepted no write within {limit} (`--ready-timeout`); {operation}: {error}")
+                finding.verdict = Verdict::Unknown;
+                let standstill = format!("the healed system accepted no write within {}", seconds(after_ms));
+                if !others.iter().any(says_since_when_writes_fail) {
+                    finding = finding.with(STANDSTILLS, [standstill.as_str()]);
+                }
+                format!("{standstill} (`--ready-timeout`); {operation}: {error}")
             }
             _ => continue,
         });
     }
-    (!parts.is_empty()).then(|| Finding::new(finding_names::END_STATE, verdict, parts.join("; ")))
+    (!parts.is_empty()).then(|| Finding { summary: parts.join("; "), ..finding })
+}
+
+fn says_since_when_writes_fail(finding: &Finding) -> bool {
+    finding.checker == finding_names::COVERAGE && finding.measurements.contains_key(STANDSTILLS)
 }

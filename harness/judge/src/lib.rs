@@ -30,6 +30,8 @@ mod session;
 mod speed;
 mod stalls;
 mod surplus;
+#[cfg(test)]
+mod tests;
 mod timing;
 
 pub use assertions::assertion_coverage;
@@ -41,7 +43,8 @@ pub use follow::Following;
 pub use history::{HistoryJudged, add_cited, judge_history};
 pub use maelstrom::has_misaddressed_messages;
 pub use panics::{DAMAGE, DAMAGE_HANDLED};
-pub use run::{COMPLETE, OPTIONS, RunJudged, STOPPED_AT, anomalies_so_far, judge_run, usual_limits};
+pub use rules::COMPLETE;
+pub use run::{OPTIONS, RunJudged, STOPPED_AT, anomalies_so_far, judge_run, usual_limits};
 pub use speed::suspected;
 pub use stalls::STALLS;
 pub use timing::is_time_bound;

@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use ordeal_campaign::suite::{excerpt, names_a_test};
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Finding, History, Plan, Verdict};
 use ordeal_os::{beneath, secrets};
 use ordeal_report::LogLine;
@@ -18,6 +19,14 @@ const FAILURES_MAX: usize = 100;
 /// A report shows this many of the first lines, and as many of the last.
 const LINES_MAX: usize = 200;
 const LINE_CHARS_MAX: usize = 1_000;
+
+const SUCCEEDS: Rule = Rule {
+    sentence: "The load command succeeds",
+    anomalies: &[Plan::LOAD],
+    cause: "it has found a wrong result, or does not retry a request during a fault",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(Plan::LOAD, &[SUCCEEDS]);
 
 /// Completes the finding of the load, and returns the lines that a report shows. Runs without recorded times have none.
 pub(crate) fn explain(dir: &RunDir, history: &History, findings: &mut [Finding]) -> Option<Vec<LogLine>> {

@@ -9,7 +9,9 @@ use ordeal_runner::RunDir;
 
 use crate::records::record;
 
-const NAME: &str = "maelstrom";
+pub(crate) const NAME: &str = "maelstrom";
+/// The finding about a message to an unknown node.
+pub(crate) const NODE_NAMES: &str = "node-names";
 /// The record in a node's folder: one field per line.
 const FILE: &str = "maelstrom.txt";
 
@@ -26,7 +28,7 @@ fn fields(dir: &RunDir, plan: &Plan, name: &str) -> Vec<(String, String)> {
 /// The finding about a message to an unknown node, if there was one. Its sender expects another cluster than this one.
 pub(crate) fn misaddressed(dir: &RunDir, plan: &Plan) -> Option<Finding> {
     let (node, what) = fields(dir, plan, "dropped").into_iter().next()?;
-    Some(Finding::new("node-names", Verdict::Unknown, format!("{node} sent {what}")))
+    Some(Finding::new(NODE_NAMES, Verdict::Unknown, format!("{node} sent {what}")))
 }
 
 /// Whether a Maelstrom node of this run sent a message to an unknown node, which can explain any failure.

@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 
 use ordeal_campaign::internal::Impact;
 use ordeal_checkers::format::{count, cut};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::{Damage, Settings, TypedPlan, finding_names};
 use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Phase, Promise, Timeline, Verdict};
 use ordeal_runner::{LogTimes, RunDir};
@@ -15,6 +16,14 @@ use crate::node_logs::{self, LOG_BYTES, Life};
 const CAUSES_MAX: usize = 100;
 /// The most characters of an exception in a headline.
 const SHOWN: usize = 100;
+
+const NO_PANIC: Rule = Rule {
+    sentence: "No node logs a panic of Rust, Go or C",
+    anomalies: &["panic"],
+    cause: "an error is not handled, or the code meets a state that it rules out",
+    evidence: "node(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(finding_names::LOGS, &[NO_PANIC]);
 
 /// The promise about damaged files, which every workload accepts.
 pub const DAMAGE: Promise = Promise {
@@ -67,7 +76,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &TypedPlan, history: &History) -> Find
         finding.verdict = Verdict::Invalid;
         finding.summary = format!("{} in the nodes' logs", count(finding.anomalies.len(), "panic"));
     }
-    finding
+    finding.tested(&NO_PANIC, plan.all_nodes())
 }
 
 /// The time of a run that is still going on. The newest lines of its logs have none of their own yet.

@@ -11,6 +11,7 @@ mod tests;
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::{cut, listed};
 use ordeal_checkers::internal::keyless_anomaly;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::{Damage, Settings, TimeBound, TypedPlan, finding_names};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
@@ -30,6 +31,14 @@ pub const RECOVERY: &str = finding_names::RECOVERY;
 pub const STUCK: &str = "stuck";
 /// The most characters of an exception in a message.
 const SHOWN: usize = 200;
+
+const RECOVERS: Rule = Rule {
+    sentence: "Every node works again when the faults are healed",
+    anomalies: &["unusable-node", "unusable-system"],
+    cause: "an error ends a thread or a retry loop, or a node cannot load its files",
+    evidence: "fault(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(RECOVERY, &[RECOVERS]);
 
 /// [`Recovery`], with what the plan and the nodes' logs add to the history.
 pub(crate) struct Recovered<'a> {
@@ -95,7 +104,10 @@ impl Intake for Observed<'_> {
 
     fn finish(self: Box<Self>) -> Finding {
         let Observed { run, readiness, events, service } = *self;
-        let mut finding = readiness.finish();
+        let mut finding = match Timeline::of(&events).faults.iter().filter(|fault| fault.proved).count() {
+            0 => readiness.finish().not_tested(&RECOVERS, "no fault took effect; `--faults` chooses some"),
+            faults => readiness.finish().tested(&RECOVERS, faults),
+        };
         let mut symptoms = service.symptoms(&run.plan, &events);
         let is_interrupted =
             events.iter().any(|event| HarnessEvent::of(event) == Some(HarnessEvent::Interrupted));

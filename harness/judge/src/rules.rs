@@ -1,14 +1,42 @@
 //! Notes in each finding how its rules have fared.
 
+use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::{CheckerRules, rule_results};
 use ordeal_core::{Finding, History, Judgement, Plan};
-use ordeal_report::internal::{RULE_RESULTS, note_exchanges};
+use ordeal_report::internal::{RULE_RESULTS, SESSION, note_exchanges};
 use ordeal_workloads::internal::{find_pattern, has_pattern};
 
 use crate::evidence::request;
+use crate::{
+    assertions, availability, client_exits, load_output, maelstrom, panics, recovery, speed, stalls, surplus,
+};
+
+/// The finding about a run that did not reach its end.
+pub const COMPLETE: &str = "complete";
+/// The finding about a service that may have failed only under Ordeal.
+pub(crate) const SERVICES: &str = "services";
 
 /// The rules of the findings that any run can have. Each stands beside its checker.
-pub static RULES: &[CheckerRules] = &[];
+pub static RULES: &[CheckerRules] = &[
+    panics::RULES,
+    recovery::RULES,
+    availability::RULES,
+    assertions::RULES,
+    load_output::RULES,
+    // These describe the run, or say why it is undecided.
+    CheckerRules::new(finding_names::COVERAGE, &[]),
+    CheckerRules::new(finding_names::END_STATE, &[]),
+    CheckerRules::new(finding_names::OBLIGATIONS, &[]),
+    CheckerRules::new(COMPLETE, &[]),
+    CheckerRules::new(SERVICES, &[]),
+    CheckerRules::new(SESSION, &[]),
+    CheckerRules::new(client_exits::NAME, &[]),
+    CheckerRules::new(maelstrom::NAME, &[]),
+    CheckerRules::new(maelstrom::NODE_NAMES, &[]),
+    CheckerRules::new(speed::SPEED, &[]),
+    CheckerRules::new(stalls::STALLS, &[]),
+    CheckerRules::new(surplus::NAME, &[]),
+];
 
 /// The rules of the findings with this name; `None` for a check of the user.
 pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {
@@ -44,6 +72,9 @@ fn note_requests(judgement: &mut Judgement, history: &History, workload: Option<
 }
 
 fn note(finding: &mut Finding, rules: Option<&CheckerRules>) {
-    let results = serde_json::json!(rule_results(finding, rules));
-    finding.measurements.insert(RULE_RESULTS.to_owned(), results);
+    let results = match rules {
+        Some(rules) if rules.checker == assertions::RULES.checker => assertions::results(finding),
+        _ => rule_results(finding, rules),
+    };
+    finding.measurements.insert(RULE_RESULTS.to_owned(), serde_json::json!(results));
 }

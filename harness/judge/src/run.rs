@@ -22,17 +22,13 @@ use crate::history::{HistoryJudged, add_cited, judge_with};
 use crate::maelstrom::{self, Messages};
 use crate::obligations::{self, Obligations};
 use crate::recovery::{RECOVERY, Recovered};
-use crate::rules::note_rules_of_run;
+use crate::rules::{COMPLETE, SERVICES, note_rules_of_run};
 use crate::{
     assertions, caveats, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus,
 };
 
-/// The finding about a run that did not reach its end.
-pub const COMPLETE: &str = "complete";
-/// Its measurement that names the anomaly at which the load ended.
+/// The measurement of [`COMPLETE`] that names the anomaly at which the load ended.
 pub const STOPPED_AT: &str = "stopped_at";
-/// The finding about a service that may have failed only under Ordeal.
-const SERVICES: &str = "services";
 /// The format of a run's history.
 pub const OPTIONS: ReadOptions = ReadOptions { format: Some(Format::Ordeal), independent: false };
 
@@ -94,7 +90,8 @@ pub(crate) fn conclude(
         findings.retain(|finding| finding.checker != RECOVERY || finding.verdict != Verdict::Valid);
     }
     findings.extend(end);
-    findings.extend(end_state::finding(&file.history));
+    let end_state = end_state::finding(&file.history, &findings);
+    findings.extend(end_state);
     if let Some(misaddressed) = maelstrom::misaddressed(dir, &plan) {
         findings.iter_mut().for_each(|finding| downgrade(finding, "the messages to an unknown node"));
         findings.insert(0, misaddressed);

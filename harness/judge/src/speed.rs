@@ -9,7 +9,7 @@ use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
 use crate::timing::{is_about_time, set_aside};
 
 /// The finding about the speed.
-const SPEED: &str = "speed";
+pub(crate) const SPEED: &str = "speed";
 /// Its measurement that names the anomalies about time that were seen.
 const SUSPECTED: &str = "suspected";
 

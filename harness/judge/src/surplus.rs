@@ -8,6 +8,8 @@ use ordeal_runner::RunDir;
 
 use crate::records::record;
 
+/// The finding.
+pub(crate) const NAME: &str = "client-protocol";
 /// The file in a node's folder that quotes such an answer.
 const FILE: &str = "surplus-answer.txt";
 
@@ -19,6 +21,6 @@ pub(crate) fn find(dir: &RunDir, plan: &Plan) -> Option<Finding> {
             "a client of {node} printed more answers than it got requests ({answer}), so answers may be attributed to \
              the wrong operations; print exactly one line for each"
         );
-        Some(Finding::new("client-protocol", Verdict::Unknown, why))
+        Some(Finding::new(NAME, Verdict::Unknown, why))
     })
 }

@@ -4,7 +4,7 @@
 //! replication up to which it goes. Only dumps at the same position must be equal, so a member that lags is never
 //! accused. A client gets this operation only with the promise [`DUMP`].
 
-mod compare;
+pub(crate) mod compare;
 mod dump;
 mod hidden;
 mod holes;

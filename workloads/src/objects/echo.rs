@@ -4,6 +4,7 @@
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::quoted;
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{
     Anomaly, Checker, Finding, Generator, Intake, Op, Operation, Plan, Sequence, Verdict, Workload,
 };
@@ -35,6 +36,15 @@ pub const CALLS: &[Call] = &[Call {
 
 /// The most wrong answers that are reported; further ones are only counted.
 const REPORTED_MAX: usize = 10;
+const CHECKER: &str = "echoes";
+
+const SAME_VALUE: Rule = Rule {
+    sentence: "A response has the value of its request",
+    anomalies: &["wrong-echo"],
+    cause: "responses are matched with the wrong requests, or a buffer is shared",
+    evidence: "response(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(CHECKER, &[SAME_VALUE]);
 
 /// The workload.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,7 +76,7 @@ struct Echoes;
 
 impl Checker for Echoes {
     fn name(&self) -> String {
-        "echoes".to_owned()
+        CHECKER.to_owned()
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
@@ -93,7 +103,8 @@ impl Intake for EchoTally {
         if self.reported.len() < REPORTED_MAX {
             let message =
                 format!("{} with {} instead of {}.", answered(op), quoted(answer), quoted(op.input()));
-            self.reported.push(anomaly("wrong-echo", None, &[op], message));
+            let mark = format!("not {}", quoted(op.input()));
+            self.reported.push(anomaly("wrong-echo", None, &[op], message).marking(mark));
         }
     }
 
@@ -105,9 +116,9 @@ impl Intake for EchoTally {
                 (Verdict::Invalid, format!("{wrong} of {all} responses differ from their inputs"))
             }
         };
-        let mut finding = Finding::new("echoes", verdict, summary).with("answers_wrong", self.wrong);
+        let mut finding = Finding::new(CHECKER, verdict, summary).with("answers_wrong", self.wrong);
         finding.anomalies = self.reported;
-        finding
+        finding.with(COUNTS, json!({ "wrong-echo": self.wrong })).tested(&SAME_VALUE, self.answered)
     }
 }
 

@@ -3,9 +3,10 @@
 //! Promise: a job that was put is delivered again and again, until a client acknowledges it. Unlike in `queue`, a `take`
 //! of unknown outcome therefore excuses no loss.
 
-mod completion;
+pub(crate) mod completion;
 mod drain;
 mod load;
+mod standstill;
 #[cfg(test)]
 mod tests;
 

@@ -3,7 +3,7 @@
 //! Promise: a lease exists for `lease-ms` after an acknowledged grant or renewal was requested, and one that has ended
 //! never exists again. How soon a lease ends after that time is not promised.
 
-mod lifetimes;
+pub(crate) mod lifetimes;
 mod load;
 #[cfg(test)]
 mod tests;

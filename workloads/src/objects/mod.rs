@@ -41,7 +41,7 @@ pub(crate) mod resting;
 pub mod set;
 #[cfg(test)]
 mod tests;
-mod transactions;
+pub(crate) mod transactions;
 pub mod watch;
 pub mod wire;
 pub mod wr;

@@ -4,7 +4,7 @@
 //! stale, unless `reads` promises more. An element that a read has shown stays too, unless `unacknowledged=may-vanish`.
 //! With `loss=latest`, a crash may lose the latest elements.
 
-mod latest;
+pub(crate) mod latest;
 #[cfg(test)]
 mod tests;
 mod vanishing;

@@ -3,7 +3,7 @@
 //! As in Jepsen, only a few keys are in use at a time, and each is replaced after some writes. So transactions
 //! conflict, and reads stay short.
 
-mod durability;
+pub(crate) mod durability;
 
 use ordeal_checkers::{Level, Stats};
 use ordeal_core::{Ask, Checker, Generator, Key, Next, Op, Plan, Promise, Rng};

@@ -6,10 +6,10 @@
 //! Every call says from which revision it expects changes. So a call can be checked without knowing whether it continued
 //! a subscription or opened one, and can be repeated after a failure.
 
-mod deliveries;
+pub(crate) mod deliveries;
 mod delivery;
 mod load;
-mod revisions;
+pub(crate) mod revisions;
 mod tails;
 #[cfg(test)]
 mod tests;

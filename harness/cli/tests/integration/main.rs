@@ -37,6 +37,7 @@ mod record;
 mod recovery;
 mod released;
 mod roles;
+mod rules;
 mod sentences;
 mod sessions;
 mod sharing;

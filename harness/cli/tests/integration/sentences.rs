@@ -12,6 +12,8 @@ use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{JUDGES, MODELS, Options};
 use ordeal_core::{Checker, Finding, History, Judgement, Plan};
 use ordeal_targets::TARGETS;
+use ordeal_workloads::Entry;
+use ordeal_workloads::internal::find_pattern;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -75,6 +77,21 @@ fn every_anomaly_of_a_planted_bug_says_what_is_wrong() {
     assert!(missing.is_empty(), "no example shows these anomalies: {missing:?}");
 }
 
+/// The checkers that a workload has only under other promises.
+fn further_checkers(entry: &Entry, mut plan: Plan) -> Vec<Box<dyn Checker>> {
+    let promises = [("pattern", "false"), ("dump", "true"), ("loss", "latest"), ("reads", "after-write")];
+    let workload = (entry.build)();
+    for (name, value) in promises {
+        if workload.promises().iter().any(|known| known.name == name && (known.check)(value).is_ok()) {
+            plan.promise.insert(name.to_owned(), value.to_owned());
+        }
+    }
+    match find_pattern(entry.name) {
+        Some(pattern) => pattern.use_case.core().checkers(&plan),
+        None => workload.checkers(&plan),
+    }
+}
+
 #[test]
 fn every_example_shows_the_anomaly_it_is_named_after() {
     let mut wrong = Vec::new();
@@ -83,7 +100,8 @@ fn every_example_shows_the_anomaly_it_is_named_after() {
         // A takeover needs a stated lease, and a second price node beside the coordinators.
         let (nodes, target) = if entry.name == "stocks" { (6, "lease-coordination") } else { (2, "memory") };
         let plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
-        let judges = (entry.build)().checkers(&plan);
+        let mut judges = (entry.build)().checkers(&plan);
+        judges.extend(further_checkers(entry, plan));
         for file in files(&folder) {
             let found = found(&judges, &file);
             if !found.contains(&name(&file)) {

@@ -108,6 +108,7 @@ impl Run {
         let workload = (ordeal_workloads::find("register").unwrap().build)();
         let plan = TypedPlan::of(&self.plan);
         let finding = Recovered::new(&dir, &plan, &self.topology, &*workload).check(&history);
+        assert!(finding.anomalies.iter().all(|anomaly| RECOVERS.anomalies.contains(&&*anomaly.name)));
         let mut judgement = Judgement::of(vec![finding]);
         crate::speed::note(&mut judgement, &plan);
         crate::stalls::excuse(&mut judgement, &history);

@@ -4,16 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, names};
 use serde_json::{Value, json};
 
 use super::dump::{Dump, FUNCTION};
+use crate::contrast::contrast;
 use crate::report::{Report, answered, which};
 
 const NAME: &str = "members";
 /// The most entries that an anomaly names, and the most characters of a name or a value.
 const NAMED_MAX: usize = 10;
 const QUOTED_CHARS: usize = 60;
+
+const EQUAL_COPIES: Rule = Rule {
+    sentence: "Members at the same position hold the same data",
+    anomalies: &["divergence"],
+    cause: "a member skips or repeats entries when it recovers or catches up",
+    evidence: "equal member(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[EQUAL_COPIES]);
 
 pub(super) struct Members;
 
@@ -105,6 +115,10 @@ impl Intake for Dumps {
             _ => format!("{} hold equal copies of {}", count(members, "member"), count(entries, "key")),
         };
         let finding = report.finding(NAME, checked, false);
+        let finding = match members {
+            0 => finding.not_tested(&EQUAL_COPIES, "no two members returned a copy at the same position"),
+            _ => finding.tested(&EQUAL_COPIES, members),
+        };
         if left_out.is_empty() { finding } else { finding.with(LEFT_OUT, left_out) }
     }
 }
@@ -124,17 +138,18 @@ fn divergence(dumps: &[Taken]) -> Option<Anomaly> {
     let names: Vec<&String> = odd.dump.differences(&usual.dump).collect();
     let first = *names.first()?;
     let held = |taken: &Taken| match taken.dump.entries.get(first) {
-        Some(value) => cut(&value.to_string(), QUOTED_CHARS).into_owned(),
+        Some(value) => value.to_string(),
         None => "nothing".to_owned(),
     };
+    let [odd_value, usual_value] = contrast(&held(odd), &held(usual), QUOTED_CHARS);
     let quoted: Vec<String> = names.iter().map(|name| cut(name, QUOTED_CHARS).into_owned()).collect();
     let message = format!(
         "{} with {} for {}, but {} with {}, after everything was healed. Both were at position {}, and differ in {}: {}.",
         odd.answered,
-        held(odd),
+        odd_value,
         quoted[0],
         usual.node,
-        held(usual),
+        usual_value,
         odd.dump.position,
         count(names.len(), "key"),
         listed(&quoted, NAMED_MAX, ", ")
@@ -146,5 +161,6 @@ fn divergence(dumps: &[Taken]) -> Option<Anomaly> {
         events: [&usual.events[..], &odd.events].concat(),
         details: json!({ "nodes": [odd.node, usual.node], "position": odd.dump.position }),
     };
-    Some(anomaly.blaming(*odd.events.first()?))
+    let mark = format!("{odd_value} for {}, but {} has {usual_value}", quoted[0], usual.node);
+    Some(anomaly.blaming(*odd.events.first()?).marking(mark))
 }

@@ -6,17 +6,46 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::internal::{Disturbances, Repeat};
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation, Phases};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases};
 
 use super::drain::may_finish;
+use super::standstill::standstill;
 use crate::batch::Batch;
 use crate::objects::end_state::rounds;
 use crate::promises::Repeats;
-use crate::report::{Report, acknowledged, answered, ended_ns, place_at, which};
+use crate::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};
 
 const NAME: &str = "job-completion";
 /// If the final reads were repeated, a queue must have delivered nothing for this long.
 const QUIET_NS: u64 = 5_000_000_000;
+
+const DELIVERED: Rule = Rule {
+    sentence: "A job that was put is delivered",
+    anomalies: &["lost-job"],
+    cause: "a put is acknowledged before it is stored, or a consumer never reconnects",
+    evidence: "stored job(s)",
+};
+const REDELIVERED: Rule = Rule {
+    sentence: "A job is delivered again until it is finished",
+    anomalies: &["job-not-redelivered"],
+    cause: "a job is removed when it is taken, or its timeout is lost in a restart",
+    evidence: "abandoned job(s)",
+};
+const ONLY_PUT: Rule = Rule {
+    sentence: "A job comes from a put that was not refused",
+    anomalies: &["unexpected-job"],
+    cause: "an error is reported as definite although the job was stored",
+    evidence: "delivered job(s)",
+};
+const STAYS_FINISHED: Rule = Rule {
+    sentence: "A finished job returns only if `acks` allows it",
+    anomalies: &["finished-job-delivered"],
+    cause: "an `ack` succeeds before it is stored, or after the job has timed out",
+    evidence: "finished job(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: NAME, always: &[DELIVERED, REDELIVERED, ONLY_PUT], optional: &[STAYS_FINISHED] };
 
 /// The checker. `repeats`: when an acknowledged job may be delivered again.
 pub(super) fn completion_checker(repeats: Repeats) -> impl Checker {
@@ -41,13 +70,16 @@ struct Job<'a> {
     takes: Vec<OpRef<'a>>,
     /// The acknowledgements that finished it or may have.
     acks: Vec<OpRef<'a>>,
+    /// The last put that failed, and the last acknowledgement that claimed to have no effect.
+    refused_put: Option<OpRef<'a>>,
+    refused_ack: Option<OpRef<'a>>,
 }
 
 fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> Finding {
     let mut report = Report::default();
     let mut queues = BTreeMap::<Option<&Key>, Queue<'_>>::new();
-    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
-        if queues.entry(op.key()).or_default().take(op).is_none() {
+    for op in operations {
+        if queues.entry(op.key()).or_default().take(op).is_none() && op.kind() != EventKind::Fail {
             report.undecided(format!("{} cannot be parsed", which(op)));
         }
     }
@@ -82,7 +114,8 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
                         answered(take),
                         acknowledged(ack)
                     );
-                    report.note("finished-job-delivered", take.key(), &[ack, take], message);
+                    let found = anomaly("finished-job-delivered", take.key(), &[ack, take], message);
+                    report.add(found.marking(format!("job {number} was already finished")));
                 }
             }
             job.check_end(number, end, &mut report);
@@ -90,13 +123,28 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
     }
     let taken = jobs().filter(|job| !job.takes.is_empty()).count();
     let again = jobs().filter(|job| job.takes.len() > 1).count();
-    report.finding(NAME, format!("{} taken, {again} more than once", count(taken, "job")), taken == 0)
+    let checked = format!("{} taken, {again} more than once", count(taken, "job"));
+    let mut finding = report
+        .finding(NAME, checked, taken == 0)
+        .tested(&DELIVERED, jobs().filter(|job| job.is_stored()).count())
+        .tested(&REDELIVERED, jobs().filter(|job| job.was_abandoned()).count())
+        .tested(&ONLY_PUT, taken);
+    if repeats != Repeats::AnyTime {
+        finding = finding.tested(&STAYS_FINISHED, jobs().filter(|job| job.is_finished()).count());
+    }
+    match standstill(&phases, operations) {
+        Some(phrase) => finding.with(STANDSTILLS, [phrase]),
+        None => finding,
+    }
 }
 
 impl<'a> Queue<'a> {
     /// Records an operation; `None` if it is malformed.
     fn take(&mut self, op: OpRef<'a>) -> Option<()> {
         match (op.f(), op.output()) {
+            ("put", _) if op.kind() == EventKind::Fail => {
+                self.jobs.entry(op.input().as_i64()?).or_default().refused_put = Some(op);
+            }
             ("put", _) => self.jobs.entry(op.input().as_i64()?).or_default().put = Some(op),
             ("take", Some(job)) if job.is_null() => self.last_empty = Some(op),
             ("take", Some(job)) => {
@@ -105,6 +153,11 @@ impl<'a> Queue<'a> {
             }
             ("ack", _) if op.complete.is_none_or(may_finish) => {
                 self.jobs.entry(op.input().as_i64()?).or_default().acks.push(op);
+            }
+            ("ack", _) => {
+                if let Some(number) = op.input().as_i64() {
+                    self.jobs.entry(number).or_default().refused_ack = Some(op);
+                }
             }
             _ => {}
         }
@@ -122,12 +175,35 @@ impl<'a> Queue<'a> {
 }
 
 impl<'a> Job<'a> {
+    fn is_stored(&self) -> bool {
+        self.put.is_some_and(|put| put.kind() == EventKind::Ok)
+    }
+
+    fn is_finished(&self) -> bool {
+        self.is_stored() && self.acks.iter().any(|ack| ack.kind() == EventKind::Ok)
+    }
+
+    /// Whether it had to come back after its first delivery.
+    fn was_abandoned(&self) -> bool {
+        self.redelivery_ns().is_some() || (!self.takes.is_empty() && self.acks.is_empty())
+    }
+
     fn check_takes(&self, number: i64, report: &mut Report) {
-        if let Some(take) = self.takes.iter().find(|take| self.put.is_none_or(|put| take.ret < put.call)) {
-            let message =
-                format!("{} with job {number}, which had not been put into this queue.", answered(take));
-            report.note("unexpected-job", take.key(), &[take], message);
-        }
+        let Some(&take) = self.takes.iter().find(|take| self.put.is_none_or(|put| take.ret < put.call))
+        else {
+            return;
+        };
+        let refused = self.refused_put.filter(|put| put.call < take.ret);
+        let (why, mark) = match (refused, self.put) {
+            (Some(put), _) => (format!("although its {} was refused", which(put)), "its put was refused"),
+            (None, Some(put)) => (format!("before its {} had begun", which(put)), "it was put only later"),
+            (None, None) => ("which nobody had put into this queue".to_owned(), "nobody had put it here"),
+        };
+        let message = format!("{} with job {number}, {why}.", answered(take));
+        let shown_by = Vec::from_iter(refused.or(self.put).into_iter().chain([take]));
+        report.add(
+            anomaly("unexpected-job", take.key(), &shown_by, message).blaming(take.index()).marking(mark),
+        );
     }
 
     /// The first acknowledgement, and the first delivery after it.
@@ -174,18 +250,24 @@ impl<'a> Job<'a> {
                  `--ready-timeout` add time"
             ));
         };
-        let (name, fate) = match self.takes.is_empty() {
-            true => {
-                ("lost-job", format!("{} for job {number}, which was never delivered", acknowledged(last)))
-            }
-            false => {
-                let taken = Asked::of(last).client_did(format!("took job {number}"));
-                (
-                    "job-not-redelivered",
-                    format!("{taken} and did not finish it, but it was never delivered again"),
-                )
-            }
-        };
-        report.note(name, last.key(), &[last, end], format!("{fate}. {} had no more jobs.", place_at(end)));
+        report.add(self.loss(number, last, end).blaming(end.index()));
+    }
+
+    /// The anomaly of an unfinished job that `last` has put or taken, and that is gone at the `end`.
+    fn loss(&self, number: i64, last: OpRef<'a>, end: OpRef<'a>) -> Anomaly {
+        let is_empty = format!("{} had no more jobs.", place_at(end));
+        if self.takes.is_empty() {
+            let message =
+                format!("{} for job {number}, which was never delivered. {is_empty}", acknowledged(last));
+            let found = anomaly("lost-job", last.key(), &[last, end], message);
+            return found.marking(format!("job {number} was never delivered"));
+        }
+        let taken = Asked::of(last).client_did(format!("took job {number}"));
+        let refused = self.refused_ack.filter(|ack| last.ret < ack.ret);
+        let unfinished = if refused.is_some() { "its `ack` was refused" } else { "did not finish it" };
+        let message = format!("{taken} and {unfinished}, but it was never delivered again. {is_empty}");
+        let shown_by = Vec::from_iter([last].into_iter().chain(refused).chain([end]));
+        let found = anomaly("job-not-redelivered", last.key(), &shown_by, message);
+        found.marking(format!("the unfinished job {number} never came back"))
     }
 }

@@ -1,17 +1,26 @@
-use ordeal_core::{Event, Verdict};
+use ordeal_core::internal::rules::STANDSTILLS;
+use ordeal_core::{Event, Finding, History, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{CheckResult, VALID, found, verdict_of};
+use crate::by_hand::{CheckResult, VALID, checked, found, marks, outcomes, verdict_of};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
-/// The verdict on these operations, between a job that is finished at once and a final read of the empty queue.
-fn verdict(operations: &Value, repeats: Repeats, others: Vec<Event>) -> CheckResult {
+/// These operations, between a job that is finished at once and a final read of the empty queue.
+fn history(operations: &Value, others: Vec<Event>) -> History {
     let mut all =
         vec![json!([1, 2, "put", 1, 1]), json!([3, 4, "take", null, 1]), json!([5, 6, "ack", 1, true])];
     all.extend(operations.as_array().unwrap().iter().cloned());
     all.push(json!([FINAL_MS + 8, FINAL_MS + 9, "take", null, null]));
-    verdict_of(&completion_checker(repeats), &script(&all.into(), others))
+    script(&all.into(), others)
+}
+
+fn verdict(operations: &Value, repeats: Repeats, others: Vec<Event>) -> CheckResult {
+    verdict_of(&completion_checker(repeats), &history(operations, others))
+}
+
+fn finding(operations: &Value) -> Finding {
+    checked(&completion_checker(Repeats::Never), &history(operations, settled()))
 }
 
 #[test]
@@ -51,4 +60,39 @@ fn a_job_is_not_lost_while_its_queue_may_still_deliver() {
         let operations = json!([put, [at_ms, at_ms + 1, "take", null, 1]]);
         assert_eq!(verdict(&operations, Repeats::AnyTime, settled()).0, Verdict::Unknown, "{at_ms}");
     }
+}
+
+#[test]
+fn a_refused_request_that_took_effect_is_cited() {
+    let take = json!([12, 13, "take", null, 2]);
+    let stored = finding(&json!([[10, 11, "put", 2, "fail"], take, [14, 15, "ack", 2, true]]));
+    assert_eq!(marks(&stored), ["its put was refused"]);
+    assert_eq!(stored.anomalies[0].events, [7, 8, 9, 10]);
+    let invented = finding(&json!([take, [14, 15, "ack", 2, true]]));
+    assert_eq!(marks(&invented), ["nobody had put it here"]);
+    let removed = finding(&json!([[10, 11, "put", 2, 2], take, [14, 15, "ack", 2, false]]));
+    assert!(removed.anomalies[0].message.contains("its `ack` was refused"), "{removed:?}");
+    assert_eq!(removed.anomalies[0].events[..4], [9, 10, 11, 12]);
+}
+
+#[test]
+fn only_an_abandoned_job_tests_redelivery() {
+    let rules = &completion::RULES;
+    let at_once = ["1 stored job", "not tested", "1 delivered job", "1 finished job"];
+    assert_eq!(outcomes(&finding(&json!([])), rules), at_once);
+    let take = |ms: u64| json!([ms, ms + 1, "take", null, 2]);
+    let twice = json!([[10, 11, "put", 2, 2], take(12), take(14), [16, 17, "ack", 2, true]]);
+    assert_eq!(outcomes(&finding(&twice), rules)[1], "1 abandoned job");
+}
+
+#[test]
+fn a_standstill_is_told_from_lost_jobs() {
+    let standstill = |operations: Value| finding(&operations).measurements.remove(STANDSTILLS);
+    let put = |job: u64| json!([10 * job, 10 * job + 1, "put", job, job]);
+    let phrase = "nothing was delivered in the last 40 s, while 3 jobs waited";
+    assert_eq!(standstill(json!([put(2), put(3), put(4)])), Some(json!([phrase])));
+    assert_eq!(standstill(json!([])), None);
+    assert_eq!(standstill(json!([put(2)])), None, "the last job is lost");
+    let later = json!([put(2), put(3), put(4), put(5), [60, 61, "take", null, 5], [62, 63, "ack", 5, true]]);
+    assert_eq!(standstill(later), None, "a later job is delivered");
 }

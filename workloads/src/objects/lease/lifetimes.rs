@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
 use crate::batch::Batch;
@@ -14,6 +15,26 @@ use crate::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at,
 const NAME: &str = "lifetimes";
 /// How much of its time a lease must last. The rest allows for coarse timers.
 const PROMISED_PERCENT: u64 = 90;
+
+const LASTS: Rule = Rule {
+    sentence: "A lease lasts for the time that was requested",
+    anomalies: &["expired-early"],
+    cause: "a renewal is not replicated, or a new leader counts from an older time",
+    evidence: "observed lease(s)",
+};
+const STAYS_ENDED: Rule = Rule {
+    sentence: "A lease that has ended stays ended",
+    anomalies: &["revived-lease"],
+    cause: "an expiry is shown before it is stored, or a renewal creates the lease",
+    evidence: "request(s) after an expiry",
+};
+const ONLY_GRANTED: Rule = Rule {
+    sentence: "A lease comes from a grant that was not refused",
+    anomalies: &["unexpected-lease"],
+    cause: "an error is reported as definite although the lease was granted",
+    evidence: "existing lease(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[LASTS, STAYS_ENDED, ONLY_GRANTED]);
 
 pub(super) const LIFETIMES: Batch = Batch::new(NAME, check);
 
@@ -24,6 +45,7 @@ type OpRef<'a> = &'a Operation<'a>;
 struct Lease<'a> {
     /// Its grant, unless that failed.
     grant: Option<OpRef<'a>>,
+    refused_grant: Option<OpRef<'a>>,
     /// The renewals and observations that found it.
     found: Vec<OpRef<'a>>,
     /// Those that did not.
@@ -33,9 +55,10 @@ struct Lease<'a> {
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
     let mut leases = BTreeMap::<Option<&Key>, Lease<'_>>::new();
-    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
+    for op in operations {
         let lease = leases.entry(op.key()).or_default();
         match (op.f(), op.output().map(|answer| answer.as_bool())) {
+            ("grant", _) if op.kind() == EventKind::Fail => lease.refused_grant = Some(op),
             ("grant", _) => lease.grant = Some(op),
             (_, Some(Some(true))) => lease.found.push(op),
             (_, Some(Some(false))) => lease.gone.push(op),
@@ -46,11 +69,16 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut clocks = Clocks::of(history);
     let mut found = 0;
     let mut ended = 0;
+    let mut observed = 0;
+    let mut asked_after_end = 0;
     for lease in leases.values() {
         lease.check_origin(&mut report);
         found += usize::from(!lease.found.is_empty());
-        if let Some((grant, end)) = lease.end() {
+        let end = lease.end();
+        observed += usize::from(end.is_some() || (lease.grant.is_some() && !lease.found.is_empty()));
+        if let Some((grant, end)) = end {
             ended += 1;
+            asked_after_end += lease.found.iter().chain(&lease.gone).filter(|op| end.ret < op.call).count();
             lease.check_duration(grant, end, &mut clocks, &mut report);
             lease.check_finality(grant, end, &mut clocks, &mut report);
         }
@@ -59,7 +87,11 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     if clocks.excused > 0 {
         checked += &format!("; {} excused by a wrong clock", count(clocks.excused, "violation"));
     }
-    report.finding(NAME, checked, found == 0)
+    report
+        .finding(NAME, checked, found == 0)
+        .tested(&LASTS, observed)
+        .tested(&STAYS_ENDED, asked_after_end)
+        .tested(&ONLY_GRANTED, found)
 }
 
 /// When the clock of any node was wrong.
@@ -93,10 +125,20 @@ impl<'a> Lease<'a> {
     }
 
     fn check_origin(&self, report: &mut Report) {
-        if let Some(op) = self.found.iter().find(|op| self.grant.is_none_or(|grant| op.ret < grant.call)) {
-            let message = format!("{} that the lease exists, but it had not been granted.", answered(op));
-            report.note("unexpected-lease", op.key(), &[op], message);
-        }
+        let Some(&op) = self.found.iter().find(|op| self.grant.is_none_or(|grant| op.ret < grant.call))
+        else {
+            return;
+        };
+        let refused = self.refused_grant.filter(|grant| grant.call < op.ret);
+        let why = match (refused, self.grant) {
+            (Some(_), _) => "its grant was refused",
+            (None, Some(_)) => "its grant began only later",
+            (None, None) => "nobody had asked for it",
+        };
+        let message = format!("{} that the lease exists, but {why}.", answered(op));
+        let shown_by = Vec::from_iter(refused.or(self.grant).into_iter().chain([op]));
+        report
+            .add(anomaly("unexpected-lease", op.key(), &shown_by, message).blaming(op.index()).marking(why));
     }
 
     /// A renewal that overlaps the end counts too: it either came first, or found a lease that had ended.
@@ -117,7 +159,8 @@ impl<'a> Lease<'a> {
                 seconds(lasted_ns),
                 acknowledged(last)
             );
-            report.add(anomaly("expired-early", end.key(), &[last, end], message).blaming(end.index()));
+            let found = anomaly("expired-early", end.key(), &[last, end], message).blaming(end.index());
+            report.add(found.marking(format!("gone after {} of {lease_ms} ms", lasted_ns / 1_000_000)));
         }
     }
 
@@ -127,7 +170,8 @@ impl<'a> Lease<'a> {
         {
             let message =
                 format!("{} that the lease exists, but {} had found it gone.", answered(op), place_at(end));
-            report.note("revived-lease", op.key(), &[end, op], message);
+            report
+                .add(anomaly("revived-lease", op.key(), &[end, op], message).marking("it had already ended"));
         }
     }
 }

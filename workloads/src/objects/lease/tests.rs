@@ -2,7 +2,7 @@ use ordeal_core::Event;
 use serde_json::json;
 
 use super::*;
-use crate::by_hand::{self, CheckResult, VALID, found, verdict_of};
+use crate::by_hand::{self, CheckResult, VALID, checked, found, marks, outcomes, verdict_of};
 use crate::objects::tests::script::script;
 
 /// The verdict on a lease of 1 s that is granted at once and renewed at 0.5 s, and on these operations.
@@ -75,4 +75,13 @@ fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
 fn a_wrong_clock_may_bring_a_lease_back() {
     let back = json!([[1600, 1601, "observe", null, false], [3000, 3001, "observe", null, true]]);
     assert_eq!(after_renewal(&back, fault("clock-step", 2000)), VALID);
+}
+
+#[test]
+fn a_refused_grant_that_took_effect_is_cited() {
+    let operations = json!([[1, 2, "grant", 1000, "fail"], [3, 4, "observe", null, true]]);
+    let finding = checked(&LIFETIMES, &script(&operations, Vec::new()));
+    assert_eq!(marks(&finding), ["its grant was refused"]);
+    assert_eq!(finding.anomalies[0].events, [0, 1, 2, 3]);
+    assert_eq!(outcomes(&finding, &lifetimes::RULES), ["not tested", "not tested", "broken × 1"]);
 }

@@ -1,25 +1,55 @@
 //! The promise `loss=latest`: a crash may lose acknowledged elements, but only the latest, over all sets.
 //!
-//! An element that the final reads lack was lost by a crash after it was last seen. If there was none, that is a
-//! `lost-element`. Otherwise nothing may have survived that was added after it and acknowledged before that crash
-//! (`lost-earlier-element`). With `reads=after-write` or `linearizable`, a read may only miss an acknowledged element
-//! after a crash (`stale-element`).
+//! An element that the final reads lack must have been lost by a crash after it was last seen. Nothing may then have
+//! survived that was added after it and acknowledged before that crash.
 
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
 use ordeal_checkers::internal::SetReads;
-use ordeal_core::{Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
+use serde_json::Value;
 
 use crate::batch::Batch;
-use crate::report::{Report, answered, which, with_input};
+use crate::report::{Report, anomaly, answered, which, with_input};
 
 const NAME: &str = "only-latest-lost";
+
+const KEPT: Rule = Rule {
+    sentence: "An acknowledged element is lost only in a crash",
+    anomalies: &["lost-element"],
+    cause: "concurrent additions overwrite each other, or a compaction drops one",
+    evidence: "acknowledged element(s)",
+};
+const ONLY_LATEST: Rule = Rule {
+    sentence: "A crash loses only the latest elements",
+    anomalies: &["lost-earlier-element"],
+    cause: "files reach the disk out of order, or recovery skips a damaged record",
+    evidence: "element(s) before a crash",
+};
+const ONLY_ADDED: Rule = Rule {
+    sentence: "An element comes from an addition that was not refused",
+    anomalies: &["unexpected-element"],
+    cause: "an error is reported as definite although the element was added",
+    evidence: "read(s)",
+};
+const FRESH: Rule = Rule {
+    sentence: "A read sees what was acknowledged since the last crash",
+    anomalies: &["stale-element"],
+    cause: "a read is served from a cache or a replica that lags",
+    evidence: "read(s) during the load",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules { checker: NAME, always: &[KEPT, ONLY_LATEST, ONLY_ADDED], optional: &[FRESH] };
 
 pub(super) fn checker(reads: SetReads) -> Box<dyn Checker> {
     Box::new(Batch::new(NAME, move |history: &History, all: &[Operation<'_>]| check(history, all, reads)))
 }
+
+/// The additions that failed, by set and element.
+type Refused<'a> = HashMap<(Option<&'a Key>, &'a Value), &'a Operation<'a>>;
 
 struct Element<'a> {
     add: &'a Operation<'a>,
@@ -46,28 +76,37 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
         adds.map(|add| Element { add, seen_ns: add.invoke.time, survives: false }).collect();
     let places: HashMap<_, usize> =
         elements.iter().enumerate().map(|(at, it)| ((it.add.key(), it.add.input().as_i64()), at)).collect();
+    let refused = operations.iter().filter(|op| op.f() == "add" && op.kind() == EventKind::Fail);
+    let refused: Refused<'_> = refused.map(|add| ((add.key(), add.input()), add)).collect();
     for read in reads() {
         let is_last = finals.get(&read.key()).is_some_and(|last| last.index() == read.index());
+        let mut first_unexpected = None;
         for value in read.output().and_then(|all| all.as_array()).into_iter().flatten() {
             let element = places.get(&(read.key(), value.as_i64())).map(|at| &mut elements[*at]);
             let Some(element) = element.filter(|element| element.add.call < read.ret) else {
-                let message = format!("{} with {value}, which nobody had added by then.", answered(read));
-                report.note("unexpected-element", read.key(), &[read], message);
-                break;
+                first_unexpected.get_or_insert(value);
+                continue;
             };
             element.seen_ns = element.seen_ns.max(read.invoke.time);
             element.survives |= is_last;
         }
+        if let Some(value) = first_unexpected {
+            report.add(unexpected(read, value, &refused));
+        }
     }
     let crashes = crashes_ns(history);
     let survivors = Survivors::of(&elements);
-    let (mut acknowledged, mut lost) = (0, 0);
+    let mut acknowledged = 0;
+    let mut before_crash = 0;
+    let mut lost = 0;
     for element in &elements {
         let (add, key) = (element.add, element.add.key());
         let (Some(acknowledged_ns), Some(&read)) = (element.acknowledged_ns(), finals.get(&key)) else {
             continue;
         };
         acknowledged += 1;
+        before_crash +=
+            usize::from(crashes.iter().any(|ns| (add.invoke.time..read.invoke.time).contains(ns)));
         if element.survives {
             continue;
         }
@@ -78,7 +117,8 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
         match (crash_ns, survivors.first_after(acknowledged_ns)) {
             (None, _) => {
                 let message = format!("{}, though no node has crashed since it was last seen.", misses());
-                report.note("lost-element", key, &[add, read], message);
+                let mark = format!("lacks {}, which no crash explains", add.input());
+                report.add(anomaly("lost-element", key, &[add, read], message).marking(mark));
             }
             (Some(crash_ns), Some((later_ns, later))) if later_ns < *crash_ns => {
                 let message = format!(
@@ -86,19 +126,37 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
                     misses(),
                     with_input(later)
                 );
-                report.note("lost-earlier-element", key, &[add, later, read], message);
+                let mark = format!("lacks {}, though the later {} survived", add.input(), later.input());
+                report.add(anomaly("lost-earlier-element", key, &[add, later, read], message).marking(mark));
             }
             _ => {}
         }
     }
+    let of_load = || reads().filter(|read| !phases.is_final(read.invoke));
     if promised != SetReads::Stale {
-        for read in reads().filter(|read| !phases.is_final(read.invoke)) {
-            note_stale(read, &elements, &crashes, &mut report);
-        }
+        of_load().for_each(|read| note_stale(read, &elements, &crashes, &mut report));
     }
     let checked =
         format!("{} acknowledged, {lost} lost; a crash may lose the latest", count(acknowledged, "element"));
-    report.finding(NAME, checked, acknowledged == lost).with("lost", lost)
+    let mut finding = report.finding(NAME, checked, acknowledged == lost).with("lost", lost);
+    finding = finding.tested(&KEPT, acknowledged).tested(&ONLY_ADDED, reads().count());
+    if promised != SetReads::Stale {
+        finding = finding.tested(&FRESH, of_load().count());
+    }
+    match before_crash {
+        0 => finding.not_tested(&ONLY_LATEST, "no node crashed after an addition; `--faults kill` tests it"),
+        _ => finding.tested(&ONLY_LATEST, before_crash),
+    }
+}
+
+/// The anomaly of a read with an element that no addition explains, except one that was refused.
+fn unexpected<'a>(read: &'a Operation<'a>, value: &'a Value, refused: &Refused<'a>) -> Anomaly {
+    let add = refused.get(&(read.key(), value)).copied().filter(|add| add.call < read.ret);
+    let why = if add.is_some() { "whose addition was refused" } else { "which nobody had added by then" };
+    let message = format!("{} with {value}, {why}.", answered(read));
+    let shown_by = Vec::from_iter(add.into_iter().chain([read]));
+    let found = anomaly("unexpected-element", read.key(), &shown_by, message);
+    found.blaming(read.index()).marking(format!("has {value}, {why}"))
 }
 
 /// Notes an element that a read misses, although it was acknowledged before and no node has crashed since it was added.
@@ -118,7 +176,8 @@ fn note_stale(read: &Operation<'_>, elements: &[Element<'_>], crashes_ns: &[u64]
             with_input(add),
             which(read)
         );
-        report.note("stale-element", read.key(), &[add, read], message);
+        let found = anomaly("stale-element", read.key(), &[add, read], message);
+        report.add(found.marking(format!("lacks {}", add.input())));
     }
 }
 
@@ -160,7 +219,7 @@ mod tests {
     use ordeal_core::{HarnessEvent, Plan};
     use serde_json::{Value, json};
 
-    use crate::by_hand::{Line, anomalies};
+    use crate::by_hand::{Line, anomalies, checked, marks, with_final_reads};
 
     /// 1 and 2 are added before a crash, if there is one at 100 ms, and 3 after it.
     #[track_caller]
@@ -185,6 +244,16 @@ mod tests {
         assert_eq!(found(true, None, &[1, 2, 3, 4]), ["unexpected-element"]);
         let seen_after_crash = Line::new(150, "read", Value::Null, json!([1, 2])).on("s");
         assert_eq!(found(true, Some(seen_after_crash), &[1, 3]), ["lost-element"]);
+    }
+
+    #[test]
+    fn a_refused_element_is_cited_and_does_not_hide_the_others() {
+        let add = |from, element: u64| Line::new(from, "add", json!(element), json!(element));
+        let lines = [add(0, 1).ended("fail"), add(10, 2), Line::new(910, "read", Value::Null, json!([1, 2]))];
+        let history = with_final_reads(&lines.map(|line| line.on("s")), Vec::new());
+        let finding = checked(&*super::checker(super::SetReads::Stale), &history);
+        assert_eq!(marks(&finding), ["has 1, whose addition was refused"]);
+        assert_eq!(finding.anomalies[0].events, [0, 1, 5, 6]);
     }
 
     #[test]

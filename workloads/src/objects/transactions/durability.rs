@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::internal::at_time;
 use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
     RunEvent, Verdict,
@@ -18,10 +19,19 @@ use serde_json::{Value, json};
 use crate::final_reads::on_every_node;
 use crate::read_back::key_in;
 
+const NAME: &str = "durability";
 /// The keys that one final transaction reads.
 const BATCH: usize = 64;
 /// The number of keys that get an anomaly; the rest are only counted.
 const REPORTED: usize = 20;
+
+const DURABLE: Rule = Rule {
+    sentence: "A committed write is there in the end",
+    anomalies: &["lost-write"],
+    cause: "a commit is acknowledged before it is synced or replicated",
+    evidence: "committed write(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules { checker: NAME, always: &[], optional: &[DURABLE] };
 
 struct Write {
     value: u64,
@@ -115,7 +125,7 @@ pub(super) struct Durability {
 
 impl Checker for Durability {
     fn name(&self) -> String {
-        "durability".to_owned()
+        NAME.to_owned()
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
@@ -177,10 +187,9 @@ impl Intake for Check {
                 .with(LEFT_OUT, ["lost writes (`--promise durability=all` looks for them)"]);
         }
         if !self.settled {
-            return finding(
-                Verdict::Valid,
-                "does not apply: the history has no wait for replicas to catch up",
-            );
+            let why = "the history has no wait for replicas to catch up";
+            return finding(Verdict::Valid, &format!("does not apply: {why}"))
+                .not_tested(&DURABLE, &format!("{why}; a whole run has one"));
         }
         let (mut unread, mut lost, mut anomalies) =
             (self.committed.0.keys().cloned().collect::<HashSet<_>>(), HashSet::new(), Vec::new());
@@ -193,6 +202,7 @@ impl Intake for Check {
                 } else if lost.insert(key.clone()) && anomalies.len() < REPORTED {
                     let value = write.value;
                     let when = at_time(write.committed_ns);
+                    let mark = format!("key {key} lacks {value}");
                     let anomaly = Anomaly {
                         name: "lost-write".to_owned(),
                         message: format!(
@@ -202,12 +212,12 @@ impl Intake for Check {
                         events: [write.events, *events].concat(),
                         details: Value::Null,
                     };
-                    anomalies.push(anomaly.blaming(events[0]));
+                    anomalies.push(anomaly.blaming(events[0]).marking(mark));
                 }
             }
         }
         let keys = count(self.committed.0.len(), "key");
-        match (lost.len(), unread.len()) {
+        let judged = match (lost.len(), unread.len()) {
             (0, 0) => {
                 let mut summary = format!("the final reads show the committed writes of {keys}");
                 if !overwritten.is_empty() {
@@ -222,15 +232,17 @@ impl Intake for Check {
             (lost, _) => Finding {
                 anomalies,
                 ..finding(Verdict::Invalid, &format!("{lost} of {keys} lost committed writes"))
+                    .with(COUNTS, json!({ "lost-write": lost }))
             },
-        }
+        };
+        judged.tested(&DURABLE, self.committed.0.values().map(Vec::len).sum())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::by_hand::{Line, with_final_reads};
+    use crate::by_hand::{Line, checked, with_final_reads};
 
     #[test]
     fn only_a_concurrent_append_at_a_weak_level_excuses_a_missing_element() {
@@ -248,7 +260,7 @@ mod tests {
             let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(800_000_000);
             let history = with_final_reads(&[append(0, 1), append(second_ms, 2), read], vec![settled]);
             let checker = Durability { is_promised: true, allows_lost_updates };
-            assert_eq!(checker.check(&history).verdict, expected, "{second_ms} {list}");
+            assert_eq!(checked(&checker, &history).verdict, expected, "{second_ms} {list}");
         }
     }
 }

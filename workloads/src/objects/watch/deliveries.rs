@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::{EventKind, Finding, History, Key, Operation, Phase, Phases};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Phase, Phases};
 
 use super::delivery::{Change, Delivery};
 use super::revisions::revision;
@@ -14,6 +15,59 @@ use crate::objects::end_state::rounds;
 use crate::report::{Report, acknowledged, anomaly, answered, place_at, which};
 
 const NAME: &str = "deliveries";
+
+const NO_GAP: Rule = Rule {
+    sentence: "A subscription skips no change",
+    anomalies: &["missed-change"],
+    cause: "changes between the stored past and the live stream are dropped",
+    evidence: "delivered change(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A subscription delivers each change once",
+    anomalies: &["replayed-change"],
+    cause: "after reconnecting, it resumes from an older revision",
+    evidence: "delivered change(s)",
+};
+const IN_ORDER: Rule = Rule {
+    sentence: "A subscription delivers changes in their order",
+    anomalies: &["reordered-change"],
+    cause: "changes are sent concurrently, or live ones overtake stored ones",
+    evidence: "change(s) after another",
+};
+const FROM_START: Rule = Rule {
+    sentence: "A subscription begins at the requested revision",
+    anomalies: &["premature-change"],
+    cause: "a revision that the node has not reached yet is taken to mean now",
+    evidence: "delivered change(s)",
+};
+const CATCHES_UP: Rule = Rule {
+    sentence: "After the healing, every node delivers the last change",
+    anomalies: &["undelivered-change"],
+    cause: "a subscription stays open although its source has gone",
+    evidence: "final subscription(s)",
+};
+const AGREED: Rule = Rule {
+    sentence: "A revision stands for one change",
+    anomalies: &["conflicting-changes"],
+    cause: "a change is shown before it is committed, and its revision is reused",
+    evidence: "delivered change(s)",
+};
+const APPLIED_ONCE: Rule = Rule {
+    sentence: "A put makes only one change",
+    anomalies: &["duplicate-change"],
+    cause: "a node or a client library retries a put that had taken effect",
+    evidence: "delivered change(s)",
+};
+const ONLY_WRITTEN: Rule = Rule {
+    sentence: "A change comes from a write that was not refused",
+    anomalies: &["unexpected-change"],
+    cause: "an error is reported as definite although the write took effect",
+    evidence: "delivered change(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(
+    NAME,
+    &[NO_GAP, ONCE, IN_ORDER, FROM_START, CATCHES_UP, AGREED, APPLIED_ONCE, ONLY_WRITTEN],
+);
 
 pub(super) const DELIVERIES: Batch = Batch::new(NAME, check);
 
@@ -35,6 +89,8 @@ struct Entry<'a> {
     puts: HashMap<i64, Option<u64>>,
     /// The deletions of unknown outcome that explain no delivered deletion yet.
     unknown_deletions: usize,
+    /// The writes that failed.
+    refused: Vec<OpRef<'a>>,
     watches: Vec<Watch<'a>>,
     /// Each client with the revisions at which its subscription continued after a delivery.
     reached: HashSet<(u64, u64)>,
@@ -43,25 +99,32 @@ struct Entry<'a> {
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let mut report = Report::default();
     let mut entries = BTreeMap::<Option<&Key>, Entry<'_>>::new();
-    for op in operations.iter().filter(|op| op.kind() != EventKind::Fail) {
+    for op in operations {
         entries.entry(op.key()).or_default().take(op, &mut report);
     }
+    let mut is_ordered = true;
     for entry in entries.values_mut() {
         entry.learn_delivered(&mut report);
         for watch in &entry.watches {
-            entry.check_order(watch, &mut report);
+            if let Some(disorder) = entry.first_disorder(watch) {
+                is_ordered = false;
+                report.add(disorder);
+            }
             entry.check_gaps(watch, &mut report);
         }
     }
     let watches = || entries.values().flat_map(|entry| &entry.watches);
+    let mut tails = None;
     if rounds(history).is_some() {
         let phases = Phases::of(history);
         let is_final = |watch: &Watch<'_>| phases.at(watch.op.invoke) >= Some(Phase::Settle);
-        match watches().any(|watch| is_final(watch) && watch.delivery.end() > 0) {
-            true => entries.values().for_each(|entry| entry.check_tails(is_final, &mut report)),
-            false => report.undecided(
+        if watches().any(|watch| is_final(watch) && watch.delivery.end() > 0) {
+            tails =
+                Some(entries.values().map(|entry| entry.check_tails(is_final, &mut report)).sum::<usize>());
+        } else {
+            report.undecided(
                 "no subscription delivered anything after the healing; does the client wait for a change?",
-            ),
+            );
         }
     }
     let delivered: usize = watches().map(|watch| watch.changes().len()).sum();
@@ -71,7 +134,20 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         count(delivered, "change"),
         count(watches().count(), "call")
     );
-    report.finding(NAME, checked, delivered == 0)
+    let mut finding = report.finding(NAME, checked, delivered == 0);
+    for rule in [&NO_GAP, &AGREED, &APPLIED_ONCE, &ONLY_WRITTEN] {
+        finding = finding.tested(rule, delivered);
+    }
+    // The order of a call is checked only up to its first violation.
+    if is_ordered {
+        let successors = watches().map(|watch| watch.changes().len().saturating_sub(1)).sum();
+        finding =
+            finding.tested(&ONCE, delivered).tested(&IN_ORDER, successors).tested(&FROM_START, delivered);
+    }
+    match tails {
+        Some(tails) => finding.tested(&CATCHES_UP, tails),
+        None => finding.not_tested(&CATCHES_UP, "the history has no final reads; a whole run has them"),
+    }
 }
 
 impl Watch<'_> {
@@ -102,6 +178,7 @@ impl<'a> Entry<'a> {
                 }
                 None => report.undecided(format!("{} cannot be parsed", which(op))),
             },
+            ("put" | "delete", None) if op.kind() == EventKind::Fail => self.refused.push(op),
             ("put", _) => self.puts.extend(op.input().as_i64().map(|value| (value, revision(op)))),
             ("delete", None) => self.unknown_deletions += 1,
             _ => {}
@@ -120,7 +197,8 @@ impl<'a> Entry<'a> {
         if known != change.1 {
             let (own, others) = (in_words(change), in_words((change.0, known)));
             let message = format!("{} showed {own}, but {} showed {others}.", which(op), which(other));
-            report.note("conflicting-changes", op.key(), &[other, op], message);
+            let found = anomaly("conflicting-changes", op.key(), &[other, op], message).blaming(op.index());
+            report.add(found.marking(format!("conflicts with {others}")));
         }
         false
     }
@@ -148,37 +226,54 @@ impl<'a> Entry<'a> {
                     self.changes.get(first).map(|known| known.1).into_iter().chain([op]).collect();
                 let message =
                     format!("{}, but the only put of this value has revision {first}.", delivered());
-                report.note("duplicate-change", op.key(), &shown_by, message);
+                let found = anomaly("duplicate-change", op.key(), &shown_by, message).blaming(op.index());
+                report
+                    .add(found.marking(format!("revision {} repeats the put of revision {first}", change.0)));
             }
-            None | Some(None) => {
-                let message = format!("{}, which no write of a client explains.", delivered());
-                report.note("unexpected-change", op.key(), &[op], message);
-            }
+            None | Some(None) => report.add(self.unexplained(change, op)),
         }
     }
 
-    /// Reports the first change of a call that does not come after all before it.
-    fn check_order(&self, watch: &Watch<'_>, report: &mut Report) {
+    /// The anomaly of a delivered change that no write explains, except one that was refused.
+    fn unexplained(&self, change: Change, op: OpRef<'a>) -> Anomaly {
+        let refused =
+            self.refused.iter().rfind(|write| write.call < op.ret && write.input().as_i64() == change.1);
+        let (why, mark) = match refused {
+            Some(write) => (format!("only the refused {} explains", which(write)), "needs a refused write"),
+            None => ("no write of a client explains".to_owned(), "comes from no write"),
+        };
+        let message = format!("{} with {}, which {why}.", answered(op), in_words(change));
+        let shown_by = Vec::from_iter(refused.copied().into_iter().chain([op]));
+        let found = anomaly("unexpected-change", op.key(), &shown_by, message).blaming(op.index());
+        found.marking(format!("revision {} {mark}", change.0))
+    }
+
+    /// The first change of a call that does not come after all before it.
+    fn first_disorder(&self, watch: &Watch<'_>) -> Option<Anomaly> {
         let (Watch { op, from, .. }, changes) = (watch, watch.changes());
         for (place, &change) in changes.iter().enumerate() {
             let previous = place.checked_sub(1).map(|before| changes[before].0);
             let (name, wrong) = match previous {
-                _ if change.0 < *from && !self.reached.contains(&(op.process(), *from)) => (
-                    "premature-change",
-                    format!("before the revision at which the subscription began, {from}"),
-                ),
+                _ if change.0 < *from && !self.reached.contains(&(op.process(), *from)) => {
+                    ("premature-change", format!("although the subscription began at revision {from}"))
+                }
                 _ if change.0 < *from => {
                     ("replayed-change", format!("although the subscription was already at revision {from}"))
                 }
-                Some(previous) if change.0 <= previous => match changes[..place].contains(&change) {
-                    true => ("replayed-change", "for the second time".to_owned()),
-                    false => ("reordered-change", format!("after the change at revision {previous}")),
-                },
+                Some(previous) if change.0 <= previous && changes[..place].contains(&change) => {
+                    ("replayed-change", "for the second time".to_owned())
+                }
+                Some(previous) if change.0 <= previous => {
+                    ("reordered-change", format!("after the change at revision {previous}"))
+                }
                 _ => continue,
             };
             let message = format!("{} with {}, {wrong}.", answered(op), in_words(change));
-            return report.note(name, op.key(), &[op], message);
+            return Some(
+                anomaly(name, op.key(), &[op], message).marking(format!("revision {}, {wrong}", change.0)),
+            );
         }
+        None
     }
 
     /// Reports the first known change that a call has passed over.
@@ -200,19 +295,24 @@ impl<'a> Entry<'a> {
                 which(witness)
             ),
         );
-        report.add(found.blaming(op.index()));
+        report.add(found.blaming(op.index()).marking(format!("lacks revision {revision}")));
     }
 
     /// Reports the nodes that were asked for the last acknowledged change after the healing, and never delivered it.
-    fn check_tails(&self, is_final: impl Fn(&Watch<'_>) -> bool, report: &mut Report) {
+    /// Returns the number of nodes that could be judged.
+    fn check_tails(&self, is_final: impl Fn(&Watch<'_>) -> bool, report: &mut Report) -> usize {
         let newest = self.changes.iter().rfind(|(_, (_, op))| op.f() != "watch");
-        let Some((&revision, &(value, write))) = newest else { return };
+        let Some((&revision, &(value, write))) = newest else { return 0 };
         let mut by_node = BTreeMap::<_, Vec<&Watch<'_>>>::new();
         for watch in self.watches.iter().filter(|watch| is_final(watch)) {
             by_node.entry(watch.op.node()).or_default().push(watch);
         }
-        for watches in by_node.values().filter(|all| all.iter().all(|watch| watch.delivery.end() <= revision))
-        {
+        let mut judged = 0;
+        for watches in by_node.values() {
+            if watches.iter().any(|watch| watch.delivery.end() > revision) {
+                judged += 1;
+                continue;
+            }
             let Some(Watch { op, .. }) = watches.iter().rfind(|watch| watch.from == revision) else {
                 continue;
             };
@@ -222,7 +322,10 @@ impl<'a> Entry<'a> {
                 in_words((revision, value)),
                 acknowledged(write)
             );
-            report.note("undelivered-change", op.key(), &[write, op], message);
+            let found = anomaly("undelivered-change", op.key(), &[write, op], message).blaming(op.index());
+            report.add(found.marking(format!("revision {revision} never came")));
+            judged += 1;
         }
+        judged
     }
 }

@@ -3,13 +3,22 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, acknowledged};
+use crate::report::{Report, acknowledged, anomaly};
 
 const NAME: &str = "revisions";
+
+const GROWING: Rule = Rule {
+    sentence: "A later change gets a higher revision",
+    anomalies: &["revision-went-back"],
+    cause: "the counter is not stored with the change, or a lagging node took over",
+    evidence: "change(s) after another",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[GROWING]);
 
 /// The checker. With `per_key`, only the revisions of one entry can be compared.
 pub(super) fn revisions_checker(per_key: bool) -> impl Checker {
@@ -25,6 +34,7 @@ fn check(_: &History, operations: &[Operation<'_>], per_key: bool) -> Finding {
     let changes: Vec<_> = operations.iter().filter_map(|op| Some((revision(op)?, op))).collect();
     let mut report = Report::default();
     let mut highest = BTreeMap::new();
+    let mut compared = 0;
     let sequence = |op: &Operation<'_>| op.key().filter(|_| per_key).cloned();
     for step in in_real_time(changes.iter().copied(), |(_, op)| op) {
         match step {
@@ -34,16 +44,20 @@ fn check(_: &History, operations: &[Operation<'_>], per_key: bool) -> Finding {
             }
             Step::Begun((revision, op)) => {
                 let Some(&(before, earlier)) = highest.get(&sequence(op)) else { continue };
+                compared += 1;
                 if revision <= before {
                     let message = format!(
                         "{} with revision {revision}, but {} with revision {before}, before it began.",
                         acknowledged(op),
                         acknowledged(earlier)
                     );
-                    report.note("revision-went-back", op.key(), &[earlier, op], message);
+                    let found = anomaly("revision-went-back", op.key(), &[earlier, op], message);
+                    report.add(found.marking(format!("revision {revision} is not above {before}")));
                 }
             }
         }
     }
-    report.finding(NAME, count(changes.len(), "acknowledged change"), changes.is_empty())
+    report
+        .finding(NAME, count(changes.len(), "acknowledged change"), changes.is_empty())
+        .tested(&GROWING, compared)
 }

@@ -2,7 +2,7 @@ use ordeal_core::{Event, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::by_hand::{CheckResult, Line, VALID, found, history, verdict_of};
+use crate::by_hand::{CheckResult, Line, VALID, checked, found, history, marks, outcomes, verdict_of};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
 /// The verdict on a put of 7 at revision 2, a deletion at 4, a put of 8 at 5, and these operations.
@@ -126,4 +126,15 @@ fn a_subscription_that_goes_back_replays_a_change() {
     let watch = |at_ms, from: u64| Line::new(at_ms, "watch", json!(from), json!([[2, 7]])).on("a").by(1);
     let lines = [Line::new(1, "put", json!(7), json!(2)).on("a"), watch(10, 1), watch(20, 3)];
     assert_eq!(verdict_of(&DELIVERIES, &history(&lines, Vec::new())), found("replayed-change"));
+}
+
+#[test]
+fn a_refused_put_that_was_delivered_is_cited() {
+    let operations =
+        json!([[1, 2, "put", 7, "fail"], [3, 4, "put", 8, "fail"], [5, 6, "watch", 1, [[2, 7]]]]);
+    let finding = checked(&DELIVERIES, &script(&operations, Vec::new()));
+    assert_eq!(marks(&finding), ["revision 2 needs a refused write"]);
+    assert_eq!(finding.anomalies[0].events, [0, 1, 4, 5]);
+    let untested = outcomes(&finding, &deliveries::RULES).into_iter().filter(|it| it == "not tested");
+    assert_eq!(untested.count(), 2, "neither an order nor a final read");
 }
