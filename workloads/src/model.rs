@@ -38,7 +38,7 @@ const ALLOWED: Rule = Rule {
     sentence: "In some order, your model allows every result",
     anomalies: &["nonlinearizable"],
     cause: "a read is stale, an update is lost or repeated, or the model is wrong",
-    evidence: "",
+    evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[ALLOWED]);
 

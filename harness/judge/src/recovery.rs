@@ -33,7 +33,7 @@ pub const STUCK: &str = "stuck";
 const SHOWN: usize = 200;
 
 const RECOVERS: Rule = Rule {
-    sentence: "Every node works again when the faults are healed",
+    sentence: "After healing, every node serves requests again",
     anomalies: &["unusable-node", "unusable-system"],
     cause: "an error ends a thread or a retry loop, or a node cannot load its files",
     evidence: "fault(s)",

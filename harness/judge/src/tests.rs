@@ -109,7 +109,7 @@ fn every_anomaly_of_the_judge_breaks_a_rule() {
     for (rule, anomaly) in [
         ("No node logs a panic of Rust, Go or C", "panic"),
         ("The promised share of operations succeeds", "unavailable"),
-        ("Every node works again when the faults are healed", "unusable-system"),
+        ("After healing, every node serves requests again", "unusable-system"),
         ("The assertions in your programs hold", "failed-assertion-has-stock"),
     ] {
         let RuleOutcome::Broken { anomalies, cause, .. } = outcome(&list, rule) else { panic!("{list:#?}") };
@@ -132,7 +132,7 @@ fn a_load_that_fails_breaks_its_rule() {
 
 #[test]
 fn only_a_fault_tests_recovery() {
-    let rule = "Every node works again when the faults are healed";
+    let rule = "After healing, every node serves requests again";
     let calm = Run::new().end(5, 0, None).list();
     assert!(matches!(outcome(&calm, rule), RuleOutcome::NotTested { .. }));
     let disturbed = Run::new().fault(3).end(5, 0, None).list();
