@@ -9,7 +9,7 @@ use ordeal_core::{
     Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, Phase, Plan, RunEvent, Verdict,
 };
 use ordeal_formats::Reader;
-use ordeal_report::internal::RuleList;
+use ordeal_report::internal::{RuleList, rule_results_of};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -96,14 +96,9 @@ fn every_anomaly_of_the_judge_breaks_a_rule() {
     run.plan
         .promise
         .extend([("availability", "total"), ("recovery", "5s")].map(|(a, b)| (a.into(), b.into())));
-    let assertion = Assertion {
-        demand: Demand::Always,
-        message: "has stock".to_owned(),
-        result: Some(false),
-        by: "n1".to_owned(),
-        place: String::new(),
-        details: Value::Null,
-    };
+    let assertion =
+        json!({ "demand": Demand::Always, "message": "has stock", "result": false, "by": "n1", "place": "" });
+    let assertion: Assertion = serde_json::from_value(assertion).unwrap();
     run.events.push(RunEvent::Assertion(assertion).at(S));
     let list = run.list();
     for (rule, anomaly) in [
@@ -125,9 +120,10 @@ fn a_load_that_fails_breaks_its_rule() {
     let mut judgement = Judgement::of(vec![finding]);
     let history = History { events: Vec::new(), truncated: None };
     note_rules_of_run(&mut judgement, &history, &Plan::nothing(Plan::COMMAND, "x"));
-    let list = RuleList::of(&ordeal_report::Judged::of_file(&history, &judgement));
-    assert!(matches!(outcome(&list, "The load command succeeds"), RuleOutcome::Broken { .. }));
-    assert_eq!(list.rules.len(), 1);
+    let results = rule_results_of(&judgement);
+    assert_eq!(results.len(), 1);
+    assert_eq!(results[0].rule, "The load command succeeds");
+    assert!(matches!(results[0].outcome, RuleOutcome::Broken { .. }));
 }
 
 #[test]
