@@ -100,12 +100,12 @@ fn every_example_shows_the_anomaly_it_is_named_after() {
         // A takeover needs a stated lease, and a second price node beside the coordinators.
         let (nodes, target) = if entry.name == "stocks" { (6, "lease-coordination") } else { (2, "memory") };
         let plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
-        let mut judges = (entry.build)().checkers(&plan);
-        judges.extend(further_checkers(entry, plan));
+        let judges = (entry.build)().checkers(&plan);
+        let further = further_checkers(entry, plan);
         for file in files(&folder) {
-            let found = found(&judges, &file);
-            if !found.contains(&name(&file)) {
-                wrong.push(format!("{} shows only {found:?}", file.display()));
+            let usual = found(&judges, &file);
+            if !usual.contains(&name(&file)) && !found(&further, &file).contains(&name(&file)) {
+                wrong.push(format!("{} shows only {usual:?}", file.display()));
             }
         }
     }
