@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::common::{Printed, need_sandbox, ordeal, output, stderr, stdout, words};
 
-const RELEASES: [&str; 4] = ["6a282c0", "b504447", "be676f1", "c5eac34"];
+const RELEASES: [&str; 5] = ["6a282c0", "b504447", "be676f1", "c5eac34", "b601317"];
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
@@ -92,6 +92,22 @@ fn the_campaigns_of_c5eac34_keep_their_results() {
     for (command, code) in
         [("merge search", 0), ("merge crash-test", 1), ("crash-test --again crash-test/failures/1", 1)]
     {
+        Printed::of(ordeal(&words(command)).current_dir(&folder)).exits(code);
+    }
+}
+
+#[test]
+fn the_campaigns_of_b601317_keep_their_results() {
+    need_sandbox();
+    let folder = unpack("b601317");
+    for (command, code) in [
+        ("merge sweep", 0),
+        ("merge repeat", 0),
+        ("merge test", 1),
+        ("check test", 1),
+        ("merge failing-calls", 1),
+        ("crash-test --again failing-calls/failures/1", 1),
+    ] {
         Printed::of(ordeal(&words(command)).current_dir(&folder)).exits(code);
     }
 }
