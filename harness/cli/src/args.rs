@@ -3,6 +3,7 @@
 mod crash_test;
 mod generate;
 mod help;
+mod hints;
 mod history;
 mod many;
 mod run;
@@ -15,10 +16,9 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
-use ordeal_core::names;
 use ordeal_planner::NODES_MAX;
+use ordeal_report::Style;
 use ordeal_report::internal::RELEASE;
 
 pub(crate) use self::crash_test::{Crash, CrashTestArgs};
@@ -29,7 +29,8 @@ pub(crate) use self::run::{Expect, RunArgs, Summaries};
 pub(crate) use self::session::{LoadAction, SessionCommand, UpArgs};
 use self::stack::Without;
 pub(crate) use self::test::TestArgs;
-use self::values::duration;
+use self::values::{duration, target_path};
+use crate::terminal::style;
 
 /// Tests distributed systems: runs a system's real processes in a private sandbox, drives clients against it, injects
 /// faults, and checks what the clients saw.
@@ -39,7 +40,7 @@ pub(crate) struct Args {
     /// Print only a one-line verdict, and errors
     #[arg(long, short, global = true)]
     pub(crate) quiet: bool,
-    /// End a run with every finding; ORDEAL_VERBOSE=1 does the same
+    /// Add every finding and the formal proofs to `run`, `show` and `check`; ORDEAL_VERBOSE=1 does the same
     #[arg(long, short, global = true)]
     pub(crate) verbose: bool,
     #[command(subcommand)]
@@ -47,34 +48,39 @@ pub(crate) struct Args {
 }
 
 /// The parser, with its help arranged.
-fn command() -> clap::Command {
-    help::arranged(Args::command())
+fn command(style: Style) -> clap::Command {
+    help::arranged(Args::command(), style)
+}
+
+/// Turns `ordeal new mine` into `ordeal new target mine`.
+pub(crate) fn spelled_out(mut argv: Vec<OsString>) -> Vec<OsString> {
+    let mut words =
+        argv.iter().enumerate().skip(1).filter(|(_, word)| !word.as_encoded_bytes().starts_with(b"-"));
+    if let (Some((at, command)), Some((_, next))) = (words.next(), words.next())
+        && command == "new"
+        && next != "target"
+        && next != "help"
+    {
+        argv.insert(at + 1, "target".into());
+    }
+    argv
 }
 
 /// Reads the command line. The help is only arranged if there is something to print.
 pub(crate) fn parse(argv: &[OsString]) -> Result<Args, clap::Error> {
-    Args::try_parse_from(argv).map_err(|plain| command().try_get_matches_from(argv).err().unwrap_or(plain))
+    Args::try_parse_from(argv)
+        .map_err(|plain| command(style()).try_get_matches_from(argv).err().unwrap_or(plain))
 }
 
-/// The message for an unknown command; `None` if that is not the error. Clap would suggest hidden commands too.
-pub(crate) fn unknown_command(error: &clap::Error) -> Option<String> {
-    let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) else { return None };
-    let all = Args::command();
-    let known = all.get_subcommands().filter(|command| !command.is_hide_set());
-    let known: Vec<&str> = known.map(clap::Command::get_name).collect();
-    // For an unknown subcommand of a known command, clap's own message is used.
-    let is_first = error.kind() == ErrorKind::InvalidSubcommand
-        && std::env::args().skip(1).find(|argument| !argument.starts_with('-')).as_ref() == Some(name);
-    let meant = names::meant(name, known.iter().copied());
-    is_first.then(|| format!("there is no command `{name}`{meant}; there are: {}", known.join(", ")))
+/// What to type instead of a refused command line, if that is known.
+pub(crate) fn hint(argv: &[OsString], error: &clap::Error) -> Option<String> {
+    let mut all = Args::command();
+    all.build();
+    let words = Vec::from_iter(argv.iter().skip(1).map(|word| word.to_string_lossy().into_owned()));
+    hints::hint(&all, &words, error)
 }
 
 const AFTER_HELP: &str = "\
-Examples:
-  ordeal test --build -- pytest tests     your tests, while the services of a Compose file fail
-  ordeal new target mine                  a system to adapt
-  ordeal run --target ./mine              clients, faults and a verdict
-
 Exit codes:
   0  valid                    1  a violation was found
   2  usage error              3  undecided (unknown or vacuous)
@@ -215,7 +221,8 @@ pub(crate) enum ImageCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NewCommand {
-    /// Create a folder with a manifest, a client and a small service: a working example to adapt to your system
+    /// Create a folder with a manifest, a client and a small service: a working example to adapt to your system.
+    /// `ordeal new FOLDER` does the same
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
@@ -239,6 +246,7 @@ pub(crate) enum TargetCommand {
 #[derive(Debug, clap::Args)]
 pub(crate) struct TargetCheckArgs {
     /// The manifest or Compose file, or its folder
+    #[arg(value_parser = target_path)]
     pub(crate) target: PathBuf,
     #[command(flatten)]
     pub(crate) without: Without,
@@ -413,6 +421,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        command().debug_assert();
+        command(Style::default()).debug_assert();
     }
 }

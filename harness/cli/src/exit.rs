@@ -2,8 +2,10 @@
 
 use ordeal_engine::{Error, Exit};
 use ordeal_planner::PlanError;
+use ordeal_report::internal::wrapped;
+use ordeal_report::plain;
 
-use crate::terminal::warn;
+use crate::terminal::{style, warn};
 
 /// Fails with an error that the user can fix: exit code 2.
 pub(crate) fn usage<T>(why: impl Into<String>) -> anyhow::Result<T> {
@@ -29,6 +31,11 @@ pub(crate) fn print_piece(text: &mut String) {
         print(text);
         text.clear();
     }
+}
+
+/// Prints text for people to standard output: escaped, and on a terminal wrapped.
+pub(crate) fn print_wrapped(text: &str) {
+    print(&wrapped(&plain(text), style()));
 }
 
 /// Prints to standard output. A closed pipe (`| head`) is not an error; any other failure loses the verdict and ends

@@ -16,6 +16,7 @@ mod terminal;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use ordeal_engine::Exit;
 
 use crate::args::{Args, BenchCommand, ClientCommand, Command, FaultCommand, NewCommand, TargetCommand};
@@ -37,16 +38,10 @@ fn main() -> ExitCode {
     {
         return commands::crash_test::trial(out.as_ref()).unwrap_or_else(|error| exit::report(&error)).into();
     }
+    let argv = args::spelled_out(argv);
     let args = match args::parse(&argv) {
         Ok(args) => args,
-        Err(error) => {
-            match args::unknown_command(&error) {
-                Some(why) => terminal::warn(&format!("ordeal: {why}")),
-                None => _ = error.print(),
-            }
-            let asked = error.exit_code() == 0;
-            return if asked { Exit::Valid.into() } else { Exit::Usage.into() };
-        }
+        Err(error) => return refuse(&argv, &error).into(),
     };
     // A panic must not look like a verdict.
     match std::panic::catch_unwind(|| dispatch(args)) {
@@ -54,6 +49,18 @@ fn main() -> ExitCode {
         Ok(Err(error)) => exit::report(&error).into(),
         Err(_) => Exit::Harness.into(),
     }
+}
+
+/// Prints the help or the version that was asked for, or why the command line is refused.
+fn refuse(argv: &[OsString], error: &clap::Error) -> Exit {
+    if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        let _ = error.print();
+    } else if let Some(hint) = args::hint(argv, error) {
+        terminal::warn(&format!("ordeal: {hint}"));
+    } else {
+        terminal::warn(error.to_string().trim_end());
+    }
+    if error.use_stderr() { Exit::Usage } else { Exit::Valid }
 }
 
 fn dispatch(args: Args) -> anyhow::Result<ExitCode> {

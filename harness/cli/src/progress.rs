@@ -13,7 +13,7 @@ use ordeal_report::{count, thousands};
 use ordeal_runner::internal::take_warnings;
 use ordeal_runner::{Phase, Progress, Totals};
 
-use crate::terminal::{eprint, is_live, is_quiet};
+use crate::terminal::{eprint, error_width, is_live, is_quiet};
 
 const REFRESH: Duration = Duration::from_millis(100);
 /// The columns before the progress of a run, for the spinner.
@@ -107,7 +107,6 @@ fn reading_line(reading: &Reading) -> String {
 /// Progress over a known number of runs: a bar on a terminal, with plain lines above it.
 pub(crate) struct Counted {
     bar: ProgressBar,
-    shown: bool,
 }
 
 impl Counted {
@@ -119,16 +118,12 @@ impl Counted {
             bar.set_style(style);
         }
         bar.enable_steady_tick(REFRESH);
-        Counted { bar, shown }
+        Counted { bar }
     }
 
     /// Prints a line above the bar, and sets how many are done; `None`: one more.
     pub(crate) fn advance(&self, line: &str, done: Option<usize>) {
-        if self.shown {
-            self.bar.println(line);
-        } else {
-            eprint(line);
-        }
+        self.bar.suspend(|| eprint(line));
         self.bar.set_position(done.map_or(self.bar.position() + 1, |done| done as u64));
     }
 
@@ -140,7 +135,7 @@ impl Counted {
 
 /// The width of the terminal.
 fn columns() -> usize {
-    console::Term::stderr().size_checked().map_or(80, |(_, columns)| usize::from(columns))
+    error_width().unwrap_or(80)
 }
 
 fn on_terminal(template: &str, mut line: impl FnMut() -> String, done: &AtomicBool) {

@@ -3,6 +3,8 @@
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use console::Term;
+use ordeal_report::internal::wrapped;
 use ordeal_report::{Style, plain};
 
 /// Whether `--quiet` was given.
@@ -32,12 +34,17 @@ pub(crate) fn is_verbose() -> bool {
 pub(crate) fn style() -> Style {
     let out = std::io::stdout();
     let colours_wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    // Files and pipes have no width.
-    let width = out.is_terminal().then(|| console::Term::stdout().size_checked()).flatten();
-    Style {
-        colours: colours_wanted && out.is_terminal() && !is_dumb(),
-        width: width.map(|(_, columns)| columns.into()),
-    }
+    Style { colours: colours_wanted && out.is_terminal() && !is_dumb(), width: width(&Term::stdout()) }
+}
+
+/// The width of standard error.
+pub(crate) fn error_width() -> Option<usize> {
+    width(&Term::stderr())
+}
+
+/// Files and pipes have none.
+fn width(stream: &Term) -> Option<usize> {
+    stream.size_checked().map(|(_, columns)| columns.into())
 }
 
 /// Whether a line on standard error can be replaced.
@@ -57,7 +64,8 @@ pub(crate) fn eprint(line: &str) {
 }
 
 /// Prints a warning or an error on standard error. It may quote nodes and files, so secrets are masked and control
-/// characters are escaped.
+/// characters are escaped. On a terminal, it is wrapped.
 pub(crate) fn warn(line: &str) {
-    let _ = writeln!(std::io::stderr(), "{}", plain(&ordeal_os::secrets::mask(line)));
+    let style = Style { colours: false, width: error_width() };
+    let _ = writeln!(std::io::stderr(), "{}", wrapped(&plain(&ordeal_os::secrets::mask(line)), style));
 }

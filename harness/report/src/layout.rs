@@ -6,6 +6,8 @@ use textwrap::{Options, WordSeparator, WordSplitter};
 /// The longest line, and the shortest even on a narrow terminal, in columns.
 const COLUMNS_MAX: usize = 100;
 const COLUMNS_MIN: usize = 30;
+/// Longer text in backticks is a quotation, unless it is one of Ordeal's commands.
+const CODE_COLUMNS_MAX: usize = 80;
 
 /// How text is formatted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,7 +49,7 @@ pub fn columns(text: &str) -> usize {
     display_width(text)
 }
 
-/// Breaks a line to fit this width. Longer words stay whole, and so do Ordeal's commands in backticks.
+/// Breaks a line to fit this width. Longer words stay whole, and so do commands in backticks.
 pub fn wrap(line: &str, room: usize) -> Vec<String> {
     let options = Options::new(room)
         .break_words(false)
@@ -62,15 +64,22 @@ fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     let mut end = 0;
     for word in WordSeparator::AsciiSpace.find_words(line) {
         end += word.word.len() + word.whitespace.len();
-        let command = line[start..end].split_once("`ordeal ").map(|(_, command)| command);
-        let is_inside_command =
-            command.is_some_and(|command| !command.contains('`') && line[end..].contains('`'));
-        if !is_inside_command {
+        if !is_inside_command(&line[start..], end - start) {
             words.push(Word::from(&line[start..end]));
             start = end;
         }
     }
     Box::new(words.into_iter())
+}
+
+/// Whether this offset is between the backticks of a command.
+fn is_inside_command(text: &str, at: usize) -> bool {
+    let (before, after) = text.split_at(at);
+    let (Some((_, begun)), Some((rest, _))) = (before.rsplit_once('`'), after.split_once('`')) else {
+        return false;
+    };
+    let is_open = before.matches('`').count() % 2 == 1;
+    is_open && (begun.starts_with("ordeal ") || columns(begun) + columns(rest) <= CODE_COLUMNS_MAX)
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ mod execution_table;
 mod executions;
 mod fields;
 mod format;
+mod grid;
 mod index;
 mod judged;
 mod junit;
@@ -69,6 +70,7 @@ pub mod internal {
     pub use crate::exchange::{Exchange, Focus};
     pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
     pub use crate::fields::abridged;
+    pub use crate::grid::{Grid, wrapped};
     pub use crate::junit::junit_with_left_out;
     pub use crate::keys::{is_about, keys_of};
     pub use crate::layout::{columns, wrap};

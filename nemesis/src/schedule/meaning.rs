@@ -44,7 +44,9 @@ fn kinds_of(group: &str) -> Option<Vec<&'static Kind>> {
 pub(super) fn named(name: &str, actions: &[String]) -> Result<Vec<&'static Kind>, String> {
     match find(if is_action(name, actions) { action::NAME } else { name }) {
         Some(kind) => Ok(vec![kind]),
-        None => kinds_of(name).ok_or_else(|| unknown(name, actions)),
+        None => {
+            kinds_of(if name == "clock-skew" { "clock" } else { name }).ok_or_else(|| unknown(name, actions))
+        }
     }
 }
 

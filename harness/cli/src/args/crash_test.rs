@@ -10,7 +10,7 @@ use ordeal_engine::shard;
 use super::many::Known;
 use super::run::Summaries;
 use super::stack::StackArgs;
-use super::values::duration;
+use super::values::{duration, target};
 
 const COMMANDS: &str = "Any program, without a manifest";
 /// A workload beside commands is most likely a word of one that lacks its quotes, and gets a message of its own.
@@ -28,7 +28,7 @@ pub(crate) struct CrashTestArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
     pub(crate) workload: Option<String>,
     /// The system under test, as for `ordeal run`
-    #[arg(long)]
+    #[arg(long, value_parser = target)]
     pub(crate) target: Vec<String>,
     /// A shell command that prepares the data directory; what it writes counts as synced
     #[arg(long, value_name = "COMMAND", value_parser = script, conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]

@@ -4,17 +4,26 @@
 mod tests;
 
 use clap::{Arg, Command};
+use ordeal_report::Style;
+use ordeal_report::internal::{Grid, wrapped};
+use ordeal_workloads::internal::PATTERNS;
 
-/// Every command, by task. The short help describes only the first group.
-const TASKS: [(&str, &[&str]); 8] = [
-    ("Start here", &["doctor", "test", "new", "run", "crash-test"]),
+/// The first commands to type.
+const EXAMPLES: [(&str, &str); 4] = [
+    ("ordeal run claims", "test a built-in insurance service under faults"),
+    ("ordeal new mine", "create a system to adapt to yours"),
+    ("ordeal run --target ./mine", "test that system"),
+    ("ordeal test -- pytest tests", "run your tests while Compose services fail"),
+];
+
+/// The commands that the help lists, by task. The short help describes only the first group.
+const TASKS: [(&str, &[&str]); 6] = [
+    ("Test a system", &["run", "test", "crash-test", "new", "doctor"]),
     ("Find rare bugs and their causes", &["search", "merge", "repeat", "shrink", "compare"]),
     ("Read runs and histories", &["show", "check", "report", "export"]),
     ("Inject faults by hand", &["up", "status", "inject", "heal", "logs", "exec", "invoke", "load"]),
     ("Prepare a system", &["target", "client", "image"]),
-    ("Look things up", &["list", "schema", "help"]),
-    ("Set up a shell", &["completions", "man"]),
-    ("Test Ordeal itself", &["audit", "fault", "generate", "bench", "node"]),
+    ("Look things up", &["list", "completions", "help"]),
 ];
 
 /// The commands with so many options that these are grouped, and shortened for `-h`.
@@ -32,32 +41,60 @@ const TOPICS: [(&str, &str); 5] = [
     ("Output", "out json junit markdown pcap keep-data"),
 ];
 
-const TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}\n\nOptions:\n{options}";
+const TEMPLATE: &str = "{about}{after-help}\n\nOptions:\n{options}";
 
-pub(super) fn arranged(all: Command) -> Command {
-    let [short, long] = [false, true].map(|is_long| overview(&all, is_long));
-    let arrange = |command: Command| match LARGE.contains(&command.get_name()) {
-        true => command.mut_args(|option| shorten(by_topic(option))),
-        false => command,
+pub(super) fn arranged(all: Command, style: Style) -> Command {
+    let [short, long] = [false, true].map(|is_long| overview(&all, is_long, style));
+    let arrange = |command: Command| {
+        if LARGE.contains(&command.get_name()) {
+            command.mut_args(|option| shorten(by_topic(option)))
+        } else {
+            command
+        }
     };
     all.help_template(TEMPLATE).after_help(short).after_long_help(long).mut_subcommands(arrange)
 }
 
-/// The commands by task, and what follows them.
-fn overview(all: &Command, is_long: bool) -> String {
-    let line = |name: &&str| {
-        let about = all.find_subcommand(name).and_then(Command::get_about).map(ToString::to_string);
-        // The parser adds `help` later.
-        format!("  {name:<12} {}\n", about.as_deref().unwrap_or("Print the help of a command"))
-    };
-    let mut text = String::new();
+/// Whether the help lists this command. The others are for work on Ordeal itself, and only the manual has them.
+pub(super) fn is_listed(name: &str) -> bool {
+    TASKS.iter().any(|(_, names)| names.contains(&name))
+}
+
+/// The names of the use cases.
+pub(super) fn use_cases() -> String {
+    Vec::from_iter(PATTERNS.iter().map(|pattern| pattern.workload)).join(", ")
+}
+
+/// The first steps, the commands by task, and what follows them.
+fn overview(all: &Command, is_long: bool, style: Style) -> String {
+    let mut examples = Grid::default();
+    for (command, about) in EXAMPLES {
+        examples.row(&[command], about);
+    }
+    let mut text = format!(
+        "Start here:\n{}\nUse cases, each with a built-in service to run:\n  {}\n\nUsage: ordeal [OPTIONS] <COMMAND>\n\n",
+        examples.text(style),
+        use_cases()
+    );
     for (place, (task, names)) in TASKS.iter().enumerate() {
-        text += &match is_long || place == 0 {
-            true => format!("{task}:\n{}\n", names.iter().map(line).collect::<String>()),
-            false => format!("{task}: {}\n", names.join(", ")),
+        text += &if is_long || place == 0 {
+            format!("{task}:\n{}\n", described(all, names).text(style))
+        } else {
+            format!("{task}: {}\n", names.join(", "))
         };
     }
-    format!("{}\n\n{}", text.trim_end(), all.get_after_help().map(ToString::to_string).unwrap_or_default())
+    let after = all.get_after_help().map(ToString::to_string).unwrap_or_default();
+    wrapped(&format!("{}\n\n{after}", text.trim_end()), style)
+}
+
+fn described(all: &Command, names: &[&str]) -> Grid {
+    let mut grid = Grid::default();
+    for name in names {
+        let about = all.find_subcommand(name).and_then(Command::get_about).map(ToString::to_string);
+        // The parser adds `help` later.
+        grid.row(&[name], about.as_deref().unwrap_or("Print the help of a command"));
+    }
+    grid
 }
 
 fn is_among(option: &Arg, names: &str) -> bool {

@@ -10,7 +10,7 @@ use ordeal_engine::shard;
 
 use super::Summaries;
 use super::stack::StackArgs;
-use super::values::{duration, failure_rate};
+use super::values::{duration, failure_rate, target};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Known {
@@ -166,7 +166,7 @@ pub(crate) struct SearchArgs {
     pub(crate) workload: Option<String>,
     /// The system under test: a name (see `ordeal list targets`), a manifest, a Compose file, or the folder of either.
     /// Further Compose files are merged into the first [default: the workload's reference target]
-    #[arg(long)]
+    #[arg(long, value_parser = target)]
     pub(crate) target: Vec<String>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -10,7 +10,7 @@ use ordeal_engine::run::{EarlyStop, RunOptions};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
 
 use super::stack::StackArgs;
-use super::values::{Rate, concurrency, duration, load_time, rate, upgrade};
+use super::values::{Rate, concurrency, duration, load_time, rate, target, upgrade};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -102,7 +102,7 @@ pub(crate) struct ClusterArgs {
     /// The system under test: a name (see `ordeal list targets`), a manifest, a Compose file, or the folder of either.
     /// Further Compose files are merged into the first [default: the workload's reference target; without a workload,
     /// the stack in this folder or above]
-    #[arg(long)]
+    #[arg(long, value_parser = target)]
     pub(crate) target: Vec<String>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

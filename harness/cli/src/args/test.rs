@@ -14,7 +14,7 @@ use ordeal_report::shell_word;
 use super::many::Known;
 use super::run::{Expect, Summaries};
 use super::stack::StackArgs;
-use super::values::{duration, load_time};
+use super::values::{duration, load_time, target};
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -28,7 +28,7 @@ Examples:
 pub(crate) struct TestArgs {
     /// The stack: a Compose file, a manifest, or the folder of either. Further Compose files are merged into the first
     /// [default: the manifest in this folder or above, or the files that `docker compose` reads there]
-    #[arg(long)]
+    #[arg(long, value_parser = target)]
     pub(crate) target: Vec<String>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -1,5 +1,6 @@
 //! Parsers for values on the command line (durations, sizes, rates, shares).
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use ordeal_formats::Format;
@@ -9,6 +10,22 @@ use ordeal_planner::{CLIENTS_MAX, Concurrency, RATE_MAX, RATE_MIN, TIME_MS_MAX, 
 pub(super) fn load_time(text: &str) -> Result<Duration, String> {
     let is_number = !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.');
     if is_number { duration(&format!("{text}s")) } else { duration(text) }
+}
+
+/// Reads the name or the path of a system. A URL is refused.
+pub(super) fn target(text: &str) -> Result<String, &'static str> {
+    if text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/')) {
+        return Err(
+            "a service that is already running cannot be tested, because Ordeal must start its nodes in order \
+                    to inject faults. Name its Compose file instead, or write a manifest that starts it: `ordeal new \
+                    mine` creates one to adapt.",
+        );
+    }
+    Ok(text.to_owned())
+}
+
+pub(super) fn target_path(text: &str) -> Result<PathBuf, &'static str> {
+    target(text).map(PathBuf::from)
 }
 
 /// Reads `10` or `2n`.

@@ -2,13 +2,15 @@
 
 mod place;
 
+use std::path::Path;
+
 use ordeal_engine::audit::{AuditRequest, audit};
 use ordeal_engine::{Exit, Options};
-use ordeal_report::plain;
+use ordeal_report::{plain, shell_word};
 
 use crate::args::AuditArgs;
 use crate::events::engine;
-use crate::exit::print;
+use crate::exit::{print_wrapped, usage};
 use crate::summaries;
 
 pub(crate) fn main(args: &AuditArgs) -> anyhow::Result<Exit> {
@@ -16,6 +18,13 @@ pub(crate) fn main(args: &AuditArgs) -> anyhow::Result<Exit> {
 }
 
 fn execute(args: &AuditArgs) -> anyhow::Result<Exit> {
+    let is_path = |name: &&String| ordeal_targets::find(name).is_none() && Path::new(name).exists();
+    if let Some(path) = args.targets.iter().find(is_path) {
+        return usage(format!(
+            "`audit` tests Ordeal itself, on its built-in targets. To test your system, use `ordeal run --target {}`.",
+            shell_word(path)
+        ));
+    }
     args.table.as_deref().map(place::is_in).transpose()?;
     let request = AuditRequest {
         targets: args.targets.clone(),
@@ -33,7 +42,7 @@ fn execute(args: &AuditArgs) -> anyhow::Result<Exit> {
         Options { out: args.out.clone(), budget: None, shard: args.shard, known: args.known.causes() };
     let (conclusion, table) = audit(&engine(args.jobs)?, &request, &options)?;
     let text = plain(&conclusion.text);
-    print(&text);
+    print_wrapped(&text);
     if let Some(file) = &args.table {
         place::put(file, &table)?;
     }

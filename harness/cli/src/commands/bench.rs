@@ -9,7 +9,7 @@ use ordeal_planner::this_program;
 use ordeal_simulator::suite::{Row, rows};
 
 use crate::args::BenchArgs;
-use crate::exit::{print, usage};
+use crate::exit::{print, print_wrapped, usage};
 use crate::terminal::eprint;
 
 /// Measures the time to the verdict, without the search for a minimal counterexample.
@@ -31,17 +31,17 @@ pub(crate) fn main(args: &BenchArgs) -> anyhow::Result<Exit> {
         command
     };
     if !args.json {
-        print(&ordeal_bench::header());
+        print_wrapped(&ordeal_bench::header());
     }
     let measured = ordeal_bench::run(&rows, start, |row| match args.json {
         // JSON comes at the end, minutes later: show progress.
         true => eprint(&format!("ordeal: {}", row.id)),
-        false => print(&ordeal_bench::line(row)),
+        false => print_wrapped(&ordeal_bench::line(row)),
     });
     let tally = Tally::of(&measured);
     match args.json {
         true => print(&(serde_json::to_string_pretty(&measured)? + "\n")),
-        false => print(&format!("{tally}\n")),
+        false => print_wrapped(&format!("{tally}\n")),
     }
     Ok(match tally {
         Tally { wrong: 1.., .. } => Exit::Violation,

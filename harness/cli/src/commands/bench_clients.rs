@@ -10,10 +10,12 @@ use anyhow::{Context, bail};
 use ordeal_core::{Client, Key, Op, Outcome};
 use ordeal_engine::{Exit, signals};
 use ordeal_planner::this_program;
+use ordeal_report::internal::Grid;
 use ordeal_targets::manifest::client::{CommandClient, Program};
 use serde_json::Value;
 
 use crate::exit::print;
+use crate::terminal::style;
 
 /// Operations per round, and rounds. The fastest round counts, because other load on the machine only slows it down.
 const OPERATIONS: u32 = 20_000;
@@ -27,11 +29,15 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
         best[1] = best[1].min(as_in_a_run()?);
     }
     let [bare, run] = best;
-    print(&format!(
-        "  lines over pipes               {bare:>6.1} µs/operation\n  the same through the harness   {run:>6.1} \
-         µs/operation\n  added by the harness           {:>6.1} µs/operation\n",
-        run - bare
-    ));
+    let mut grid = Grid::with_numbers(1..2);
+    for (what, us) in [
+        ("lines over pipes", bare),
+        ("the same through the harness", run),
+        ("added by the harness", run - bare),
+    ] {
+        grid.row(&[what, &format!("{us:.1} µs/operation")], "");
+    }
+    print(&grid.text(style()));
     Ok(Exit::Valid)
 }
 

@@ -12,7 +12,7 @@ use ordeal_runner::RunDir;
 use serde_json::Value;
 
 use crate::args::BenchRunsArgs;
-use crate::exit::print;
+use crate::exit::print_wrapped;
 use crate::terminal::eprint;
 
 pub(crate) fn main(args: &BenchRunsArgs) -> anyhow::Result<Exit> {
@@ -44,7 +44,7 @@ fn row(what: &str, operations: u64, seconds: f64, peak_bytes: Option<u64>) {
     let seconds = format!("{seconds:.3} s");
     let each =
         peak_bytes.map_or_else(String::new, |bytes| format!("{} B/operation", bytes / operations.max(1)));
-    print(&format!("  {what:<30} {operations:>10} operations  {seconds:>10}  {each}\n"));
+    print_wrapped(&format!("  {what:<30} {operations:>10} operations  {seconds:>10}  {each}\n"));
 }
 
 /// Runs this program, and returns the seconds that it took. The in-memory target is correct, so anything but success

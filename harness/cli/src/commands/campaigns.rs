@@ -11,7 +11,6 @@ use ordeal_engine::search::{self, SearchRequest};
 use ordeal_engine::shrink::{self, ShrinkRequest};
 use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
-use ordeal_report::plain;
 use ordeal_runner::RunDir;
 
 use super::run::prepared;
@@ -20,7 +19,7 @@ use crate::args::{
     Summaries,
 };
 use crate::events::{engine, events};
-use crate::exit::{print, usage};
+use crate::exit::{print_wrapped, usage};
 use crate::summaries;
 use crate::terminal::eprint;
 
@@ -146,7 +145,7 @@ pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
 }
 
 fn conclude(conclusion: &Conclusion) -> Exit {
-    print(&plain(&conclusion.text));
+    print_wrapped(&conclusion.text);
     conclusion.exit
 }
 

@@ -10,7 +10,8 @@ use ordeal_planner::{KEYS_MAX, OP_TIMEOUT_MS, check_promise, draw_seed};
 use ordeal_targets::manifest::client::{CommandClient, PROTOCOL, Program};
 use ordeal_workloads::Entry;
 
-use crate::exit::{print, usage};
+use crate::exit::{print, print_wrapped, usage};
+use crate::terminal::style;
 
 pub(super) const PROTOCOL_BROKEN: &str =
     "The client does not follow the protocol (see harness/manual/reference/client-protocol.md).";
@@ -42,13 +43,13 @@ pub(crate) fn check(command: &[String], without: &[String]) -> anyhow::Result<Ex
             first.ok_or_else(|| anyhow::anyhow!("there are no objects"))
         })?,
     };
-    print(&format!("{}:\n{}", entry.name, tried.text()));
+    print(&format!("{}:\n{}", entry.name, tried.text(style())));
     let exit = tried.exit();
     let hint = match named {
         None if exit != Exit::Valid => " If the client is for another object, name that before the command.",
         _ => "",
     };
-    print(&match exit {
+    print_wrapped(&match exit {
         Exit::Valid => "The client follows the protocol, and all operations succeeded.\n".to_owned(),
         Exit::Usage => format!("{PROTOCOL_BROKEN}{hint}\n"),
         Exit::Violation => {

@@ -3,19 +3,19 @@
 mod apparmor;
 mod trials;
 
-use std::fmt::Write;
-
 use anyhow::Context;
 use ordeal_engine::Exit;
 use ordeal_images::Cache;
 use ordeal_images::internal::check_engines;
 use ordeal_planner::{first_launch, this_program};
+use ordeal_report::internal::Grid;
 use ordeal_runner::internal::APPARMOR_COMMAND;
 use ordeal_trial::internal::MECHANISMS;
 
 use self::trials::Answer;
 pub(crate) use self::trials::{probe, trial};
 use crate::exit::print;
+use crate::terminal::style;
 
 pub(crate) fn main() -> anyhow::Result<Exit> {
     let answers = trials::try_all()?;
@@ -26,16 +26,16 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
     let mut rows = Vec::from_iter(MECHANISMS.iter().map(|mechanism| mechanism.name).zip(answers));
     rows.push(("engines", check_image_tools().map_or_else(Answer::No, Answer::Yes)));
     rows.extend(ordeal_targets::TARGETS.iter().filter_map(|entry| Some((entry.name, check_system(entry)?))));
-    let mut out = String::new();
+    let mut grid = Grid::default();
     for (name, answer) in rows {
         let (mark, text) = match answer {
             Answer::Yes(text) => ("yes", text),
             Answer::No(text) => ("no", text),
             Answer::Unknown(text) => ("?", text),
         };
-        writeln!(out, "  {mark:<3} {name:<12} {text}")?;
+        grid.row(&[mark, name], &text);
     }
-    print(&ordeal_report::plain(&out));
+    print(&grid.text(style()));
     if needs_profile {
         print("\n");
         print_profile()?;

@@ -1,11 +1,10 @@
 //! `ordeal fault test`: injects, verifies and heals every fault on a trivial cluster on this machine.
 
-use std::fmt::Write;
-
 use anyhow::Context;
 use ordeal_engine::{Error, Exit, signals, speed};
 use ordeal_nemesis::Severity;
 use ordeal_planner::this_program;
+use ordeal_report::internal::Grid;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_trial::{Settings, Trial, Try};
@@ -13,7 +12,7 @@ use ordeal_trial::{Settings, Trial, Try};
 use crate::args::FaultTestArgs;
 use crate::events::events;
 use crate::exit::print;
-use crate::terminal::eprint;
+use crate::terminal::{eprint, style};
 
 pub(crate) fn test(args: &FaultTestArgs) -> anyhow::Result<Exit> {
     let trials = ordeal_trial::choose(args.faults.as_deref(), args.nodes.into());
@@ -61,44 +60,37 @@ fn inside(args: &FaultTestArgs, mut trials: Vec<Trial>, dir: RunDir) -> anyhow::
     Ok(if failed || !left.is_empty() { Exit::Harness } else { Exit::Valid })
 }
 
+/// The faults that were tried, and then those that were skipped.
 fn table(trials: &[Trial]) -> String {
-    let mut out = String::new();
-    let _ = writeln!(
-        out,
-        "  {:<20} {:<9} {:>5} {:>11} {:>11} {:>11} {:>11}",
-        "fault", "result", "tries", "inject p50", "p99", "heal p50", "p99 (ms)"
-    );
+    let mut tried = Grid::with_numbers(2..7);
+    let mut skipped = Grid::default();
+    tried.row(&["fault", "result", "tries", "inject p50", "p99", "heal p50", "p99 (ms)"], "");
     for trial in trials {
         let name = trial.clause.kind.name;
         if let Err(why) = &trial.fault {
-            let _ = writeln!(out, "  {name:<20} skipped   {why}");
+            skipped.row(&[name, "skipped"], why);
             continue;
         }
         if trial.tries.is_empty() {
             continue;
         }
-        let works = trial.tries.iter().all(|t| t.failed.is_none());
-        let times = |us: fn(&Try) -> u64| {
-            let mut sorted: Vec<u64> = trial.tries.iter().map(us).collect();
-            sorted.sort_unstable();
-            let at = |share: f64| sorted[((sorted.len() - 1) as f64 * share).round() as usize] as f64 / 1e3;
-            (at(0.5), at(0.99))
-        };
-        let (inject, heal) = (times(|t| t.inject_us), times(|t| t.heal_us));
-        let severity = match trial.clause.kind.severity {
+        let result = if trial.tries.iter().all(|t| t.failed.is_none()) { "works" } else { "FAILED" };
+        let tries = trial.tries.len().to_string();
+        let [inject_p50, inject_p99] = percentiles_ms(&trial.tries, |t| t.inject_us);
+        let [heal_p50, heal_p99] = percentiles_ms(&trial.tries, |t| t.heal_us);
+        let note = match trial.clause.kind.severity {
             Severity::Survivable => "",
-            Severity::Damaging | Severity::OnRequest => "  (not in `all`)",
+            Severity::Damaging | Severity::OnRequest => "(not in `all`)",
         };
-        let _ = writeln!(
-            out,
-            "  {name:<20} {:<9} {:>5} {:>11.1} {:>11.1} {:>11.1} {:>11.1}{severity}",
-            if works { "works" } else { "FAILED" },
-            trial.tries.len(),
-            inject.0,
-            inject.1,
-            heal.0,
-            heal.1
-        );
+        tried.row(&[name, result, &tries, &inject_p50, &inject_p99, &heal_p50, &heal_p99], note);
     }
-    out
+    tried.text(style()) + &skipped.text(style())
+}
+
+/// The median and the 99th percentile of at least one try.
+fn percentiles_ms(tries: &[Try], us: fn(&Try) -> u64) -> [String; 2] {
+    let mut sorted: Vec<u64> = tries.iter().map(us).collect();
+    sorted.sort_unstable();
+    let at = |share: f64| sorted[((sorted.len() - 1) as f64 * share).round() as usize];
+    [0.5, 0.99].map(|share| format!("{:.1}", at(share) as f64 / 1e3))
 }

@@ -12,10 +12,9 @@ use ordeal_engine::{Error, Exit};
 use ordeal_images::internal::evict_unused;
 use ordeal_images::{Cache, Cached, ImageError};
 use ordeal_os::program::{CANNOT_START, check_first_line};
-use ordeal_report::plain;
 
 use crate::args::ImageCommand;
-use crate::exit::{print, usage};
+use crate::exit::{print_wrapped, usage};
 use crate::terminal::warn;
 
 /// How the names of the variables begin that a command in an image gets from the harness.
@@ -38,11 +37,11 @@ pub(crate) fn main(command: &ImageCommand) -> anyhow::Result<Exit> {
         ImageCommand::List => {
             let all = cache.list().map_err(refused)?;
             all.iter().for_each(show);
-            print(&format!("{} in {folder}\n", ordeal_report::count(all.len() as u64, "image")));
+            print_wrapped(&format!("{} in {folder}\n", ordeal_report::count(all.len() as u64, "image")));
         }
         ImageCommand::Clear => {
             cache.clear().map_err(refused)?;
-            print(&format!("{folder} has no images now\n"));
+            print_wrapped(&format!("{folder} has no images now\n"));
         }
     }
     Ok(Exit::Valid)
@@ -50,7 +49,7 @@ pub(crate) fn main(command: &ImageCommand) -> anyhow::Result<Exit> {
 
 fn show(Cached { image, references, .. }: &Cached) {
     let names = if references.is_empty() { "no name".to_owned() } else { references.join(", ") };
-    print(&plain(&format!("{}  {:>5} MB  {names}\n", image.digest(), image.bytes().div_ceil(1_000_000))));
+    print_wrapped(&format!("{}  {:>5} MB  {names}\n", image.digest(), image.bytes().div_ceil(1_000_000)));
 }
 
 /// `ordeal __in-image IMAGE FOLDER PROGRAM ARGS…`: becomes the program, or returns an exit code.

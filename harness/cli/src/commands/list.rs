@@ -4,11 +4,13 @@ use clap::ValueEnum;
 use ordeal_checkers::About;
 use ordeal_engine::Exit;
 use ordeal_nemesis::Severity;
+use ordeal_report::internal::Grid;
 use ordeal_workloads::internal::{PATTERNS, Pattern};
 use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
 use crate::exit::print;
+use crate::terminal::style;
 
 pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
     let listed = args.what.as_ref().map_or(Listed::value_variants(), std::slice::from_ref);
@@ -18,8 +20,8 @@ pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
         print(&format!("{:#}\n", Value::Object(lists)));
     } else {
         let titled = |(name, list): (String, List)| match listed.len() {
-            1 => list.text,
-            _ => format!("{name}:\n{}", list.text),
+            1 => list.grid.text(style()),
+            _ => format!("{name}:\n{}", list.grid.text(style())),
         };
         print(&lists.map(titled).collect::<Vec<_>>().join("\n"));
     }
@@ -29,7 +31,7 @@ pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
 /// One registry in both forms.
 #[derive(Default)]
 struct List {
-    text: String,
+    grid: Grid,
     entries: Vec<Value>,
 }
 
@@ -49,7 +51,7 @@ impl List {
     }
 
     fn row(&mut self, name: &str, about: &str) {
-        self.text += &format!("  {name:<44} {about}\n");
+        self.grid.row(&[name], about);
     }
 
     /// Adds an entry with these further fields.

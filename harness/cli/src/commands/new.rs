@@ -5,13 +5,15 @@ use std::{fs, io};
 
 use ordeal_core::names;
 use ordeal_engine::{Error, Exit};
+use ordeal_report::internal::Grid;
 use ordeal_targets::compose::Imported;
 use ordeal_targets::internal::{Selection, write_use_case};
 use ordeal_targets::manifest::plain_name;
 use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, Shipped, TEMPLATE};
 use ordeal_workloads::internal::{PATTERNS, find_pattern};
 
-use crate::exit::{print, usage};
+use crate::exit::{print, print_wrapped, usage};
+use crate::terminal::style;
 
 pub(crate) fn target(folder: &Path, from: &[String], without: &[String]) -> anyhow::Result<Exit> {
     let name = from.first().map(String::as_str);
@@ -54,9 +56,11 @@ fn from_system(folder: &Path, system: &Shipped) -> anyhow::Result<Exit> {
     let at = create(folder, || system.write_to(folder))?;
     if folder.join("target.toml").exists() {
         adapt(folder)?;
-        print(&next_steps(&at));
+        print_next_steps(&at);
     } else {
-        print(&format!("{at}/compose.yaml describes the stack; its first lines say how to test it.\n"));
+        print_wrapped(&format!(
+            "{at}/compose.yaml describes the stack; its first lines say how to test it.\n"
+        ));
     }
     Ok(Exit::Valid)
 }
@@ -64,19 +68,20 @@ fn from_system(folder: &Path, system: &Shipped) -> anyhow::Result<Exit> {
 fn from_use_case(folder: &Path, workload: &str) -> anyhow::Result<Exit> {
     let at = create(folder, || write_use_case(workload, folder))?;
     adapt(folder)?;
-    print(&format!(
+    print_wrapped(&format!(
         "{at}/openapi.yaml is the contract of `{workload}`.\n{at}/{workload}.py implements its business core; it needs \
-         PostgreSQL and Python's psycopg2.\n{}",
-        next_steps(&at)
+         PostgreSQL and Python's psycopg2.\n"
     ));
+    print_next_steps(&at);
     Ok(Exit::Valid)
 }
 
-fn next_steps(at: &str) -> String {
-    format!(
-        "{at}/target.toml describes the system; adapt it to yours.\n\n  ordeal target check {at}              start it, and try each \
-         operation\n  ordeal run --target {at}              test it with faults\n"
-    )
+fn print_next_steps(at: &str) {
+    print_wrapped(&format!("{at}/target.toml describes the system; adapt it to yours.\n\n"));
+    let mut steps = Grid::default();
+    steps.row(&[&format!("ordeal target check {at}")], "start it, and try each operation");
+    steps.row(&[&format!("ordeal run --target {at}")], "test it with faults");
+    print(&steps.text(style()));
 }
 
 fn from_compose(folder: &Path, imported: &Imported) -> anyhow::Result<Exit> {
@@ -85,17 +90,19 @@ fn from_compose(folder: &Path, imported: &Imported) -> anyhow::Result<Exit> {
         "{at}/target.toml has a role for each service, with the values that the variables have now.\n"
     );
     text.extend(imported.notes.iter().map(|note| format!("- {note}\n")));
+    print_wrapped(&text);
     if !imported.builds.is_empty() {
-        text += "\nBuild the images with `--build`, or with:\n";
-        text.extend(imported.builds.iter().map(|build| format!("  {build}\n")));
+        print("\nBuild the images with `--build`, or with:\n");
+        for build in &imported.builds {
+            print(&ordeal_report::plain(&format!("  {build}\n")));
+        }
     }
     let (load, what) =
         if imported.has_workload { ("", "test it") } else { (" --load './my-tests'", "run your tests") };
-    let gap = " ".repeat(load.len());
-    text += &format!(
-        "\n  ordeal up --target {at}{gap}     start it, with a shell\n  ordeal run --target {at}{load}    {what} with faults\n"
-    );
-    print(&ordeal_report::plain(&text));
+    let mut steps = Grid::default();
+    steps.row(&[&format!("ordeal up --target {at}")], "start it, with a shell");
+    steps.row(&[&format!("ordeal run --target {at}{load}")], &format!("{what} with faults"));
+    print(&format!("\n{}", steps.text(style())));
     Ok(Exit::Valid)
 }
 

@@ -18,9 +18,9 @@ use tokio::sync::watch;
 use super::client::PROTOCOL_BROKEN;
 use crate::args::TargetCheckArgs;
 use crate::events::events;
-use crate::exit::print;
+use crate::exit::{print, print_wrapped};
 use crate::progress::Watcher;
-use crate::terminal::eprint;
+use crate::terminal::{eprint, style};
 
 /// How long to wait for a primary, and the pause between two polls.
 const ELECTION_MAX: Duration = Duration::from_secs(15);
@@ -55,7 +55,7 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         let tried = if started.is_ok() { try_all(&cluster, &manifest, only.as_deref()).await } else { Ok(Exit::Harness) };
         let hint = "the system could not be tried; `ordeal up --target …` starts it with a shell, for `ordeal logs n1`";
         cluster.stop_completely(started).await.context(hint)?;
-        tried.inspect(|exit| print(&format!("{}\n", conclusion(*exit))))
+        tried.inspect(|exit| print_wrapped(&format!("{}\n", conclusion(*exit))))
     })
 }
 
@@ -66,7 +66,8 @@ fn conclusion(exit: Exit) -> &'static str {
         }
         Exit::Usage => "The system starts, but not all answers could be read.",
         Exit::Violation => {
-            "The answers contradict each other without any fault. Check the client and the workload."
+            "The answers contradict each other without any fault. Either the service has a bug, or the manifest or its \
+             client describes it wrongly. `ordeal run` with `--faults none` shows the requests."
         }
         _ => {
             "The system starts, but not everything succeeded. `ordeal up` starts it with a shell, for `ordeal logs n1`."
@@ -93,7 +94,7 @@ fn resolved(args: &TargetCheckArgs, workload: &str) -> anyhow::Result<Resolved> 
 async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>) -> anyhow::Result<Exit> {
     let (target, topology) = (&*cluster.config().target, cluster.topology());
     if let Some(roles) = topology.in_words() {
-        print(&ordeal_report::plain(&format!("roles: {roles}\n")));
+        print_wrapped(&format!("roles: {roles}\n"));
     }
     let mut exit = match target.primary() {
         Some(primary) => try_primary(primary, cluster.spec()).await,
@@ -125,11 +126,11 @@ async fn try_primary(primary: &dyn Primary, cluster: &ClusterSpec) -> Exit {
         let nodes = primary.primaries(cluster).await;
         let ms = asked.elapsed().as_millis();
         if !nodes.is_empty() {
-            print(&format!("primary: {}  ({ms} ms)\n", names::list(&nodes)));
+            print_wrapped(&format!("primary: {}  ({ms} ms)\n", names::list(&nodes)));
             return Exit::Valid;
         }
         if begun.elapsed() > ELECTION_MAX {
-            print(&format!(
+            print_wrapped(&format!(
                 "primary: none; the command `primary` must succeed for the primary node  ({ms} ms)\n"
             ));
             return Exit::Undecided;
@@ -151,12 +152,12 @@ async fn try_workload(
     let connect = |place: usize| Ok(target.client_for(workload, &cluster.nodes[serving[place]])?);
     let settle = Duration::from_millis(target.settle_ms());
     let tried = Tryout { workload, plan, first_key, settle, connect: &connect }.run().await?;
-    print(&tried.text());
+    print(&tried.text(style()));
     if let Some(advice) = tried.contract_advice(plan) {
-        print(&advice);
+        print_wrapped(&advice);
     }
     if tried.breaks_protocol() {
-        print(&format!("{PROTOCOL_BROKEN}\n"));
+        print_wrapped(&format!("{PROTOCOL_BROKEN}\n"));
     }
     Ok(tried.exit())
 }

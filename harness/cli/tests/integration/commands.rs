@@ -4,6 +4,7 @@
 //! make a run vacuous, but never invalid.
 
 mod evidence;
+mod hints;
 mod histories;
 
 use std::io::{BufRead, BufReader};

@@ -45,6 +45,7 @@ mod speed;
 mod stack;
 mod suite;
 mod systems;
+mod terminal;
 mod tidy;
 mod use_cases;
 mod user;

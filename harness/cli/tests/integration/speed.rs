@@ -7,7 +7,7 @@ use crate::custom::System;
 fn folder(files: &[(&str, &str)]) -> System {
     let system = System::of(files);
     let doctor = system.expect("doctor", 0, &[]);
-    if let Some(why) = doctor.lines().find(|line| line.starts_with("  no  speed")) {
+    if let Some(why) = doctor.lines().find(|line| line.split_whitespace().take(2).eq(["no", "speed"])) {
         ordeal_testing::skip(why);
     }
     system

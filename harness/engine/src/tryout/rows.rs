@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ordeal_core::internal::HttpStatus;
 use ordeal_core::{CLIENT_ERROR, Finding, Key, Op, Outcome, Plan};
-use ordeal_report::internal::{Request, abridged};
-use ordeal_report::plain;
+use ordeal_report::internal::{Grid, Request, abridged, wrapped};
+use ordeal_report::{Style, plain};
 use ordeal_workloads::internal::{breaks_contract, has_pattern};
 use serde_json::Value;
 
@@ -85,22 +85,23 @@ impl Tried {
     }
 
     /// A line for each kind of operation, and the contradictions. What programs have said cannot act on a terminal.
-    pub fn text(&self) -> String {
-        let mut lines = Vec::new();
+    pub fn text(&self, style: Style) -> String {
+        let mut grid = Grid::default();
         for row in &self.rows {
             let Row { request, outcome, took, asked, .. } = row;
             let asked = if *asked > 1 { format!(", tried {asked} times") } else { String::new() };
             let (mark, answer) = match outcome {
                 Outcome::Ok(value) => match request {
-                    Some(request) => ("ok  ", body("→ ", &request.response)),
-                    None => ("ok  ", short(&value.to_string())),
+                    Some(request) => ("ok", body("→ ", &request.response)),
+                    None => ("ok", short(&value.to_string())),
                 },
                 Outcome::Fail(why) => ("FAIL", format!("{why}{asked}")),
                 Outcome::Info(why) => ("INFO", format!("{why}{asked}")),
             };
-            let asked = row.question();
-            lines.push(format!("  {mark} {asked:<44} {answer}  ({:.1} ms)", took.as_secs_f64() * 1e3));
+            let answer = format!("{} ({:.1} ms)", answer.replace('\n', r"\n"), took.as_secs_f64() * 1e3);
+            grid.row(&[mark, &row.question()], answer.trim_start());
         }
+        let mut lines = Vec::new();
         for finding in &self.violations {
             lines.push(format!(
                 "  the answers contradict each other: {} ({})",
@@ -108,7 +109,8 @@ impl Tried {
             ));
             lines.extend(finding.anomalies.first().map(|it| format!("    {}: {}", it.name, it.message)));
         }
-        lines.iter().map(|line| format!("{}\n", plain(&line.replace('\n', r"\n")))).collect()
+        let lines = lines.iter().map(|line| format!("{}\n", plain(&line.replace('\n', r"\n"))));
+        grid.text(style) + &wrapped(&lines.collect::<String>(), style)
     }
 
     /// Whether there is a client error that no response of a use case has caused.
@@ -203,7 +205,7 @@ mod tests {
         assert!(invalid.contract_advice(&plan).unwrap().contains("pattern = false"));
         plan.promise.insert("pattern".to_owned(), "false".to_owned());
         assert!(!invalid.contract_advice(&plan).unwrap().contains("pattern = false"));
-        assert!(failed("HTTP 404").text().contains("FAIL machine: GET /machines/m1"));
+        assert!(failed("HTTP 404").text(Style::default()).contains("FAIL  machine: GET /machines/m1"));
         assert_eq!(failed("HTTP 503").contract_advice(&plan), None);
     }
 }

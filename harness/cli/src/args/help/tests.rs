@@ -7,8 +7,12 @@ use crate::args::command;
 /// The columns and lines of a screen.
 const SCREEN: (usize, usize) = (100, 40);
 
+/// The commands that only the manual lists.
+const UNLISTED: (&str, &[&str]) =
+    ("Work on Ordeal itself", &["audit", "fault", "generate", "bench", "node", "man", "schema"]);
+
 fn built() -> Command {
-    let mut all = command().term_width(SCREEN.0);
+    let mut all = command(Style::default()).term_width(SCREEN.0);
     all.build();
     all
 }
@@ -20,7 +24,8 @@ fn visible(command: &Command) -> impl Iterator<Item = &Command> {
 #[test]
 fn the_tables_have_every_command_once_and_only_options_that_exist() {
     let all = built();
-    let mut listed = Vec::from_iter(TASKS.iter().flat_map(|(_, names)| names.iter().copied()));
+    let mut listed =
+        Vec::from_iter(TASKS.iter().chain([&UNLISTED]).flat_map(|(_, names)| names.iter().copied()));
     listed.sort_unstable();
     assert_eq!(listed, Vec::from_iter(BTreeSet::from_iter(visible(&all).map(Command::get_name))));
     let options = LARGE.iter().flat_map(|name| all.find_subcommand(name).unwrap().get_arguments());
@@ -36,6 +41,19 @@ fn the_short_help_of_every_command_fits_on_a_screen() {
     let helps = visible(&all).chain([&all]).map(|command| command.clone().render_help().to_string());
     let long = Vec::from_iter(helps.filter(|help| help.lines().count() > SCREEN.1));
     assert!(long.is_empty(), "{}", long.join("\n"));
+}
+
+#[test]
+fn the_help_begins_with_a_use_case_and_leaves_out_the_work_on_ordeal() {
+    for help in [built().render_help(), built().render_long_help()].map(|help| help.to_string()) {
+        let first = help.lines().find(|line| line.starts_with(' ')).unwrap();
+        assert!(first.starts_with("  ordeal run claims  "), "{help}");
+        assert!(PATTERNS.iter().all(|pattern| help.contains(pattern.workload)), "{help}");
+        for name in UNLISTED.1 {
+            let forms = [format!("\n  {name} "), format!(" {name},"), format!(", {name}\n")];
+            assert!(!forms.iter().any(|form| help.contains(form)), "{name}: {help}");
+        }
+    }
 }
 
 fn describe(option: &Arg) -> String {
@@ -73,7 +91,7 @@ fn sections(command: &Command, above: &str) -> String {
 fn the_manual_has_every_command_and_option() {
     let all = built();
     let mut wanted = String::from("\n");
-    for (task, names) in TASKS {
+    for (task, names) in TASKS.into_iter().chain([UNLISTED]) {
         wanted += &format!("## {task}\n\n");
         let commands = names.iter().filter(|name| **name != "help");
         wanted.extend(commands.map(|name| sections(all.find_subcommand(name).unwrap(), "ordeal")));
