@@ -40,7 +40,7 @@ pub(crate) struct Args {
     /// Print only a one-line verdict, and errors
     #[arg(long, short, global = true)]
     pub(crate) quiet: bool,
-    /// Add every finding and the formal proofs to `run`, `show` and `check`; ORDEAL_VERBOSE=1 does the same
+    /// Add every finding and the formal proofs to `run`, `show` and `check`
     #[arg(long, short, global = true)]
     pub(crate) verbose: bool,
     #[command(subcommand)]

@@ -76,17 +76,21 @@ pub fn wrapped(text: &str, style: Style) -> String {
     without_commands(lines.join("\n").into()).into_owned()
 }
 
-/// The rest of a line hangs below its last column that has room for it, or else is indented.
+/// The last column of a row wraps in its place, or goes below the others. The rest of any other line is indented.
 fn wrapped_line(line: &str, style: Style) -> Vec<String> {
     if fits(columns(line), style) {
         return vec![line.to_owned()];
     }
-    let margin = indentation(line).len();
-    let ends_of_gaps = line.rmatch_indices(GAP).map(|(at, _)| at + GAP.len());
-    let mut starts = ends_of_gaps.filter(|&at| at > margin && !line[at..].starts_with(' '));
-    match starts.find(|&at| fits(columns(&line[..at]) + TEXT_COLUMNS_MIN, style)) {
-        Some(at) => hanging(&line[..at], &line[at..], columns(&line[..at]), style),
-        None => hanging(&line[..margin], &line[margin..], margin + GAP.len(), style),
+    let has_room_after = |head: &str| fits(columns(head) + TEXT_COLUMNS_MIN, style);
+    let margin = indentation(line);
+    let below = if has_room_after(margin) { format!("{margin}{GAP}") } else { GAP.to_owned() };
+    let row = line.trim_end().rfind(GAP).filter(|&at| at > margin.len());
+    match row.map(|at| line.split_at(at + GAP.len())) {
+        Some((head, text)) if has_room_after(head) => hanging(head, text, columns(head), style),
+        Some((head, text)) if fits(columns(head.trim_end()), style) => {
+            [vec![head.trim_end().to_owned()], hanging(&below, text, below.len(), style)].concat()
+        }
+        _ => hanging(&below[GAP.len()..], &line[margin.len()..], below.len(), style),
     }
 }
 
@@ -181,6 +185,15 @@ mod tests {
                 "    3 s  a claim has one decision, which never",
                 "         changes, whatever the nodes do"
             ]
+        );
+    }
+
+    #[test]
+    fn a_last_column_without_room_goes_below_the_others() {
+        let row = "successful operations   27.2   27.9  needs at least two runs of each";
+        assert_eq!(
+            lines(&wrapped(row, terminal(50))),
+            ["successful operations   27.2   27.9", "  needs at least two runs of each"]
         );
     }
 

@@ -237,7 +237,7 @@ fn a_comparison_claims_only_what_its_runs_support() {
     build("stopped", "v", 100, &json!({"duration_ms": 1_000_000}));
     let is_planned_rate = || {
         let table = dir.call("compare stopped/0 stopped/0").stdout;
-        table.lines().find(|line| line.starts_with("successful")).unwrap().contains(" 2.2 ")
+        table.lines().find(|line| line.starts_with("  successful")).unwrap().contains(" 2.2 ")
     };
     assert!(is_planned_rate());
     dir.write("stopped/0/history.jsonl", dir.read("model/history.jsonl"));

@@ -2,6 +2,8 @@
 
 use ordeal_campaign::{Share, difference, mean, paired_difference};
 use ordeal_core::Verdict;
+use ordeal_report::Style;
+use ordeal_report::internal::Grid;
 
 use super::figures::{FIGURES, MeasuredRun, column};
 use super::settings;
@@ -14,8 +16,9 @@ const LETTERS: [&str; 2] = ["A", "B"];
 
 struct Row {
     name: &'static str,
-    /// The other columns.
-    text: String,
+    /// The values of A and B.
+    values: [String; 2],
+    difference: String,
     /// Whether B is significantly worse.
     worse: bool,
 }
@@ -38,12 +41,14 @@ pub(super) fn table(names: [&str; 2], runs: [&[MeasuredRun]; 2]) -> Conclusion {
         );
     }
     out += &format!("   {}\n\n", settings::in_words(&runs[0][0].plan));
-    out += &format!("{:<40} {:>10} {:>10}   difference\n", "", LETTERS[0], LETTERS[1]);
+    let mut grid = Grid::with_numbers(1..3);
+    grid.row(&["", LETTERS[0], LETTERS[1]], "difference");
     let mut rows = vec![violations_row(violations)];
     rows.extend((0..FIGURES.len()).map(|figure| figure_row(runs, figure)));
-    for Row { name, text, .. } in &rows {
-        out += &format!("{name:<40} {text}\n");
+    for Row { name, values: [a, b], difference, .. } in &rows {
+        grid.row(&[*name, a.as_str(), b.as_str()], difference);
     }
+    out += &grid.text(Style::default());
     out += "\nDifferences are between the means, with 95 % confidence for all of them together.\n";
     let (conclusion, exit) = conclude(&rows, violations, undecided);
     Conclusion::new(format!("{out}{conclusion}\n"), exit)
@@ -69,15 +74,16 @@ fn conclude(rows: &[Row], violations: [Share; 2], undecided: [u32; 2]) -> (Strin
 fn violations_row([a, b]: [Share; 2]) -> Row {
     let worse = b.exceeds(a);
     let word = in_words((worse || a.exceeds(b)).then_some(worse));
-    let text = format!("{:>10} {:>10}   {word}", a.to_string(), b.to_string());
-    Row { name: "decided runs with a violation", text, worse }
+    let values = [a.to_string(), b.to_string()];
+    Row { name: "decided runs with a violation", values, difference: word.to_owned(), worse }
 }
 
 fn figure_row(runs: [&[MeasuredRun]; 2], place: usize) -> Row {
     let figure = &FIGURES[place];
     let [(seeds_a, a), (seeds_b, b)] = runs.map(|runs| column(runs, place));
     if a.is_empty() || b.is_empty() {
-        return Row { name: figure.name, text: "not measured in these runs".to_owned(), worse: false };
+        let difference = "not measured in these runs".to_owned();
+        return Row { name: figure.name, values: Default::default(), difference, worse: false };
     }
     let confidence = 1.0 - (1.0 - CONFIDENCE) / FIGURES.len() as f64;
     // Runs with the same seed have the same faults, which cause much of the variance.
@@ -92,8 +98,8 @@ fn figure_row(runs: [&[MeasuredRun]; 2], place: usize) -> Row {
         None => "needs at least two runs of each".to_owned(),
         Some(by) => format!("{:+.1} to {:+.1}: {}", by.from, by.to, in_words(worse)),
     };
-    let text = format!("{:>10.1} {:>10.1}   {range}", mean(&a), mean(&b));
-    Row { name: figure.name, text, worse: worse == Some(true) }
+    let values = [format!("{:.1}", mean(&a)), format!("{:.1}", mean(&b))];
+    Row { name: figure.name, values, difference: range, worse: worse == Some(true) }
 }
 
 fn in_words(worse: Option<bool>) -> &'static str {

@@ -49,10 +49,11 @@ fn the_help_begins_with_a_use_case_and_leaves_out_the_work_on_ordeal() {
         let first = help.lines().find(|line| line.starts_with(' ')).unwrap();
         assert!(first.starts_with("  ordeal run claims  "), "{help}");
         assert!(PATTERNS.iter().all(|pattern| help.contains(pattern.workload)), "{help}");
-        for name in UNLISTED.1 {
-            let forms = [format!("\n  {name} "), format!(" {name},"), format!(", {name}\n")];
-            assert!(!forms.iter().any(|form| help.contains(form)), "{name}: {help}");
-        }
+        // A command is the first word of a row, or an item of a list.
+        let rows = help.lines().filter_map(|line| line.split_whitespace().next());
+        let listed = BTreeSet::from_iter(rows.chain(help.split([':', ',', '\n']).map(str::trim)));
+        assert!(listed.contains("doctor") && listed.contains("merge"), "{help}");
+        assert!(!UNLISTED.1.iter().any(|name| listed.contains(name)), "{help}");
     }
 }
 
