@@ -260,7 +260,8 @@ impl<'a> Search<'a> {
     fn take_repetition(&mut self) -> Option<(Proposal, Plan)> {
         self.suspect.take().or_else(|| {
             let (proposal, plan) = self.stuck.next()?;
-            Some((self.plans.explorer.repeat(&proposal), Plan { seed: self.take_seed(), ..plan }))
+            let seed = self.take_seed();
+            Some((self.plans.explorer.repeat(&proposal), self.stuck.repetition(plan, seed)))
         })
     }
 
@@ -435,7 +436,7 @@ impl Stage for Search<'_> {
         if is_used_up && !self.is_overtime.replace(true) {
             self.engine.events.send(Event::SearchOvertime { after_s: self.campaign.budget.used_s() });
         }
-        let is_repetition = (self.is_repeating && plan.speed() == 1) || stuck::is_repetition(plan);
+        let is_repetition = (self.is_repeating && plan.speed() == 1) || self.stuck.is_repetition(plan);
         let is_late = reserve.are_runs_overdue(&self.campaign.budget) && self.has_result && !is_repetition;
         if is_late || reserve.is_shrinking_due(&self.campaign.budget) {
             Directive::EndLoad
