@@ -72,6 +72,8 @@ pub(super) struct Explored {
     /// How many runs have left out each of these. It lacks what the search itself has left out.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) left_out_by: BTreeMap<String, u32>,
+    /// The runs that were judged since those are counted.
+    pub(super) judged_runs: u32,
     /// The time of the search at which its crash test began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) crashes_from_s: Option<u64>,
@@ -196,13 +198,18 @@ impl Found {
         let violations = Violations::from_json(&value["found"])?;
         // Earlier versions drew all runs at random.
         let earlier = Explored { independent_runs: violations.runs, ..Explored::default() };
+        let mut explored = Option::deserialize(&value["explored"]).ok()?.unwrap_or(earlier);
+        if explored.judged_runs == 0 {
+            // It is not known of how many runs they are a part.
+            explored.left_out_by.clear();
+        }
         Some(Found {
             what: value["what"].as_str()?.to_owned(),
             shard: value["shard"].as_str().map(shard::parse).transpose().ok()?,
             seconds: value["seconds"].as_u64()?,
             is_finished: value["finished"].as_bool().unwrap_or(true),
             violations,
-            explored: Option::deserialize(&value["explored"]).ok()?.unwrap_or(earlier),
+            explored,
         })
     }
 
@@ -244,6 +251,7 @@ impl Found {
             ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::joined);
         ours.left_out.extend(theirs.left_out);
         add_counts(&mut ours.left_out_by, theirs.left_out_by);
+        ours.judged_runs = ours.judged_runs.saturating_add(theirs.judged_runs);
         for (findings, undecided) in theirs.undecided {
             _ = ours.add_undecided(findings, undecided);
         }

@@ -29,6 +29,7 @@ impl Recorder<'_> {
             *self.campaign.results.explored.left_out_by.entry(what).or_default() += 1;
         }
         let explored = &mut self.campaign.results.explored;
+        explored.judged_runs += 1;
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         for kind in plan.all_fault_kinds() {

@@ -26,7 +26,7 @@ impl Results for Found {
         let runs = u64::from(violations.runs) + u64::from(violations.undecided);
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(count(runs, "run"), self.summary(&causes), exit);
-        report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what, runs)));
+        report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what)));
         report.findings.extend(causes.iter().map(|cause| explored.finding(cause, dir)));
         if let Some(mut crashes) = explored.crashes.as_ref().map(|found| found.report(dir)) {
             crashes.findings.retain(|finding| !finding.signatures.is_empty());
@@ -109,9 +109,11 @@ impl Found {
 
 impl Explored {
     /// Other runs may have tested what some have left out.
-    fn omission(&self, what: &str, all_runs: u64) -> String {
+    fn omission(&self, what: &str) -> String {
         match self.left_out_by.get(what) {
-            Some(&runs) if u64::from(runs) < all_runs => format!("{what}, in {runs} of {all_runs} runs"),
+            Some(&runs) if runs < self.judged_runs => {
+                format!("{what}, in {runs} of {} runs", self.judged_runs)
+            }
             _ => what.to_owned(),
         }
     }
@@ -248,7 +250,10 @@ mod tests {
     fn what_only_some_runs_have_left_out_is_given_with_their_number() {
         let part = |runs_without_loss| {
             let mut found = Found::default();
-            found.violations.runs = 5;
+            // One run was made by an earlier release, and one could not be carried out.
+            found.violations.runs = 6;
+            found.violations.undecided = 1;
+            found.explored.judged_runs = 5;
             found.explored.left_out =
                 ["loss (idle)", "fill (no disk)", "pause (why)"].map(String::from).into();
             found.explored.left_out_by =
