@@ -4,9 +4,11 @@
 //! and the same command continues it.
 
 pub(crate) mod groups;
+pub(crate) mod kept;
 pub(crate) mod kind;
 pub(crate) mod report;
 pub(crate) mod results;
+pub(crate) mod rules;
 pub(crate) mod threshold;
 
 use std::collections::BTreeSet;
@@ -16,6 +18,7 @@ use std::time::Duration;
 use ordeal_campaign::Shard;
 use ordeal_campaign::internal::KnownCause;
 use ordeal_os::{beneath, secrets};
+use ordeal_report::internal::campaign::CampaignPage;
 use ordeal_runner::RunDir;
 
 use self::report::{PAGE, Report};
@@ -180,10 +183,7 @@ impl<R: Format> Campaign<R> {
             }
             Err(error) => return Err(error),
         }
-        let (mut conclusion, page) = report.conclude(&self.options.known, is_finished);
-        conclusion.text +=
-            &self.write_page(&page.html(self.command, &secrets::mask(&self.results.header().what)));
-        Ok(conclusion)
+        Ok(report.conclude_with(&self.options.known, is_finished, |page| self.write_page(page)))
     }
 
     fn store_at_end(&mut self, ended: Result<bool>) -> Result<bool> {
@@ -200,14 +200,15 @@ impl<R: Format> Campaign<R> {
         ended.and_then(|interrupted| stored.map(|()| interrupted))
     }
 
-    /// Returns the line that names it. A directory that has become a run keeps the page of that.
-    fn write_page(&self, html: &str) -> String {
+    /// Notes in the page where it is, or why not. A directory that has become a run keeps the page of that.
+    fn write_page(&self, page: &mut CampaignPage) {
         let file = self.dir.join(PAGE);
+        let html = page.html(self.command, &secrets::mask(&self.results.header().what));
         if !RunDir::open(&self.dir).history().exists()
             && let Err(error) = saved::replace(&file, html.as_bytes())
         {
-            return format!("There is no report: {}.\n", error.with_causes());
+            return page.remarks.push(format!("There is no report: {}.", error.with_causes()));
         }
-        format!("Report: {}\n", file.display())
+        page.file = Some(file.display().to_string());
     }
 }

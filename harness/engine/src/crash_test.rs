@@ -20,6 +20,7 @@ mod process;
 mod recoveries;
 mod request;
 mod results;
+mod rules;
 pub(crate) mod sentence;
 mod stages;
 mod status;

@@ -3,8 +3,9 @@
 use std::process::ExitCode;
 
 use ordeal_core::Verdict;
-use ordeal_report::Case;
+use ordeal_report::internal::campaign::{CampaignPage, campaign_text};
 use ordeal_report::internal::junit_with_left_out;
+use ordeal_report::{Case, Style, plain};
 
 /// How `ordeal` ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,7 +52,7 @@ impl Exit {
 /// The result of a campaign that is only meant to be read.
 #[derive(Clone, Debug)]
 pub struct Conclusion {
-    pub text: String,
+    pub(crate) body: Body,
     /// The result in a sentence.
     pub(crate) headline: String,
     pub exit: Exit,
@@ -61,10 +62,27 @@ pub struct Conclusion {
     pub(crate) tests: Vec<Case>,
 }
 
+/// What a conclusion says.
+#[derive(Clone, Debug)]
+pub(crate) enum Body {
+    /// A verdict on the system that was tested.
+    Verdict(Box<CampaignPage>),
+    /// Any other result, such as a table or a smaller plan.
+    Text(String),
+}
+
 impl Conclusion {
     pub(crate) fn new(text: String, exit: Exit) -> Conclusion {
         let headline = text.lines().next().unwrap_or_default().to_owned();
-        Conclusion { text, headline, exit, left_out: Vec::new(), tests: Vec::new() }
+        Conclusion { body: Body::Text(text), headline, exit, left_out: Vec::new(), tests: Vec::new() }
+    }
+
+    /// As lines that are safe to print.
+    pub fn text(&self, style: Style) -> String {
+        match &self.body {
+            Body::Verdict(page) => campaign_text(page, style),
+            Body::Text(text) => plain(text).into_owned(),
+        }
     }
 
     /// As a JUnit suite of this name, which agrees with the exit code.
@@ -73,7 +91,12 @@ impl Conclusion {
         let mut tests = self.tests.clone();
         if tests.iter().all(|test| test.verdict != verdict) {
             let summary = self.headline.clone();
-            tests.push(Case { name: name.to_owned(), verdict, summary, details: self.text.clone() });
+            tests.push(Case {
+                name: name.to_owned(),
+                verdict,
+                summary,
+                details: self.text(Style::default()),
+            });
         }
         junit_with_left_out(name, None, &tests, &self.left_out)
     }

@@ -75,7 +75,7 @@ fn merge_as<R: Results>(dirs: &[&PathBuf], events: &Events) -> Result<Conclusion
     let mut report = whole.report(Path::new(""));
     let is_whole = gaps.is_empty();
     report.remarks.extend(gaps.into_iter().chain(tested.doubts()));
-    Ok(report.conclude(&header.known, is_whole).0)
+    Ok(report.conclude(&header.known, is_whole))
 }
 
 /// Why the whole cannot pass.

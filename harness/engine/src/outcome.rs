@@ -52,6 +52,14 @@ impl RunOutcome {
         self.judgement.findings.iter().any(|finding| finding.checker == ordeal_judge::STALLS)
     }
 
+    /// The kinds of fault that took effect.
+    pub(crate) fn fault_kinds(&self) -> Vec<String> {
+        let counted =
+            self.judgement.findings.iter().find_map(|it| it.measurements.get("by_kind")?.as_object());
+        let proved = counted.into_iter().flatten().filter(|(_, counts)| counts["proved"].as_u64() > Some(0));
+        proved.map(|(kind, _)| kind.clone()).collect()
+    }
+
     pub(crate) fn violations(&self) -> impl Iterator<Item = &Anomaly> {
         violations(&self.judgement)
     }

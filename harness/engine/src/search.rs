@@ -38,17 +38,18 @@ use self::record::Recorder;
 pub use self::request::SearchRequest;
 use self::reserve::{Reserve, overtime};
 use self::stuck::Stuck;
+use crate::campaign::report::Report;
 use crate::campaign::results::Results;
 use crate::campaign::{Campaign, Options};
 use crate::crash_test::{CrashTestRequest, Subject, crash_test};
 use crate::error::Result;
 use crate::event::Event;
 use crate::exit::Conclusion;
-use crate::folder;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::pool::Engine;
 use crate::run_backend::{Run, RunCommand};
 use crate::stage::{Directive, Ended, Job, Stage};
+use crate::{folder, journal};
 
 /// The reason for no verdict of the runs that cannot be carried out.
 const NOT_RUN: &str = "not carried out";
@@ -69,7 +70,10 @@ pub fn search(engine: &Engine, request: &SearchRequest) -> Result<Searched> {
         let used_up_ms = &mut campaign.results.explored.used_up_ms;
         *used_up_ms = (campaign.budget.total.as_millis() as u64).max(*used_up_ms);
     }
-    let conclusion = campaign.finish(ended, Found::report)?;
+    let conclusion = campaign.finish(ended, |found, dir| {
+        let entries = journal::read::<Entry>(dir).unwrap_or_default();
+        Report { runs: entries.into_iter().map(|entry| entry.row(dir)).collect(), ..found.report(dir) }
+    })?;
     Ok(Searched { conclusion, found: campaign.results, dir: campaign.dir })
 }
 

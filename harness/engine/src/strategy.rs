@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use ordeal_campaign::Share;
 use ordeal_planner::RunRequest;
+use ordeal_report::internal::rule_results_of;
 
 pub use self::cases::Scope;
 use self::cases::{Cases, Entry};
@@ -174,9 +175,12 @@ impl<S: Strategy> Stage for Sweep<'_, S> {
         }
         let left_out = job.outcome.iter().flat_map(|run| ordeal_judge::internal::left_out(&run.judgement));
         self.campaign.results.left_out.extend(left_out);
+        let run = job.outcome.as_ref();
+        self.campaign.results.rules.add(run.map(|run| rule_results_of(&run.judgement)).unwrap_or_default());
+        let faults = run.map(|run| run.fault_kinds()).unwrap_or_default();
         let is_new = symptoms().any(|symptom| !self.groups.has(symptom));
         let place = case.number.to_string().into();
-        let entry = Entry { number: case.number, outcome, is_flaky: false, place, line: 0 };
+        let entry = Entry { number: case.number, outcome, is_flaky: false, faults, place, line: 0 };
         if is_new { self.confirm(case, entry, Share { hits: 1, runs: 1 }) } else { self.record(entry) }
     }
 

@@ -45,6 +45,7 @@ impl Decoder {
             self.parser = match bytes.first()? {
                 0 => Some(Box::<postgres::Postgres>::default()),
                 b'*' => Some(Box::<redis::Redis>::default()),
+                _ if redis::Inline::begins(bytes) => Some(Box::<redis::Inline>::default()),
                 _ => Some(Box::<http::Http>::default()),
             };
         }

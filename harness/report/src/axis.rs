@@ -95,7 +95,7 @@ pub(crate) fn axis(
                         span.ok { "ok" } " " span.fail { "failed" } " " span.info { "unknown" } " "
                         span.impossible { "violation" } " · line: median latency, dashed: 99 %"
                     } @else {
-                        span.passed { "passed" } " " span.failed { "failed" } " " span.inconclusive { "inconclusive" }
+                        span.passed { "passed" } " " span.failed { "failed" } " " span.inconclusive { "not counted" }
                         " · shaded: down, or hit by a fault · ticks: lines of logs"
                     }
                 }
@@ -158,7 +158,7 @@ fn nodes(judged: &Judged<'_>, of_operations: &[String]) -> Vec<String> {
 
 fn of_tests(executions: &[Execution], time: &dyn Fn(u64) -> u64) -> Vec<Value> {
     let described = executions.iter().enumerate().map(|(nth, it)| {
-        let first = format!("{}: {}\nfaults: {}", it.name, it.outcome.as_str(), it.faults);
+        let first = format!("{}: {}\nfaults: {}", it.name, it.result(), it.faults);
         let lines = [Some(&*first), it.failure.as_deref(), it.remark.as_deref()];
         json!({
             "id": anchor(nth),

@@ -3,10 +3,13 @@
 use maud::{Markup, html};
 use ordeal_core::Verdict;
 use ordeal_core::internal::Fate;
+use ordeal_core::sorting::sort_by_number;
 
 use crate::format::{count, thousands, with_code};
 use crate::index::address;
 use crate::page::document;
+use crate::rule_html::rule_list;
+use crate::rule_list::RuleList;
 
 const STYLE: &str = "\
 pre{white-space:pre-wrap;overflow-wrap:anywhere}h2,p{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\
@@ -16,9 +19,15 @@ pre{white-space:pre-wrap;overflow-wrap:anywhere}h2,p{overflow-wrap:anywhere}capt
 i.durable{background:#888}.bar i.kept{background:var(--good);border-color:var(--good)}.bar i.later{border-style:dashed}\
 .bar i.lost{border-color:var(--bad);background:repeating-linear-gradient(135deg,var(--bad) 0 2px,transparent 2px 6px)}\
 .bar i.sync{align-self:center}tr.lost,tr.crash{color:var(--bad);font-weight:600}tr.kept{color:var(--good)}\
-tr.later,tr.omitted{opacity:.6}tr.acknowledged{color:var(--open)}tr.crash{border-block:2px solid;background:var(--block)}";
+tr.later,tr.omitted{opacity:.6}tr.acknowledged{color:var(--open)}tr.crash{border-block:2px solid;background:var(--block)}\
+.runs{border-collapse:collapse}.runs th{text-align:left}.runs td,.runs th{padding:.2rem .6rem .2rem 0;vertical-align:top}";
+/// The most lines of a detail in the terminal.
+const DETAIL_LINES: usize = 7;
+/// The most rows in the table of runs.
+const RUNS_MAX: usize = 500;
 
 /// What a campaign has found.
+#[derive(Clone, Debug)]
 pub struct CampaignPage {
     /// Its verdict.
     pub verdict: Verdict,
@@ -28,14 +37,24 @@ pub struct CampaignPage {
     pub headline: String,
     /// Lines that belong to the result.
     pub details: String,
-    /// The cases that have not passed.
+    /// Its rules, with an example of each cause.
+    pub rules: RuleList,
+    /// The kept cases of those causes, with what only the page has room for.
+    pub evidence: Vec<Section>,
+    /// The other cases that have not passed.
     pub sections: Vec<Section>,
-    /// What was tried, and what was not.
+    /// What was not tested, each as a phrase with the reason.
+    pub left_out: Vec<String>,
+    /// What was tried, and whatever qualifies the result.
     pub remarks: Vec<String>,
+    /// Its runs, if its cases are runs.
+    pub runs: Vec<RunRow>,
+    /// The path of its page, if that was written.
+    pub file: Option<String>,
 }
 
 /// A group of cases.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Section {
     /// What has happened, and what to change.
     pub title: String,
@@ -43,15 +62,31 @@ pub struct Section {
     pub facts: Vec<String>,
     /// How it fails.
     pub detail: String,
-    /// What the user can type next.
-    pub commands: Vec<String>,
+    /// What the user can type next, each with its purpose.
+    pub commands: Vec<(String, String)>,
     /// The path of a kept case, relative to the page.
     pub link: Option<String>,
     /// The calls around each of its crashes.
     pub drawings: Vec<Vec<Line>>,
 }
 
+/// A run in the table of a campaign.
+#[derive(Clone, Debug)]
+pub struct RunRow {
+    /// Its number or seed.
+    pub number: u64,
+    /// Its verdict.
+    pub verdict: Verdict,
+    /// The kinds of fault that took effect.
+    pub faults: Vec<String>,
+    /// Why it is not valid.
+    pub found: String,
+    /// Its path relative to the page, if it is kept.
+    pub link: Option<String>,
+}
+
 /// A line of a drawing.
+#[derive(Clone, Debug)]
 pub enum Line {
     /// A file call.
     Call {
@@ -80,24 +115,76 @@ impl CampaignPage {
             h1 { "Verdict of " (command) ": " span class=(verdict) { (verdict.to_uppercase()) } }
             p.lead { (self.tried) " " (with_code(&self.headline)) }
             @if !self.details.is_empty() { pre { (self.details) } }
+            (rule_list(&self.rules))
+            @for section in self.evidence.iter().chain(&self.sections) { (section.html()) }
+            (run_table(&self.runs))
+            h2 { "What was tried" }
             p { "Settings: " code { (arguments) } }
-            @for (number, section) in (1..).zip(&self.sections) {
-                h2 { (number) ". " (with_code(&section.title)) }
-                @for fact in &section.facts { p { (with_code(fact)) } }
-                @for (lines, caption) in section.drawings.iter().zip(["The run", "The recovery"]) {
-                    table.calls {
-                        @if section.drawings.len() > 1 { caption { (caption) } }
-                        @for line in lines { (row(line)) }
-                    }
-                }
-                @if !section.detail.is_empty() { pre { (section.detail) } }
-                @if let Some(link) = &section.link { p { a href={ "./" (address(link)) } { "Open the saved example" } } }
-                @for command in &section.commands { p { code { (command) } } }
-            }
-            @if !self.remarks.is_empty() { h2 { "What was tried" } }
-            @for remark in &self.remarks { p { (with_code(remark)) } }
+            @for what in &self.left_out { p { "Not tested: " (with_code(what)) "." } }
+            @for remark in self.remarks.iter().flat_map(|remark| remark.lines()) { p { (with_code(remark)) } }
         };
         document(&html! { (verdict) ": " (command) }, &html! {}, STYLE, &body)
+    }
+}
+
+impl Section {
+    /// The detail for a terminal. Its first line says what has happened. A log and advice follow, of which the end
+    /// matters most.
+    pub fn short_detail(&self) -> impl Iterator<Item = &str> {
+        let omitted = self.detail.lines().count().saturating_sub(DETAIL_LINES);
+        self.detail.lines().take(1).chain(self.detail.lines().skip(1 + omitted))
+    }
+
+    fn html(&self) -> Markup {
+        html! {
+            h2 { (with_code(&self.title)) }
+            @for fact in &self.facts { p { (with_code(fact)) } }
+            @for (lines, caption) in self.drawings.iter().zip(["The run", "The recovery"]) {
+                table.calls {
+                    @if self.drawings.len() > 1 { caption { (caption) } }
+                    @for line in lines { (row(line)) }
+                }
+            }
+            @if !self.detail.is_empty() { pre { (self.detail) } }
+            @if let Some(link) = &self.link { p { a href={ "./" (address(link)) } { "Open the saved example" } } }
+            @for (purpose, command) in &self.commands { p { (purpose) ": " code { (command) } } }
+        }
+    }
+}
+
+/// Of very many runs, it has first the kept ones, and then the others that are not valid.
+fn run_table(runs: &[RunRow]) -> Markup {
+    let mut shown = Vec::from_iter(runs);
+    sort_by_number(&mut shown, |run| {
+        u64::from(run.link.is_none()) + u64::from(run.verdict == Verdict::Valid)
+    });
+    shown.truncate(RUNS_MAX);
+    sort_by_number(&mut shown, |run| run.number);
+    html! {
+        @if !shown.is_empty() {
+            h2 { "Runs" }
+            div.wide {
+                table.runs {
+                    tr { th { "run" } th { "verdict" } th { "faults" } th { "found" } }
+                    @for run in &shown { (run_row(run)) }
+                }
+            }
+        }
+        @if runs.len() > shown.len() {
+            p { code { "runs.jsonl" } " has " (count((runs.len() - shown.len()) as u64, "more run")) "." }
+        }
+    }
+}
+
+fn run_row(run: &RunRow) -> Markup {
+    let verdict = run.verdict.as_str();
+    html! {
+        tr {
+            td { @if let Some(link) = &run.link { a href={ "./" (address(link)) } { (run.number) } } @else { (run.number) } }
+            td class=(verdict) { (verdict) }
+            td { (run.faults.join(", ")) }
+            td { (with_code(&run.found)) }
+        }
     }
 }
 
@@ -140,6 +227,31 @@ fn call(number: usize, text: &str, process: Option<&str>, fate: &Fate) -> Markup
                     ", " (bytes.start) ".." (bytes.end) " lost"
                 }
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_table_has_the_kept_runs_and_says_how_many_it_lacks() {
+        let valid = |number| RunRow {
+            number,
+            verdict: Verdict::Valid,
+            faults: vec!["kill".to_owned()],
+            found: String::new(),
+            link: None,
+        };
+        let mut runs = Vec::from_iter((1..=600).map(valid));
+        let link = Some("601/report.html".to_owned());
+        runs.push(RunRow { verdict: Verdict::Invalid, found: "<lost>".to_owned(), link, ..valid(601) });
+        let table = run_table(&runs).into_string();
+        for part in
+            ["<a href=\"./601/report.html\">601</a>", "&lt;lost&gt;", "<td>kill</td>", "101 more runs"]
+        {
+            assert!(table.contains(part), "{part}: {table}");
         }
     }
 }

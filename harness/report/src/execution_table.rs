@@ -22,7 +22,7 @@ pub(crate) fn anchor(nth: usize) -> String {
 pub(crate) fn section(judged: &Judged<'_>, executions: &[Execution]) -> Markup {
     let Some(first) = executions.first() else { return html! {} };
     let counts = [Outcome::Passed, Outcome::Failed, Outcome::Inconclusive].map(|outcome| {
-        format!("{} {}", executions.iter().filter(|it| it.outcome == outcome).count(), outcome.as_str())
+        format!("{} {}", executions.iter().filter(|it| it.outcome == outcome).count(), outcome.words())
     });
     let mut quoted = BTreeSet::new();
     let lines = Vec::from_iter(judged.logs.iter().filter(|line| line.node == Plan::LOAD));
@@ -32,7 +32,7 @@ pub(crate) fn section(judged: &Judged<'_>, executions: &[Execution]) -> Markup {
             p {
                 (counts.join(", ")) "."
                 @if executions.iter().any(|it| it.outcome == Outcome::Inconclusive) {
-                    " What is inconclusive says nothing about the system, and does not count."
+                    " What is not counted says nothing about the system."
                 }
             }
         }
@@ -76,7 +76,7 @@ fn row(judged: &Judged<'_>, nth: usize, it: &Execution, is_new: bool) -> Markup 
             td { a href="#time" data-zoom=(anchor(nth)) title="show on the timeline" { (format::seconds(it.span.0)) " s" } }
             td { (format::with_code(&it.faults)) }
             td {
-                span class=(outcome) title=[&it.failure] { (outcome) }
+                span class=(outcome) title=[&it.failure] { (it.result()) }
                 @if let Some(remark) = &it.remark { " (" (format::with_code(remark)) ")" }
                 @if let Some(failure) = it.failure.as_ref().filter(|_| is_new) { br; code { (failure) } }
                 @for (at_ns, faults) in it.failures.iter().take(FAILURES_MAX) {

@@ -70,6 +70,11 @@ impl Outcome {
             Outcome::Inconclusive => "inconclusive",
         }
     }
+
+    /// What a reader sees in place of that name.
+    pub(crate) fn words(self) -> &'static str {
+        if self == Outcome::Inconclusive { "not counted" } else { self.as_str() }
+    }
 }
 
 #[derive(Default)]
@@ -79,6 +84,8 @@ pub(crate) struct Execution {
     pub(crate) name: String,
     pub(crate) span: Span,
     pub(crate) outcome: Outcome,
+    /// Whether the tests have failed, even if that does not count.
+    pub(crate) has_failed: bool,
     /// What the outcome means.
     pub(crate) remark: Option<String>,
     pub(crate) faults: String,
@@ -89,6 +96,17 @@ pub(crate) struct Execution {
     /// Its output: a file in the run directory, or the text.
     pub(crate) log: Option<String>,
     pub(crate) output: Option<String>,
+}
+
+impl Execution {
+    /// Its outcome in words that agree with those of the terminal.
+    pub(crate) fn result(&self) -> &'static str {
+        if self.has_failed && self.outcome == Outcome::Inconclusive {
+            "failed, but not counted"
+        } else {
+            self.outcome.words()
+        }
+    }
 }
 
 /// All of a run.
@@ -187,6 +205,7 @@ fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
             None if it.has_passed() => Outcome::Passed,
             None => Outcome::Failed,
         },
+        has_failed: !it.has_passed(),
         remark: remark(it),
         faults: if is_fresh { format!("{faults} (on a fresh stack)") } else { faults },
         failure: it.failure.first().cloned(),

@@ -7,6 +7,7 @@ mod blamed;
 mod brief;
 mod broken_rules;
 mod campaign;
+mod campaign_text;
 mod clocks;
 mod compat;
 mod cycle;
@@ -85,6 +86,7 @@ pub mod internal {
 
     /// The report of a campaign.
     pub mod campaign {
-        pub use crate::campaign::{CampaignPage, Line, Section};
+        pub use crate::campaign::{CampaignPage, Line, RunRow, Section};
+        pub use crate::campaign_text::campaign_text;
     }
 }

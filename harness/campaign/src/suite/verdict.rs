@@ -2,6 +2,7 @@
 
 mod anomaly;
 mod calls;
+mod rules;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,8 @@ use ordeal_core::internal::suite::{
 use ordeal_core::internal::{LEFT_OUT, Settings};
 use ordeal_core::{Event, Finding, HarnessEvent, Plan, Verdict};
 
+pub use self::rules::RULES;
+use self::rules::Tested;
 pub use self::tally::CallTally;
 use super::outcome::{is_evidence, may_be_leftovers};
 
@@ -67,7 +70,7 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
             (Verdict::Valid, "it passed twice, without faults".to_owned())
         }
         None if all == 0 => {
-            let why = "no fault could strike: the suite writes nothing, and its requests reach no other service that can fail";
+            let why = "no fault applies: the suite writes nothing, and its requests reach no other service that can fail";
             (Verdict::Unknown, why.to_owned())
         }
         None if conclusive == 0 => (Verdict::Unknown, format!("{summary}: {}", course.remedy())),
@@ -80,10 +83,16 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     }
     if let Some(why) = course.unproven().or_else(|| course.unrecovered()) {
         finding = finding.with(UNDECIDED, why);
+    } else if verdict != Verdict::Unknown {
+        finding = course.tested(conclusive).note(finding);
     }
     let finding = course.calls.measure(finding).with(NOTES, course.notes(verdict));
     let finding = finding.with("repetitions", all).with("conclusive", conclusive);
     finding.with("faults_met", course.met()).with(NOT_COUNTED, course.failures())
+}
+
+fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// The suite's own words for a failure.
@@ -145,8 +154,31 @@ impl Course {
         self.of(Purpose::Faults).filter(|it| !it.faults.is_empty()).map(|it| it.met).sum()
     }
 
+    fn tested(&self, conclusive: usize) -> Tested {
+        let all = self.repetitions.values().map(|(it, _)| it);
+        let last_pass = all.filter(|it| it.has_passed()).map(|it| it.number).max().unwrap_or(0);
+        let recovered = self.of(Purpose::Faults).filter(|it| !it.faults.is_empty() && it.number <= last_pass);
+        Tested {
+            answers: (!self.is_blind).then_some(conclusive),
+            recoveries: recovered.count(),
+            calls: self.calls.judged(),
+            has_deadline: self.settings.suite_completes_ms.is_some(),
+        }
+    }
+
+    /// How many faults were tried, and how many of them have shown nothing.
     fn summary(&self, conclusive: usize, all: usize) -> String {
-        let mut parts = vec![if self.is_blind {
+        let faults: u64 = self.of(Purpose::Faults).map(|it| it.faults.len() as u64).sum();
+        let (tried, possible) = self.explored.unwrap_or_default();
+        let tried = tried.saturating_add(self.calls.reached().len() as u64);
+        let possible = possible.saturating_add(self.calls.faults());
+        let extent = if possible > 0 {
+            format!("{tried} of {}", count(possible, "possible fault"))
+        } else {
+            count(faults, "fault")
+        };
+        let mut parts = vec![format!("{extent}, in {} of the tests", count(all as u64, "repetition"))];
+        if self.is_blind {
             let reconnected = self.of(Purpose::Faults).filter(|it| is_evidence(it, false)).count();
             let undisturbed =
                 self.of(Purpose::Faults).filter(|it| it.has_passed() && it.reconnection.is_none());
@@ -154,23 +186,22 @@ impl Course {
                 0 => String::new(),
                 count => format!(", and passed without reconnecting in {count}"),
             };
-            format!(
-                "answers were not judged; the tests' process reconnected and went on in {reconnected} of {all} repetitions with faults{more}"
-            )
-        } else {
-            format!("{conclusive} of {all} repetitions with faults were conclusive")
-        }];
-        parts.splice(..0, self.calls.summary().map(|calls| format!("{calls} tried")));
-        let faults: usize = self.of(Purpose::Faults).map(|it| it.faults.len()).sum();
-        parts.extend(self.met().map(|met| format!("{met} of {faults} faults met the tests' traffic")));
-        if let Some((tried, of)) = self.explored {
-            let percent = tried.saturating_mul(100) / of;
-            parts.push(format!("{tried} of {of} pairs of a fault and a request were tried ({percent} %)"));
+            parts.push(format!(
+                "answers were not judged; the tests' process reconnected and went on in {reconnected}{more}"
+            ));
+        } else if conclusive < all {
+            parts.push(format!(
+                "{} showed nothing about the stack",
+                count((all - conclusive) as u64, "repetition")
+            ));
+        }
+        if let Some(met) = self.met().filter(|met| *met < faults) {
+            parts.push(format!("{} met none of the tests' traffic", count(faults - met, "fault")));
         }
         parts.join("; ")
     }
 
-    /// What to change if no repetition was conclusive.
+    /// What to change if no repetition has shown anything.
     fn remedy(&self) -> &'static str {
         if self.met() == Some(0) {
             "name faults of the services that the tests use, or run tests that use these"
@@ -203,7 +234,7 @@ impl Course {
         let (named, more) = self.untried.split_at(self.untried.len().min(LISTED_MAX));
         if !named.is_empty() {
             let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
-            phrases.push(format!("{}{more} (never struck; a longer `--for` tries more)", named.join(", ")));
+            phrases.push(format!("{}{more} (never tried; a longer `--for` tries more)", named.join(", ")));
         }
         phrases
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use ordeal_engine::audit::{AuditRequest, audit};
 use ordeal_engine::{Exit, Options};
-use ordeal_report::{plain, shell_word};
+use ordeal_report::{Style, shell_word};
 
 use crate::args::AuditArgs;
 use crate::events::engine;
@@ -41,7 +41,7 @@ fn execute(args: &AuditArgs) -> anyhow::Result<Exit> {
     let options =
         Options { out: args.out.clone(), budget: None, shard: args.shard, known: args.known.causes() };
     let (conclusion, table) = audit(&engine(args.jobs)?, &request, &options)?;
-    let text = plain(&conclusion.text);
+    let text = conclusion.text(Style::default());
     print_wrapped(&text);
     if let Some(file) = &args.table {
         place::put(file, &table)?;

@@ -11,6 +11,7 @@ use ordeal_engine::search::{self, SearchRequest};
 use ordeal_engine::shrink::{self, ShrinkRequest};
 use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
+use ordeal_report::Style;
 use ordeal_runner::RunDir;
 
 use super::run::prepared;
@@ -21,7 +22,7 @@ use crate::args::{
 use crate::events::{engine, events};
 use crate::exit::{print_wrapped, usage};
 use crate::summaries;
-use crate::terminal::eprint;
+use crate::terminal::{eprint, style};
 
 pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
     summarise("repeat", repeated(args), &args.summaries)
@@ -112,7 +113,7 @@ pub(super) fn write_summaries(command: &str, conclusion: &Conclusion, files: &Su
     summaries::write_files(
         files,
         || conclusion.junit(&name),
-        || format!("## {name}\n\n{}", code_block(&conclusion.text)),
+        || format!("## {name}\n\n{}", code_block(&conclusion.text(Style::default()))),
     );
 }
 
@@ -144,8 +145,9 @@ pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
     Ok(conclude(&bench_search::bench_search(&engine(jobs)?, &request)?))
 }
 
-fn conclude(conclusion: &Conclusion) -> Exit {
-    print_wrapped(&conclusion.text);
+/// Prints a result for the width of the terminal.
+pub(super) fn conclude(conclusion: &Conclusion) -> Exit {
+    print_wrapped(&conclusion.text(style()));
     conclusion.exit
 }
 

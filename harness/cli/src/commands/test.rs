@@ -2,7 +2,7 @@
 
 use ordeal_engine::stacks::{self, TestRequest};
 
-use super::campaigns::write_summaries;
+use super::campaigns::{conclude, write_summaries};
 use super::run::{execute, prepared};
 use crate::args::TestArgs;
 use crate::events::engine;
@@ -33,7 +33,7 @@ fn test(args: &TestArgs, request: &TestRequest) -> anyhow::Result<u8> {
         }
     })?;
     if !args.json {
-        print(&ordeal_report::plain(&conclusion.text));
+        conclude(&conclusion);
     }
     write_summaries("test", &conclusion, &args.summaries);
     Ok(conclusion.exit as u8)

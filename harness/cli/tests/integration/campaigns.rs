@@ -67,7 +67,8 @@ fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
     let out = dir.path("small plan").display().to_string();
     let shrink = || dir.call(&format!("shrink failing --budget 5m --jobs 2 --out '{out}'")).exits(0);
     shrink()
-        .concludes("Without any fault: ")
+        .begins("Tried ")
+        .prints(".\nWithout any fault: ")
         .prints("runs fail with `nonlinearizable`")
         .prints(&format!("--plan '{out}/plan.json'"));
     let assert_smaller = || {

@@ -93,12 +93,17 @@ impl Printed {
         self
     }
 
-    /// Asserts that a campaign says how much it has tried, and then begins its result with this text.
+    /// Asserts that the result of a campaign begins with this text, and that its first and last line have the verdict of
+    /// its exit code, and say how much it has tried.
     #[track_caller]
     pub(crate) fn concludes(self, text: &str) -> Printed {
-        let result = self.stdout.split_once('\n').unwrap_or_default().1;
-        assert!(result.starts_with(text), "the result does not begin with `{text}`: {self}");
-        self.begins("Tried ")
+        assert_eq!(self.stdout.lines().next(), self.stdout.lines().last(), "{self}");
+        let verdict = match self.code {
+            Some(0) => "VALID",
+            Some(1) => "INVALID",
+            _ => "UNKNOWN",
+        };
+        self.begins(&format!("{verdict}  Tried ")).prints(&format!("\n  result      {text}"))
     }
 
     /// Asserts that standard error has this text.

@@ -107,7 +107,7 @@ fn a_search_fails_only_for_violations_that_are_not_known() {
             "search register --target memory --budget 1s --jobs 1 --out s {known} -- --bug stale-read"
         ))
     };
-    search("").exits(1).prints("to pass with it: --known nonlinearizable\n");
+    search("").exits(1).prints("to accept: --known nonlinearizable\n");
     search("--known divergence --known 'nonlinearizable after stopped'").exits(1);
     search("--known 'nonlinearizable after kill'").exits(2).logs("there is no effect `kill`");
     search("--known nonlinearizable").exits(0).prints("(1 known, 0 new)").prints(" s (known)");

@@ -54,9 +54,7 @@ fn during(dir: &Folder, fault: &str, route: &str, suite: &str, code: i32) -> Val
 fn a_correct_stack_is_valid_and_is_found_from_a_folder_below() {
     let dir = stack();
     let mut test = dir.command("test --for 5s --faults kill --seed 1 --out ../run -- python3 run.py notes");
-    crate::common::Printed::of(test.current_dir(dir.path("tests")))
-        .exits(0)
-        .prints("with faults were conclusive");
+    crate::common::Printed::of(test.current_dir(dir.path("tests"))).exits(0).prints(" possible faults, in ");
     let all = repetitions(&dir);
     let purposes: Vec<&str> = all.iter().map(|it| it["purpose"].as_str().unwrap()).collect();
     assert!(

@@ -134,7 +134,7 @@ impl Results for Audited {
                 let signature =
                     Signature { symptom: Symptom { anomaly, fatal_line: None }, impacts: BTreeSet::new() };
                 let section = Section { title: format!("{subject}: {}", test.summary), ..Section::default() };
-                let finding = Finding { section, signatures: vec![signature] };
+                let finding = Finding { section, signatures: vec![signature], ..Finding::default() };
                 if !finding.is_new(&self.known) {
                     test.verdict = Verdict::Valid;
                 }

@@ -6,6 +6,7 @@ use ordeal_campaign::internal::{KEPT_RUNS, Symptom};
 use ordeal_report::count;
 use ordeal_report::internal::campaign::Section;
 
+use super::kept::broken_rule;
 use super::report::{Finding, Signature, link};
 use crate::backend::Failure;
 use crate::quote::argument;
@@ -62,7 +63,8 @@ impl Groups {
                 link: examples.first().and_then(|example| link(dir, example)),
                 ..Section::default()
             };
-            Finding { section, signatures: vec![Signature { symptom, impacts }] }
+            let rule = examples.first().and_then(|example| broken_rule(&dir.join(example), &symptom));
+            Finding { section, signatures: vec![Signature { symptom, impacts }], rule, cases: *cases }
         };
         self.0.iter().map(finding).collect()
     }

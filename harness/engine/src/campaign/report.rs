@@ -4,23 +4,31 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use ordeal_campaign::internal::{Impact, KnownCause, Symptom};
+use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_os::secrets::mask;
-use ordeal_report::internal::campaign::{CampaignPage, Section};
-use ordeal_report::{Case, shell_word};
+use ordeal_report::internal::campaign::{CampaignPage, RunRow, Section};
+use ordeal_report::internal::{Example, ListedRule, RuleList};
+use ordeal_report::{Case, count, shell_word};
 
-use crate::exit::{Conclusion, Exit};
+use crate::exit::{Body, Conclusion, Exit};
 
 /// The file with the page, of a campaign as of a run.
 pub(crate) const PAGE: &str = "report.html";
-/// The most lines of one finding's details in the terminal. The page has all.
-const DETAIL_LINES: usize = 7;
+/// The remark about cases without recorded rules.
+pub(crate) const UNRECORDED: &str =
+    "An earlier release made these runs, and did not record which rules held.";
+const KNOWN: &str = " (known)";
 
 pub(crate) struct Report {
     /// How much was tried, such as `3 of 8 runs`.
     pub(crate) tried: String,
     /// Its first line is the result in a sentence.
     pub(crate) summary: String,
+    /// How the rules have fared; the findings break further ones. `None` if the result is no verdict on a system.
+    pub(crate) rules: Option<Vec<RuleResult>>,
     pub(crate) findings: Vec<Finding>,
+    pub(crate) runs: Vec<RunRow>,
     pub(crate) remarks: Vec<String>,
     /// What was not tested, in some or all cases.
     pub(crate) left_out: BTreeSet<String>,
@@ -31,10 +39,15 @@ pub(crate) struct Report {
 }
 
 /// A group of cases that have not passed.
+#[derive(Default)]
 pub(crate) struct Finding {
     pub(crate) section: Section,
     /// Each way in which its cases have failed. Without any, it does not count as a violation.
     pub(crate) signatures: Vec<Signature>,
+    /// The rule that it breaks, perhaps with an example. Without one, the rule is found by the name of the anomaly.
+    pub(crate) rule: Option<ListedRule>,
+    /// How many cases show the violation.
+    pub(crate) cases: u64,
 }
 
 /// What `--known` can name.
@@ -66,6 +79,45 @@ impl Finding {
             |it: &Signature| flag(&KnownCause::after(it.symptom.clone(), common.first().copied()));
         Vec::from_iter(BTreeSet::from_iter(self.signatures.iter().map(narrowest))).join(" ")
     }
+
+    /// Says in its section whether it is known, or how to make it so, and masks the secrets.
+    fn complete(&mut self, known: &BTreeSet<KnownCause>) {
+        if self.is_new(known) {
+            let flags = self.flags();
+            self.section.commands.push(("to accept".to_owned(), flags));
+        } else if !self.signatures.is_empty() {
+            self.section.title += KNOWN;
+        }
+        let Section { title, facts, detail, commands, .. } = &mut self.section;
+        let commands = commands.iter_mut().map(|(_, command)| command);
+        for text in [title, detail].into_iter().chain(facts).chain(commands) {
+            *text = mask(text);
+        }
+    }
+
+    /// Its rule, with the finding as the only example; `None` if it is no violation.
+    fn listed(&self, recorded: &[ListedRule]) -> Option<ListedRule> {
+        let anomaly = &self.signatures.first()?.symptom.anomaly;
+        let has_anomaly = |rule: &&ListedRule| matches!(&rule.result.outcome, RuleOutcome::Broken { anomalies, .. } if anomalies.contains(anomaly));
+        let (rule, cause) = match self.rule.as_ref().or_else(|| recorded.iter().find(has_anomaly)) {
+            Some(ListedRule {
+                result: RuleResult { rule, outcome: RuleOutcome::Broken { cause, .. } },
+                ..
+            }) => (rule.clone(), cause.clone()),
+            _ => (format!("There is no `{}`", mask(anomaly)), String::new()),
+        };
+        let mut example =
+            self.rule.iter().flat_map(|rule| &rule.examples).next().cloned().unwrap_or_default();
+        let section = &self.section;
+        example.explanation.push(section.title.clone());
+        example.explanation.extend(section.facts.iter().cloned());
+        example.explanation.extend(section.short_detail().map(str::to_owned));
+        example.commands.extend(section.commands.iter().cloned());
+        // Its kept case has the others.
+        example.more_requests = 0;
+        let outcome = RuleOutcome::Broken { anomalies: vec![mask(anomaly)], count: self.cases, cause };
+        Some(ListedRule { result: RuleResult { rule, outcome }, examples: vec![example] })
+    }
 }
 
 impl Report {
@@ -73,7 +125,9 @@ impl Report {
         Report {
             tried,
             summary,
+            rules: None,
             findings: Vec::new(),
+            runs: Vec::new(),
             remarks: Vec::new(),
             left_out: BTreeSet::new(),
             exit_otherwise,
@@ -99,67 +153,132 @@ impl Report {
         unused.map(|cause| format!("No violation matches {}.", flag(cause))).collect()
     }
 
-    pub(crate) fn conclude(
+    pub(crate) fn conclude(self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Conclusion {
+        self.conclude_with(known, is_finished, |_| {})
+    }
+
+    /// `save` gets the page, and may note something in it.
+    pub(crate) fn conclude_with(
         mut self,
         known: &BTreeSet<KnownCause>,
         is_finished: bool,
-    ) -> (Conclusion, CampaignPage) {
+        save: impl FnOnce(&mut CampaignPage),
+    ) -> Conclusion {
         let exit = self.exit(known, is_finished);
         self.remarks.extend(self.unused(known));
         let violations = self.findings.iter().filter(|finding| !finding.signatures.is_empty()).count();
         let new = self.findings.iter().filter(|finding| finding.is_new(known)).count();
         let (headline, details) = self.summary.split_once('\n').unwrap_or((&self.summary, ""));
         let mut headline = mask(headline);
+        let mut tried = format!("Tried {}.", self.tried);
         if new < violations {
             headline += &format!(" ({} known, {new} new)", violations - new);
+            tried += &format!(" Accepted {}.", count((violations - new) as u64, "known violation"));
         }
-        let left_out = Vec::from_iter(self.left_out.iter().map(|what| mask(what)));
-        let omissions = left_out.iter().map(|what| format!("Left out: {what}."));
-        let page = CampaignPage {
+        self.findings.iter_mut().for_each(|finding| finding.complete(known));
+        self.runs.iter_mut().for_each(|run| run.found = mask(&run.found));
+        let rules = self.rules.map(|results| rule_list(results, &self.findings, known));
+        let is_verdict = rules.is_some();
+        let (listed, others): (Vec<_>, Vec<_>) =
+            self.findings.into_iter().partition(|finding| is_verdict && !finding.signatures.is_empty());
+        let mut page = CampaignPage {
             verdict: exit.verdict(),
-            tried: format!("Tried {}.", self.tried),
+            tried,
             headline: headline.clone(),
             details: mask(details),
-            sections: self.findings.into_iter().map(|finding| section(finding, known)).collect(),
-            remarks: omissions.chain(self.remarks.iter().map(|remark| mask(remark))).collect(),
+            rules: rules.unwrap_or_default(),
+            evidence: listed.into_iter().filter_map(|finding| evidence(finding.section)).collect(),
+            sections: others.into_iter().map(|finding| finding.section).collect(),
+            left_out: self.left_out.iter().map(|what| mask(what)).collect(),
+            remarks: self.remarks.iter().map(|remark| mask(remark)).collect(),
+            runs: self.runs,
+            file: None,
         };
-        (Conclusion { text: text(&page), headline, exit, left_out, tests: self.tests }, page)
+        save(&mut page);
+        let left_out = page.left_out.clone();
+        let body = if is_verdict { Body::Verdict(Box::new(page)) } else { Body::Text(text(&page)) };
+        Conclusion { body, headline, exit, left_out, tests: self.tests }
     }
 }
 
-fn section(finding: Finding, known: &BTreeSet<KnownCause>) -> Section {
-    let flags = finding.is_new(known).then(|| finding.flags());
-    let Finding { mut section, signatures } = finding;
-    match flags {
-        Some(flags) => section.commands.push(format!("to pass with it: {flags}")),
-        None if signatures.is_empty() => {}
-        None => section.title += " (known)",
+/// Each rule once: the broken ones with their findings, then those that held, then the others.
+fn rule_list(results: Vec<RuleResult>, findings: &[Finding], known: &BTreeSet<KnownCause>) -> RuleList {
+    let recorded =
+        Vec::from_iter(results.into_iter().map(|result| ListedRule { result, examples: Vec::new() }));
+    let mut rules = Vec::new();
+    let mut with_new = BTreeSet::new();
+    for finding in findings {
+        let Some(rule) = finding.listed(&recorded) else { continue };
+        if finding.is_new(known) {
+            with_new.insert(rule.result.rule.clone());
+        }
+        add(&mut rules, rule, u64::saturating_add);
     }
-    let Section { title, facts, detail, commands, .. } = &mut section;
-    for text in [title, detail].into_iter().chain(facts).chain(commands) {
-        *text = mask(text);
+    let has_violation = !rules.is_empty();
+    // The same cases are counted there.
+    recorded.into_iter().for_each(|rule| add(&mut rules, rule, u64::max));
+    for rule in rules.iter_mut().filter(|rule| has_violation && rule.is_broken()) {
+        let is_side_effect = rule.examples.is_empty();
+        if is_side_effect {
+            let explanation =
+                vec!["It broke together with a rule above, probably for the same reason.".to_owned()];
+            rule.examples.push(Example { explanation, ..Example::default() });
+        }
+        let is_known =
+            if is_side_effect { with_new.is_empty() } else { !with_new.contains(&rule.result.rule) };
+        if is_known {
+            rule.result.rule += KNOWN;
+        }
     }
-    section
+    sort_by_number(&mut rules, |rule| match rule.result.outcome {
+        RuleOutcome::Broken { .. } => 0,
+        RuleOutcome::Held { .. } => 1,
+        RuleOutcome::NotTested { .. } => 2,
+    });
+    RuleList { standstills: Vec::new(), rules }
 }
 
+/// Adds a rule. If it is there already, only further violations change it; `total` combines their numbers.
+fn add(rules: &mut Vec<ListedRule>, new: ListedRule, total: fn(u64, u64) -> u64) {
+    let Some(known) = rules.iter_mut().find(|known| known.result.rule == new.result.rule) else {
+        return rules.push(new);
+    };
+    if let RuleOutcome::Broken { anomalies, count, .. } = &mut known.result.outcome
+        && let RuleOutcome::Broken { anomalies: mut more, count: added, .. } = new.result.outcome
+    {
+        *count = total(*count, added);
+        more.retain(|name| !anomalies.contains(name));
+        anomalies.extend(more);
+        known.examples.extend(new.examples);
+    }
+}
+
+/// What the list of rules lacks of a section; `None` if nothing.
+fn evidence(section: Section) -> Option<Section> {
+    let is_whole = section.short_detail().count() == section.detail.lines().count();
+    let Section { title, detail, link, drawings, .. } = section;
+    let detail = if is_whole { String::new() } else { detail };
+    let has_more = link.is_some() || !drawings.is_empty() || !is_whole;
+    has_more.then(|| Section { title, detail, link, drawings, ..Section::default() })
+}
+
+/// A result that is no verdict on a system.
 fn text(page: &CampaignPage) -> String {
     let mut lines = vec![page.tried.clone(), page.headline.clone()];
     lines.extend(page.details.lines().map(str::to_owned));
-    for (number, Section { title, facts, detail, commands, .. }) in (1..).zip(&page.sections) {
-        lines.push(format!("\n{number}. {title}"));
-        let facts = facts.iter().map(String::as_str);
-        let all = facts.chain(shortened(detail)).chain(commands.iter().map(String::as_str));
-        lines.extend(all.map(|line| format!("   {line}")));
+    for (number, section) in (1..).zip(&page.sections) {
+        lines.push(format!("\n{number}. {}", section.title));
+        let facts = section.facts.iter().map(String::as_str).chain(section.short_detail());
+        lines.extend(facts.map(|line| format!("   {line}")));
+        lines.extend(section.commands.iter().map(|(purpose, command)| format!("   {purpose}: {command}")));
     }
-    lines.extend((!page.remarks.is_empty()).then(String::new));
+    if !page.left_out.is_empty() || !page.remarks.is_empty() {
+        lines.push(String::new());
+    }
+    lines.extend(page.left_out.iter().map(|what| format!("Left out: {what}.")));
     lines.extend(page.remarks.iter().cloned());
+    lines.extend(page.file.iter().map(|file| format!("Report: {file}")));
     lines.join("\n") + "\n"
-}
-
-/// The first line says what has happened. A log and advice follow, of which the end matters most.
-fn shortened(detail: &str) -> impl Iterator<Item = &str> {
-    let omitted = detail.lines().count().saturating_sub(DETAIL_LINES);
-    detail.lines().take(1).chain(detail.lines().skip(1 + omitted))
 }
 
 /// Where the page of the campaign in `dir` links to for a kept case: to its own page, if it has one.
@@ -172,6 +291,7 @@ pub(crate) fn link(dir: &Path, kept: impl AsRef<Path>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use ordeal_os::secrets::{self, NamedValue};
+    use ordeal_report::Style;
 
     use super::*;
 
@@ -182,10 +302,76 @@ mod tests {
                 symptom: Symptom::from_stored(symptom),
                 impacts: [Impact::UnsyncedLost].into(),
             }],
+            rule: None,
+            cases: 2,
         };
         Report {
+            rules: Some(Vec::new()),
             findings: symptoms.iter().map(finding).collect(),
-            ..Report::new(String::new(), String::new(), Exit::Valid)
+            ..Report::new("9 runs".to_owned(), "Some fail.".to_owned(), Exit::Valid)
+        }
+    }
+
+    fn with_rules(symptoms: &[&str]) -> Report {
+        let result = |rule: &str, outcome| RuleResult { rule: rule.to_owned(), outcome };
+        let broken = |name: &str| RuleOutcome::Broken {
+            anomalies: vec![name.to_owned()],
+            count: 3,
+            cause: String::new(),
+        };
+        let rules = vec![
+            result("Locks expire", RuleOutcome::NotTested { reason: "no lease".to_owned() }),
+            result("Reads are fresh", RuleOutcome::Held { evidence: "in 9 runs".to_owned() }),
+            result("Nothing is lost", broken("lost")),
+            result("Nodes stay up", broken("crash")),
+        ];
+        Report { rules: Some(rules), ..report(symptoms) }
+    }
+
+    #[test]
+    fn each_rule_stands_once_with_its_causes_between_two_lines_with_the_verdict() {
+        let conclusion = with_rules(&["crash: a", "crash: b"]).conclude(&BTreeSet::new(), true);
+        let expected = "\
+INVALID  Tried 9 runs.
+
+  result      Some fail.
+
+  ✗ Nodes stay up  crash × 4
+      crash: a
+      to accept: --known 'crash: a'
+
+      crash: b
+      to accept: --known 'crash: b'
+
+  ✗ Nothing is lost  lost × 3
+      It broke together with a rule above, probably for the same reason.
+
+  ✓ Reads are fresh  in 9 runs
+  ? Locks expire
+      Not tested: no lease
+
+INVALID  Tried 9 runs.
+";
+        // Where the notes stand is the business of the list.
+        let words = |text: &str| Vec::from_iter(text.lines().map(|line| line.replace(' ', "")));
+        assert_eq!(words(&conclusion.text(Style::default())), words(expected));
+    }
+
+    #[test]
+    fn the_last_line_agrees_with_the_exit_code_and_known_violations_stay_broken() {
+        let known = BTreeSet::from(["crash".parse().unwrap()]);
+        for (is_finished, exit, word) in [(true, Exit::Valid, "VALID"), (false, Exit::Undecided, "UNKNOWN")] {
+            let conclusion = with_rules(&["crash: a"]).conclude(&known, is_finished);
+            let text = conclusion.text(Style { colours: false, width: Some(80) });
+            assert_eq!(conclusion.exit, exit);
+            assert!(
+                text.ends_with(&format!("\n{word}  Tried 9 runs. Accepted 1 known violation.\n")),
+                "{text}"
+            );
+            assert!(
+                text.contains("✗ Nodes stay up (known)") && text.contains("✗ Nothing is lost (known)"),
+                "{text}"
+            );
         }
     }
 
@@ -196,8 +382,8 @@ mod tests {
             ("lost-element", "lost-element after unsynced-lost", "lost-element after link-cut"),
             ("exit code 1: …", "exit code 1 after unsynced-lost", "exit code 2"),
         ] {
-            let (conclusion, _) = report(&[symptom]).conclude(&BTreeSet::new(), true);
-            assert!(conclusion.text.ends_with(&format!("--known '{flag}'\n")), "{}", conclusion.text);
+            let text = report(&[symptom]).conclude(&BTreeSet::new(), true).text(Style::default());
+            assert!(text.contains(&format!("to accept: --known '{flag}'\n")), "{text}");
             let known = |text: &str| BTreeSet::from([text.parse().unwrap()]);
             assert_eq!(report(&[symptom]).exit(&known(flag), true), Exit::Valid);
             assert_eq!(report(&[symptom]).exit(&known(flag), false), Exit::Undecided);
@@ -209,8 +395,9 @@ mod tests {
     #[test]
     fn a_known_cause_that_matches_no_violation_is_named() {
         let known = ["lost-element", "lost-elemnt"].map(|text| text.parse().unwrap()).into();
-        let (conclusion, page) = report(&["lost-element"]).conclude(&known, true);
-        assert_eq!(page.remarks, ["No violation matches --known lost-elemnt."]);
+        let conclusion = report(&["lost-element"]).conclude_with(&known, true, |page| {
+            assert_eq!(page.remarks, ["No violation matches --known lost-elemnt."]);
+        });
         assert_eq!(conclusion.exit, Exit::Valid);
     }
 
@@ -224,8 +411,9 @@ mod tests {
         report.summary = format!("{secret}\n{secret}");
         report.remarks.push(secret.to_owned());
         report.left_out.insert(secret.to_owned());
-        let (conclusion, page) = report.conclude(&BTreeSet::new(), true);
-        for form in [conclusion.junit("ordeal"), page.html("search", ""), conclusion.text] {
+        let mut html = String::new();
+        let conclusion = report.conclude_with(&BTreeSet::new(), true, |page| html = page.html("search", ""));
+        for form in [conclusion.junit("ordeal"), html, conclusion.text(Style::default())] {
             assert!(form.contains("****") && !form.contains("password"), "{form}");
         }
     }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use ordeal_campaign::internal::Symptom;
 use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point};
 use serde::{Deserialize, Serialize};
 
-use super::status::{Status, TRIALS_PER_UNDECIDED_MIN};
+use super::status::{Mishap, Status, TRIALS_PER_UNDECIDED_MIN};
 use super::system::Disruption;
 
 /// The most patterns of paths that a group names.
@@ -49,6 +50,10 @@ pub(super) struct CallGroup {
 }
 
 impl CallGroup {
+    pub(super) fn mishap(&self) -> Mishap {
+        if self.fault.failure == CallFailure::Kill { Mishap::Crash } else { Mishap::FailedCall }
+    }
+
     /// Whether several calls have failed, so that any of them may be to blame.
     pub(super) fn is_ambiguous(&self) -> bool {
         self.disruption.as_ref().is_some_and(|it| it.hit.later_errors > 0)
@@ -63,6 +68,17 @@ impl CallGroup {
             && (self.fault.point.call == other.fault.point.call
                 || matches_any_call(self)
                 || matches_any_call(other))
+    }
+
+    /// Whether both have failed after an error of one kind of call on one file, and differ only in their messages.
+    pub(super) fn has_cause_of(&self, other: &CallGroup) -> bool {
+        let is_clear = |group: &CallGroup| {
+            group.status == Status::Failed && group.mishap() == Mishap::FailedCall && !group.is_ambiguous()
+        };
+        let cause = |CallGroup { fault, symptom, .. }: &CallGroup| {
+            (fault.point.call, fault.point.pattern(), Symptom::from_stored(symptom).anomaly)
+        };
+        is_clear(self) && is_clear(other) && cause(self) == cause(other)
     }
 
     pub(super) fn absorb(&mut self, CallGroup { loads, patterns, span: [first, last], .. }: CallGroup) {

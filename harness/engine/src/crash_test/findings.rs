@@ -3,26 +3,50 @@
 use std::path::Path;
 
 use ordeal_campaign::internal::crashes::{Cause, CrashKind, Exposure, Row};
-use ordeal_campaign::internal::{Impact, Symptom};
+use ordeal_campaign::internal::{Impact, Symptom, general_line};
 use ordeal_core::internal::Fate;
 use ordeal_core::{Effect, names};
 use ordeal_nemesis::internal::disk::CallFailure;
 use ordeal_report::count;
+use ordeal_report::internal::ListedRule;
 use ordeal_report::internal::campaign::{Line, Section};
 
 use super::call_results::CallGroup;
 use super::found::{Failure, Found, Unexplained};
 use super::sentence::{capitalised, listed, needs, sentence, span};
-use super::status::Status;
+use super::status::{Mishap, Status};
+use super::system::Reaction;
 use super::{call_text, layout, printed};
+use crate::campaign::kept::broken_rule;
 use crate::campaign::report::{Finding, Signature, link};
 use crate::quote::argument;
 
 impl Found {
     pub(super) fn findings(&self, dir: &Path) -> Vec<Finding> {
         let causes = self.failures.iter().map(|failure| self.failure(failure, dir));
-        let calls = self.failing_calls.groups.iter().map(|group| call_finding(group, dir));
+        let calls = self.call_findings(dir);
         causes.chain(calls).chain(self.unexplained.iter().map(|state| self.example(state, dir))).collect()
+    }
+
+    /// The failures at one call are one finding, even if the check has other words for each.
+    fn call_findings(&self, dir: &Path) -> Vec<Finding> {
+        let mut findings: Vec<(&CallGroup, Finding)> = Vec::new();
+        for group in &self.failing_calls.groups {
+            let mut finding = call_finding(group, dir);
+            if let Some((_, known)) = findings.iter_mut().find(|(first, _)| first.has_cause_of(group)) {
+                known
+                    .section
+                    .facts
+                    .push(format!("At such a call, it also fails with \"{}\".", group.symptom));
+                known.signatures.extend(finding.signatures);
+                known.cases = known.cases.saturating_add(finding.cases);
+            } else {
+                finding.rule =
+                    Some(self.rule_broken_by(group.mishap(), &group.symptom, &dir.join(&group.saved)));
+                findings.push((group, finding));
+            }
+        }
+        findings.into_iter().map(|(_, finding)| finding).collect()
     }
 
     fn failure(
@@ -30,7 +54,7 @@ impl Found {
         Failure { cause, states, symptom, detail, saved, .. }: &Failure,
         dir: &Path,
     ) -> Finding {
-        let mut facts = format!("{} Traced from {}.", needs(cause), count(*states, "state"));
+        let mut facts = format!("{} This explains {}.", needs(cause), count(*states, "failing state"));
         let others = listed(cause.symptoms.iter().filter(|it| *it != symptom).map(|it| format!("\"{it}\"")));
         if !others.is_empty() {
             facts += &format!(" Related states fail with {others}.");
@@ -50,6 +74,8 @@ impl Found {
                 ..section(&sentence(cause), detail, saved, dir)
             },
             signatures: symptoms.map(|symptom| signature(symptom, cause.disk.is_some())).collect(),
+            rule: Some(self.rule_broken_by(Mishap::Crash, symptom, &dir.join(saved))),
+            cases: *states,
         }
     }
 
@@ -65,21 +91,24 @@ impl Found {
                 "a state has failed in another way, which may have a cause of its own"
             }
             Status::Failed => "a state has failed, but was not traced to a cause",
-            Status::Flaky => {
-                "undecided: one state both passes and fails, so something other than its files has decided"
-            }
-            Status::Mapped => {
-                "undecided: a state has failed, but may lack stores through `mmap` that a kill would keep"
-            }
+            Status::Flaky => "one state both passes and fails, so something other than its files has decided",
+            Status::Mapped => "a state has failed, but may lack stores through `mmap` that a kill would keep",
             Status::Undecided => "a state is undecided",
         };
-        let mut finding = Finding { section: section(title, detail, saved, dir), signatures: Vec::new() };
+        let mut finding =
+            Finding { section: section(title, detail, saved, dir), cases: 1, ..Finding::default() };
         if *status == Status::Recorded {
-            finding.section.commands = vec![format!("ordeal check {}", argument(dir.join(saved)))];
-            finding.signatures.push(Signature { symptom: Symptom::from_stored(symptom), impacts: [].into() });
+            let symptom = Symptom::from_stored(symptom);
+            let run = dir.join(saved);
+            finding.section.commands =
+                vec![("see it".to_owned(), format!("ordeal check {}", argument(&run)))];
+            finding.rule =
+                broken_rule(&run, &symptom).map(|rule| ListedRule { examples: Vec::new(), ..rule });
+            finding.signatures.push(Signature { symptom, impacts: [].into() });
         } else if *status == Status::Failed {
             let needs_loss = related.map_or(self.crash != CrashKind::Kill, |it| it.cause.disk.is_some());
             finding.signatures.push(signature(symptom, needs_loss));
+            finding.rule = Some(self.rule_broken_by(Mishap::Crash, symptom, &dir.join(saved)));
         }
         finding
     }
@@ -133,19 +162,40 @@ fn first_loss(cause: &Cause) -> Option<String> {
 fn call_finding(group: &CallGroup, dir: &Path) -> Finding {
     let CallGroup { status, fault, disruption, symptom, detail, saved, .. } = group;
     let doubt = match status {
-        Status::Failed => "",
-        Status::Flaky => "undecided, because it has not failed again: ",
-        _ => "undecided: ",
+        Status::Flaky => "this has failed only once: ",
+        _ => "",
     };
     let title = format!("{doubt}{}", call_text::sentence(fault, disruption.as_ref()));
     let mut signature = signature(symptom, false);
     if fault.failure != CallFailure::Kill {
         signature.impacts = [Impact::DiskRefuses].into();
     }
+    let mut facts = vec![call_text::facts(group)];
+    facts.extend(unusual_line(group, dir));
     Finding {
-        section: Section { facts: vec![call_text::facts(group)], ..section(&title, detail, saved, dir) },
+        section: Section { facts, ..section(&title, detail, saved, dir) },
         signatures: Vec::from_iter((*status == Status::Failed).then_some(signature)),
+        rule: None,
+        cases: group.loads,
     }
+}
+
+/// A warning if the load has printed a line after the failed call that is unlike all of the recorded load.
+fn unusual_line(group: &CallGroup, dir: &Path) -> Option<String> {
+    let Reaction::Load { printed: Some(line), .. } = &group.disruption.as_ref()?.reaction else {
+        return None;
+    };
+    let test = dir.join(group.saved.ancestors().nth(2)?);
+    let recorded = printed::read(&test.join(layout::RECORDING), u64::MAX).ok()?;
+    let general = general_line(line);
+    let is_usual =
+        String::from_utf8_lossy(&recorded).lines().any(|it| general_line(it).starts_with(&general));
+    (!is_usual).then(|| {
+        format!(
+            "The recorded load printed no line like `{line}`. If that is an error message, --check must not take it \
+             for an acknowledgement."
+        )
+    })
 }
 
 /// `needs_loss`: whether it takes a power loss, and not only a kill.
@@ -158,7 +208,10 @@ fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {
     Section {
         title: format!("{}.", capitalised(sentence)),
         detail: detail.to_owned(),
-        commands: vec![format!("ordeal crash-test --again {}", argument(dir.join(saved)))],
+        commands: vec![(
+            "try again".to_owned(),
+            format!("ordeal crash-test --again {}", argument(dir.join(saved))),
+        )],
         link: link(dir, saved),
         ..Section::default()
     }

@@ -15,6 +15,7 @@ use super::status::{Status, TRIALS_PER_UNDECIDED_MIN};
 use super::system::Observed;
 use crate::campaign::kind::Kind;
 use crate::campaign::results::{Format, Header};
+use crate::campaign::rules::RuleTally;
 use crate::error::Result;
 use crate::{folder, shard};
 
@@ -82,6 +83,9 @@ pub struct Found {
     /// Whether the check also passes on damaged files, although it is not meant to.
     #[serde(default)]
     pub(super) is_blind: bool,
+    /// The rules of a target's checkers that held in the states that have passed.
+    #[serde(default, skip_serializing_if = "RuleTally::is_empty")]
+    pub(super) held: RuleTally,
 }
 
 /// A line of the journal.
@@ -245,6 +249,7 @@ impl Found {
         self.failed_loads = self.failed_loads.saturating_add(other.failed_loads);
         self.is_blind &= other.is_blind;
         self.crashed_calls = self.crashed_calls.max(other.crashed_calls);
+        self.held.merge(other.held);
         self.failing_calls.join(other.failing_calls);
         self.outside.changed.extend(other.outside.changed);
         self.outside.decisive.extend(other.outside.decisive);

@@ -68,9 +68,10 @@ impl Reply {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(NotCarriedOut { why, is_usage: true })) => usage(why),
             Ok(Err(NotCarriedOut { why, .. })) => Err(Error::Aborted(why)),
-            Err(_) => {
-                Err(Error::Aborted(format!("a trial has ended without a result: {}", why_not_run(out))))
-            }
+            Err(_) => Err(Error::Aborted(format!(
+                "the test of a state has ended without a result: {}",
+                why_not_run(out)
+            ))),
         }
     }
 }

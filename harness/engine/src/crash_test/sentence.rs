@@ -95,19 +95,32 @@ fn without_loss(cause: &Cause) -> String {
 
 /// From when until when the crash fails.
 pub(super) fn span(cause: &Cause) -> Option<String> {
-    let named = |call: &Call| format!("`{}`{}", call.text, of_process(call.process.as_deref()));
+    let mut calls = Vec::from_iter(cause.lost.last());
+    if let Exposure::Survived(call) = &cause.exposure {
+        calls.push(call);
+    }
+    if let SpanEnd::After(call) = &cause.until {
+        calls.push(call);
+    }
+    let has_one_process = calls.len() > 1 && calls.iter().all(|call| call.process == calls[0].process);
+    let named = |call: &Call| {
+        let process = if has_one_process { None } else { call.process.as_deref() };
+        format!("`{}`{}", call.text, of_process(process))
+    };
     let start = match (&cause.exposure, cause.lost.last()) {
         (Exposure::Survived(call), _) | (Exposure::Immediate, Some(call)) => named(call),
-        (Exposure::Acknowledged, Some(call)) => format!("the acknowledgement after {}", named(call)),
+        (Exposure::Acknowledged, Some(call)) => format!("the acknowledgement that follows {}", named(call)),
         (Exposure::Acknowledged, None) => "that acknowledgement".to_owned(),
         (Exposure::Immediate, None) => return None,
     };
-    Some(match &cause.until {
-        _ if cause.is_torn() && cause.disk.is_none() => format!("States fail during {start}."),
-        SpanEnd::After(call) => format!("States fail from {start}, and pass again after {}.", named(call)),
-        SpanEnd::Never => format!("States fail from {start} to the end."),
-        SpanEnd::Unknown => format!("States fail from {start} on."),
-    })
+    let when = match &cause.until {
+        _ if cause.is_torn() && cause.disk.is_none() => format!("during {start}"),
+        SpanEnd::After(call) => format!("between {start} and {}", named(call)),
+        SpanEnd::Never => format!("at any time after {start}"),
+        SpanEnd::Unknown => format!("after {start}"),
+    };
+    let crash = if cause.disk.is_some() { "power fails" } else { "the program is killed" };
+    Some(format!("This happens if {crash} {when}."))
 }
 
 pub(super) fn of_process(name: Option<&str>) -> String {

@@ -17,3 +17,10 @@ pub enum Status {
     Mapped,
     Undecided,
 }
+
+/// What has disturbed the program. A real kill is a crash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mishap {
+    Crash,
+    FailedCall,
+}

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::internal::crashes::Tear;
+use ordeal_core::internal::rules::RuleResult;
 use ordeal_core::names;
 use ordeal_nemesis::internal::disk::{CallFault, Files, Hit, Point, Probe, Recording};
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ use crate::event::Events;
 pub(super) const RECORDING_BYTES_MAX: u64 = 256 << 20;
 /// The same for all nodes of a target together, with what `before` writes.
 pub(super) const CLUSTER_BYTES_MAX: u64 = 1 << 30;
+
+/// How a note begins that names something which is not tested.
+pub(super) const LEFT_OUT: &str = "Left out: ";
 
 /// The symptom of a command or a start that does not end.
 pub(super) const HANG: &str = "hang";
@@ -179,6 +183,9 @@ pub(super) struct Observed {
     pub(super) outside: Accesses,
     /// `None` if the load has not reached the call that was to fail.
     pub(super) disruption: Option<Disruption>,
+    /// The rules of a target's checkers that held.
+    #[serde(default)]
+    pub(super) held: Vec<RuleResult>,
 }
 
 /// A call that has failed, and what the program did next.

@@ -9,6 +9,7 @@ use super::call_results::CallResults;
 use super::found::{Coverage, Found};
 use super::sentence::{capitalised, listed, listed_paths};
 use super::status::Status;
+use super::system::LEFT_OUT;
 use crate::campaign::report::Report;
 use crate::campaign::results::Results;
 use crate::error::Result;
@@ -35,10 +36,14 @@ impl Results for Found {
         }
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(tried, self.headline(), exit);
+        report.rules = Some(self.unbroken_rules());
         report.findings = self.findings(dir);
         report.left_out.extend(self.left_out());
         if self.states() > 0 {
-            report.remarks = self.remarks();
+            report.remarks = self.crashes_tried();
+        }
+        if self.states() > 0 || calls.tried() > 0 {
+            report.remarks.extend(self.remarks());
         }
         report
     }
@@ -111,36 +116,39 @@ impl Found {
         }
     }
 
-    fn remarks(&self) -> Vec<String> {
-        let recoveries = match self.recoveries {
-            0 => String::new(),
-            1 => ", and of 1 recovery".to_owned(),
-            many => format!(", and of {many} recoveries"),
-        };
+    /// Which crashes were tried, and what came of them.
+    fn crashes_tried(&self) -> Vec<String> {
+        let is_all = self.coverage == Coverage::AllStates && self.shard.is_none();
+        let (which, how_often) = if is_all { ("each", "Each time, tried") } else { ("some", "Tried") };
+        let recovery = if self.recoveries > 0 { ", and during recovery" } else { "" };
         let losses = match self.crash {
-            CrashKind::Kill => ", or the last write cut short".to_owned(),
+            CrashKind::Kill => "losing nothing, and cutting the last write short".to_owned(),
             CrashKind::Power => format!(
-                ", all unsynced calls lost, up to two lost, or one write torn, on {}",
+                "losing no, one, two or all unsynced calls, and tearing one write, on {}",
                 listed(self.disks.iter().map(|disk| format!("`{disk}`")))
             ),
         };
         let tried = match self.coverage {
             Coverage::AllStates => "all distinct states",
-            Coverage::AllClasses => "one state of each class, and a part of the rest",
-            Coverage::SomeClasses => "only a sample within that bound, which lacks some classes of states",
+            Coverage::AllClasses => "one state of each kind, and some of the others",
+            Coverage::SomeClasses => "only a sample, which lacks some kinds of state",
         };
-        let part = self.shard.map(|shard| format!(" by part {shard}")).unwrap_or_default();
+        let part = self.shard.map(|shard| format!(" part {shard}")).unwrap_or_default();
         let [passed, failed, undecided] = [self.passed, self.failed, self.undecided].map(thousands);
-        let mut remarks = vec![
+        vec![
             format!(
-                "Bound: every prefix of {}{recoveries}; with nothing lost{losses}.",
-                count(self.calls, "call")
+                "Crashed after {which} of {}{recovery}. {how_often} {losses}.",
+                count(self.calls, "file call")
             ),
             format!(
-                "Tried in {} s{part}: {tried} ({passed} passed, {failed} failed, {undecided} undecided).",
+                "In {} s,{part} tried {tried}: {passed} passed, {failed} failed, {undecided} undecided.",
                 self.seconds
             ),
-        ];
+        ]
+    }
+
+    fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
         let calls @ &CallResults { passed, failed, undecided, not_reached, .. } = &self.failing_calls;
         if calls.tried() > 0 {
             let [passed, failed, undecided, not_reached] =
@@ -154,19 +162,35 @@ impl Found {
         if self.failed_loads > 0 {
             remarks.push(format!(
                 "The second load has failed in {} where --check passed.",
-                count(self.failed_loads, "trial")
+                count(self.failed_loads, "state")
             ));
         }
         if !self.last_lines.is_empty() {
             let lines = Vec::from_iter(self.last_lines.iter().map(|line| format!("`{line}`")));
             remarks.push(format!("Where --check passed, its last lines include: {}.", lines.join(", ")));
         }
-        remarks.extend(self.notes.iter().cloned());
+        remarks.extend(self.notes.iter().filter(|note| !note.starts_with(LEFT_OUT)).cloned());
         remarks
     }
 
+    /// What the time did not suffice for.
+    fn beyond_budget(&self) -> Option<String> {
+        let calls = &self.failing_calls;
+        let mut rest = Vec::new();
+        if self.coverage < Coverage::AllStates {
+            rest.push("the crash states".to_owned());
+        }
+        if !calls.is_complete() {
+            rest.push(count(calls.left, self.call_unit()));
+        }
+        let has_begun = self.states() > 0 || calls.tried() > 0;
+        (self.is_finished && has_begun && !rest.is_empty())
+            .then(|| format!("{} beyond --budget; a larger one with the same --out continues", listed(rest)))
+    }
+
     fn left_out(&self) -> Vec<String> {
-        let mut left_out = Vec::new();
+        let noted = self.notes.iter().filter_map(|note| note.strip_prefix(LEFT_OUT)?.strip_suffix('.'));
+        let mut left_out = Vec::from_iter(noted.map(str::to_owned));
         let calls = &self.failing_calls;
         if self.is_conclusive() && !self.has_failing_state() && !calls.has(Status::Failed) {
             left_out.extend(
@@ -193,13 +217,7 @@ impl Found {
                 listed_paths(&self.outside.changed)
             ));
         }
-        if (self.coverage < Coverage::AllStates || !calls.is_complete())
-            && self.is_finished
-            && self.states() > 0
-        {
-            left_out
-                .push("the states beyond --budget; a larger one with the same --out continues".to_owned());
-        }
+        left_out.extend(self.beyond_budget());
         if self.has_overflowed {
             left_out.push("further causes or symptoms; fix these first".to_owned());
         }
@@ -211,12 +229,31 @@ impl Found {
         }
         let mapped = listed(self.mapped.iter().map(|file| format!("`{file}`")));
         if !mapped.is_empty() && self.crash == CrashKind::Power && !calls.has_kills {
-            left_out.push(format!(
-                "what a kill leaves in {mapped} through `mmap`; `--crash kill` and --io-errors test that"
-            ));
+            // With --io-errors, a load that maps a file is killed for real.
+            let advice = if calls.has_errors { "" } else { "; `--crash kill` and --io-errors test that" };
+            left_out.push(format!("what a kill leaves in {mapped} through `mmap`{advice}"));
         } else if !mapped.is_empty() && self.recoveries > 0 {
             left_out.push(format!("what a kill during recovery leaves in {mapped} through `mmap`"));
         }
         left_out
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_the_budget_left_out_is_named_by_its_kind() {
+        let failing_calls = CallResults { has_errors: true, passed: 3, left: 40, ..CallResults::default() };
+        let only_calls = Found { is_finished: true, failing_calls, ..Found::default() };
+        let all_states = Found { coverage: Coverage::AllStates, passed: 34, ..only_calls.clone() };
+        for (found, expected) in
+            [(only_calls, "the crash states and 40 failing calls"), (all_states, "40 failing calls")]
+        {
+            let report = found.report(Path::new(""));
+            assert!(report.left_out.iter().any(|it| it.starts_with(expected)), "{:?}", report.left_out);
+            assert!(report.remarks.iter().any(|it| it.starts_with("Failing calls: 3 passed")));
+        }
     }
 }

@@ -36,7 +36,7 @@ use crate::{folder, journal};
 
 const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
                          The saved ones had the whole wait.";
-const CUT_OFF: &str = "The last trials were cut off when the time of the search was up.";
+const CUT_OFF: &str = "The last states were cut off when the time of the search was up.";
 /// A check must fail in all repetitions. The start of a target is not deterministic, and a hang takes long.
 const OF_CHECKS: Threshold = Threshold { failures: 3, attempts: 3 };
 const OF_TARGETS: Threshold = Threshold { failures: 1, attempts: 3 };
@@ -200,7 +200,7 @@ impl<'a, 'r> Trials<'a, 'r> {
 
     fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
         let reply = if self.controls_left > 0 { Ok(Reply::read(out)?) } else { Reply::read(out) };
-        let Reply { result, started_in, catch_up, recovery, .. } = self.campaign.take_reply(reply)?;
+        let Reply { result, started_in, catch_up, recovery, observed } = self.campaign.take_reply(reply)?;
         if attempt.is_alone {
             self.suspects.ended(matches!(result, TrialResult::Hung { .. }));
         }
@@ -242,6 +242,9 @@ impl<'a, 'r> Trials<'a, 'r> {
             Purpose::Control => self.controlled(complaint.map(|(_, evidence)| evidence)),
             Purpose::Explore { .. } | Purpose::Trace => {
                 recovery.map_or(Ok(()), |class| self.add_recovery(class, &state.crash, out))?;
+                if complaint.is_none() {
+                    self.campaign.results.held.add(observed.held);
+                }
                 self.explored(state, complaint)
             }
             Purpose::Confirm(confirmation) => self.repeated(confirmation, complaint),

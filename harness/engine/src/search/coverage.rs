@@ -37,17 +37,17 @@ impl Lacking {
 /// `None` if the search has no sweep.
 pub(super) fn sweep_text(Swept { recipes, recorded, phases, trials, hits }: &Swept) -> Option<String> {
     let sum = |part: fn(&SweptPhase) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
-    let mut text = format!(
-        "Sweep: {} of {}; {hits} of {} reached their point. {recorded} of {} recorded, {} with calls or log lines of their own{}",
-        sum(|phase| phase.struck),
-        count(sum(|phase| phase.points) as u64, "point"),
-        count(*trials, "trial"),
-        count(*recipes as u64, "phase"),
-        phases.len(),
-        if phases.is_empty() { "." } else { ":" },
-    );
+    let mut text = format!("Recorded {recorded} of {} of a node's life.", count(*recipes as u64, "phase"));
+    if !phases.is_empty() {
+        text += &format!(
+            " Of {} aimed at their file calls and log lines, {hits} hit. That covers {} of {}:",
+            count(*trials, "fault"),
+            sum(|phase| phase.struck),
+            count(sum(|phase| phase.points) as u64, "such moment"),
+        );
+    }
     for SweptPhase { name, points, struck, missed } in phases {
-        text += &format!("\n   {name}: {struck} of {}", count(*points as u64, "point"));
+        text += &format!("\n   {name}: {struck} of {}", count(*points as u64, "moment"));
         if *missed > 0 {
             text += &format!(", {missed} more not reached");
         }

@@ -1,10 +1,16 @@
 //! What the journal of a search says about each run.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use ordeal_campaign::explore::Lesson;
+use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Judgement, Verdict};
+use ordeal_judge::internal::rules_of;
+use ordeal_report::internal::campaign::RunRow;
 use serde::{Deserialize, Serialize};
+
+use crate::campaign::report::link;
 
 /// The most anomalies of one name in a line.
 const ANOMALIES_MAX: usize = 3;
@@ -39,6 +45,36 @@ pub(super) struct Anomaly {
     name: String,
     checker: String,
     message: String,
+}
+
+impl Entry {
+    /// `dir`: that of the search.
+    pub(super) fn row(self, dir: &Path) -> RunRow {
+        RunRow {
+            number: self.seed,
+            verdict: self.verdict,
+            faults: self.faults.into_iter().collect(),
+            found: self.headline.unwrap_or_default(),
+            link: link(dir, self.seed.to_string()),
+        }
+    }
+
+    /// The rules that its anomalies break, by their names.
+    pub(super) fn broken_rules(&self, workload: Option<&str>, has_pattern: bool) -> Vec<RuleResult> {
+        let mut broken = BTreeMap::<&str, (&str, Vec<String>)>::new();
+        for Anomaly { name, checker, .. } in &self.anomalies {
+            let mut rules =
+                rules_of(workload, has_pattern, checker).into_iter().flat_map(|rules| rules.all());
+            if let Some(rule) = rules.find(|rule| rule.anomalies.contains(&name.as_str())) {
+                broken.entry(rule.sentence).or_insert((rule.cause, Vec::new())).1.push(name.clone());
+            }
+        }
+        let results = broken.into_iter().map(|(rule, (cause, anomalies))| RuleResult {
+            rule: rule.to_owned(),
+            outcome: RuleOutcome::Broken { anomalies, count: 1, cause: cause.to_owned() },
+        });
+        results.collect()
+    }
 }
 
 /// The first violations of each name.

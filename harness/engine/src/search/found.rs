@@ -13,8 +13,9 @@ use super::coverage::{Lacking, Scenarios};
 use super::entry::Entry;
 use crate::campaign::kind::Kind;
 use crate::campaign::results::{Format, Header, is_same, portable};
+use crate::campaign::rules::RuleTally;
 use crate::error::{Result, usage};
-use crate::{crash_test, folder, shard, tested};
+use crate::{crash_test, folder, journal, shard, tested};
 
 /// So many undecided runs with a kind of fault show that it is no accident: if none is decided, and if fewer are.
 const UNDECIDED_OF_ALL: u32 = 3;
@@ -74,6 +75,8 @@ pub(super) struct Explored {
     pub(super) left_out_by: BTreeMap<String, u32>,
     /// The runs that were judged since those are counted.
     pub(super) judged_runs: u32,
+    /// How the rules have fared in them.
+    pub(super) rules: RuleTally,
     /// The time of the search at which its crash test began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) crashes_from_s: Option<u64>,
@@ -162,6 +165,14 @@ impl Format for Found {
             return usage(format!("{} is damaged: the run `{run}` is not in its folder", file.display()));
         }
         found.explored.variants.complete(&found.violations, &found.explored.failures);
+        if found.explored.rules.is_empty() && found.violations.failed > 0 {
+            // Earlier releases recorded only the anomalies of each run. Its workload is the first argument, if any.
+            let workload = found.what.split(' ').next();
+            let has_pattern = !found.what.contains("pattern=false");
+            for entry in journal::read::<Entry>(dir).unwrap_or_default() {
+                found.explored.rules.add(entry.broken_rules(workload, has_pattern));
+            }
+        }
         Ok(Some(found))
     }
 
@@ -251,6 +262,7 @@ impl Found {
             ours.crashes.take().into_iter().chain(theirs.crashes).reduce(crash_test::Found::joined);
         ours.left_out.extend(theirs.left_out);
         add_counts(&mut ours.left_out_by, theirs.left_out_by);
+        ours.rules.merge(theirs.rules);
         ours.judged_runs = ours.judged_runs.saturating_add(theirs.judged_runs);
         for (findings, undecided) in theirs.undecided {
             _ = ours.add_undecided(findings, undecided);

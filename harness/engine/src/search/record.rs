@@ -7,6 +7,7 @@ use ordeal_campaign::internal::{MISSES_MAX, Variant};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{Judgement, Plan};
 use ordeal_judge::internal::left_out;
+use ordeal_report::internal::rule_results_of;
 
 use super::entry::Entry;
 use super::found::{Attempts, Found, Undecided};
@@ -30,6 +31,7 @@ impl Recorder<'_> {
         }
         let explored = &mut self.campaign.results.explored;
         explored.judged_runs += 1;
+        explored.rules.add(rule_results_of(judgement));
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         entry.faults.iter().for_each(|kind| *explored.kinds.entry(kind.clone()).or_default() += 1);
         for kind in plan.all_fault_kinds() {

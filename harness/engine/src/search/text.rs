@@ -10,7 +10,8 @@ use ordeal_report::{count, shell_word};
 
 use super::coverage::sweep_text;
 use super::found::{Attempts, Explored, Found, Repeated, Shrunk, Undecided, of_cause};
-use crate::campaign::report::{Finding, Report, Signature, link};
+use crate::campaign::kept::broken_rule;
+use crate::campaign::report::{Finding, Report, Signature, UNRECORDED, link};
 use crate::campaign::results::Results;
 use crate::error::Result;
 use crate::exit::Exit;
@@ -28,7 +29,13 @@ impl Results for Found {
         let mut report = Report::new(count(runs, "run"), self.summary(&causes), exit);
         report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what)));
         report.findings.extend(causes.iter().map(|cause| explored.finding(cause, dir)));
-        if let Some(mut crashes) = explored.crashes.as_ref().map(|found| found.report(dir)) {
+        let mut rules = explored.rules.results("run");
+        if explored.judged_runs == 0 && violations.runs > 0 {
+            report.remarks.push(UNRECORDED.to_owned());
+        }
+        if let Some(found) = &explored.crashes {
+            let mut crashes = found.report(dir);
+            rules.extend(found.own_rules());
             crashes.findings.retain(|finding| !finding.signatures.is_empty());
             if !crashes.findings.is_empty() {
                 report.summary.insert_str(0, "The crash test has found a violation. ");
@@ -37,6 +44,7 @@ impl Results for Found {
             report.findings.extend(crashes.findings);
             report.remarks.push(format!("Crash test: {}", crashes.summary));
         }
+        report.rules = Some(rules);
         report.findings.extend(explored.undecided.values().map(|runs| undecided(runs, dir)));
         report.remarks.extend(explored.coverage().into_iter().chain(explored.unreached_assertions()));
         report
@@ -120,39 +128,48 @@ impl Explored {
 
     fn finding(&self, cause: &Cause<'_>, dir: &Path) -> Finding {
         let Variant { symptom, smallest, .. } = cause.variants[0];
-        let mut lines = vec![smallest.headline.clone()];
+        let rule = broken_rule(&dir.join(&smallest.run), symptom);
+        let mut lines = Vec::new();
+        if rule.is_none() {
+            lines.push(smallest.headline.clone());
+        }
         lines.extend(symptom.fatal_line.iter().map(|line| format!("fatal line: {line}")));
-        let others: Vec<String> = cause.others.iter().map(|other| format!("`{other}`")).collect();
-        lines.extend((!others.is_empty()).then(|| format!("occurs together with {}", others.join(", "))));
+        if !cause.others.is_empty() {
+            lines.push(format!("It occurs together with `{}`.", cause.others.join("`, `")));
+        }
         if let Some(Repeated { summary, run }) = of_cause(&self.at_normal_speed, cause) {
             let see = run.as_ref().map(|run| format!("; see {}", argument(dir.join(run))));
-            lines.push(format!("found with --speed; {summary}{}", see.unwrap_or_default()));
+            lines.push(format!("It was found with --speed; {summary}{}", see.unwrap_or_default()));
         }
         let shrunk = of_cause(&self.shrunk, cause);
+        let mut commands = Vec::new();
         let (words, faults) = match shrunk {
             Some(Shrunk { run, summary, faults, is_confirmed, .. }) => {
-                lines.push(format!("{summary} See {}", argument(dir.join(run))));
-                (if *is_confirmed { "needs" } else { "not confirmed, but seen with" }, faults.clone())
+                lines.push(summary.clone());
+                commands.push(("see it", format!("ordeal show {}", argument(dir.join(run)))));
+                (
+                    if *is_confirmed { "It needs" } else { "It is not confirmed, but was seen with" },
+                    faults.clone(),
+                )
             }
             None => {
                 let faults = count(smallest.faults, "fault");
                 let load_s = smallest.load_ms as f64 / 1e3;
                 let run = argument(dir.join(&smallest.run));
-                lines.push(format!("smallest plan: {faults}, {load_s:.1} s of load; ordeal shrink {run}"));
-                ("every failing run had", cause.faults())
+                lines.push(format!("The smallest plan has {faults} and {load_s:.1} s of load."));
+                commands.push(("see it", format!("ordeal show {run}")));
+                commands.push(("find cause", format!("ordeal shrink {run}")));
+                ("Every failing run had", cause.faults())
             }
         };
         if !faults.is_empty() {
             let faults = Vec::from_iter(faults);
-            lines.push(format!(
-                "{words} {}; to leave that out: --faults {}",
-                faults.join(", "),
-                self.without(&faults)
-            ));
+            lines.push(format!("{words} {}.", faults.join(", ")));
+            commands.push(("to search without", format!("--faults {}", self.without(&faults))));
         }
         let disk = shrunk.map_or(cause.disk(), |shrunk| shrunk.disk.min(cause.disk()));
         lines.extend(disk.map(|disk| match disk {
-            DiskModel::Ext4 => "occurs on the default disk, `ext4`".to_owned(),
+            DiskModel::Ext4 => "It occurs on the default disk, `ext4`.".to_owned(),
             DiskModel::Strict => {
                 format!("{words} --disk strict; to leave that out, end the command with: -- --disk ext4")
             }
@@ -167,12 +184,18 @@ impl Explored {
                 cause.first_s()
             ),
             facts: lines,
+            commands: commands.into_iter().map(|(purpose, command)| (purpose.to_owned(), command)).collect(),
             link: link(dir, shrunk.map_or(&smallest.run, |shrunk| &shrunk.run)),
             ..Section::default()
         };
         let signature =
             |it: &&Variant| Signature { symptom: it.symptom.clone(), impacts: it.certain_impacts() };
-        Finding { section, signatures: cause.variants.iter().map(signature).collect() }
+        Finding {
+            section,
+            signatures: cause.variants.iter().map(signature).collect(),
+            rule,
+            cases: cause.runs(),
+        }
     }
 
     /// The faults of the search without these kinds, as an argument.
@@ -207,17 +230,17 @@ impl Explored {
 
 fn undecided(Undecided { runs, run, headline, findings, kept }: &Undecided, dir: &Path) -> Finding {
     let section = Section {
-        title: format!("Undecided in {}, such as {}", count((*runs).into(), "run"), argument(dir.join(run))),
+        title: format!("{}, such as {}", count((*runs).into(), "run"), argument(dir.join(run))),
         facts: [headline].into_iter().chain(findings).cloned().chain(also_kept(kept.iter(), dir)).collect(),
         link: link(dir, run),
         ..Section::default()
     };
-    Finding { section, signatures: Vec::new() }
+    Finding { section, ..Finding::default() }
 }
 
 fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<String> {
     let runs: Vec<String> = runs.take(NAMED_MAX).map(|run| argument(dir.join(run))).collect();
-    (!runs.is_empty()).then(|| format!("also kept: {}", runs.join(" ")))
+    (!runs.is_empty()).then(|| format!("Also kept: {}", runs.join(" ")))
 }
 
 #[cfg(test)]
@@ -226,7 +249,11 @@ mod tests {
     use crate::Conclusion;
 
     fn conclusion(found: &Found) -> Conclusion {
-        found.report(Path::new("s")).conclude(&found.explored.known, found.is_finished).0
+        found.report(Path::new("s")).conclude(&found.explored.known, found.is_finished)
+    }
+
+    fn text(found: &Found) -> String {
+        conclusion(found).text(Default::default())
     }
 
     #[test]
@@ -240,9 +267,13 @@ mod tests {
             found.explored.add_undecided(finding.to_owned(), undecided)
         });
         assert_eq!(are_kept, [true, true, true, true, false]);
-        let text = conclusion(&found).text;
-        let expected =
-            "Undecided in 4 runs, such as s/3\n   recovery: why\n   stats: little\n   also kept: s/7 s/8\n";
+        let text = text(&found);
+        let expected = "
+  undecided   4 runs, such as s/3
+              recovery: why
+              stats: little
+              Also kept: s/7 s/8
+";
         assert!(text.contains(expected), "{text}");
     }
 
@@ -269,6 +300,15 @@ mod tests {
     }
 
     #[test]
+    fn an_earlier_search_claims_no_rule_that_it_has_not_recorded() {
+        let mut found = Found { is_finished: true, ..Found::default() };
+        found.violations.runs = 9;
+        let text = text(&found);
+        assert!(text.contains(UNRECORDED) && !text.contains('✓'), "{text}");
+        assert!(text.ends_with("\nVALID  Tried 9 runs.\n"), "{text}");
+    }
+
+    #[test]
     fn a_known_violation_that_keeps_all_faults_from_being_tested_prevents_a_pass() {
         for (runs_with_kill, exit) in [(0, Exit::Undecided), (1, Exit::Valid)] {
             let mut found = Found { is_finished: true, ..Found::default() };
@@ -279,7 +319,7 @@ mod tests {
             found.explored.known.insert("stale".parse().unwrap());
             found.explored.kinds.insert("kill".to_owned(), runs_with_kill);
             assert_eq!(conclusion(&found).exit, exit);
-            assert_eq!(conclusion(&found).text.contains("No fault was tested"), exit == Exit::Undecided);
+            assert_eq!(text(&found).contains("No fault was tested"), exit == Exit::Undecided);
         }
     }
 
@@ -297,7 +337,7 @@ mod tests {
             (found.violations.runs, found.violations.undecided) = (100, undecided);
             found.explored.add_attempts("kill".to_owned(), Attempts { is_named, decided, undecided });
             assert_eq!(conclusion(&found).exit, exit, "{decided} {undecided}");
-            assert_eq!(conclusion(&found).text.contains("Not tested: kill"), exit == Exit::Undecided);
+            assert_eq!(text(&found).contains("Not tested: kill"), exit == Exit::Undecided);
         }
     }
 }

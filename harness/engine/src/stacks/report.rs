@@ -9,12 +9,14 @@ use ordeal_core::internal::suite::{NOTES, WORKLOAD};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_report::count;
 use ordeal_report::internal::campaign::Section;
-use ordeal_report::internal::{left_out, own_plan, phrases};
+use ordeal_report::internal::{ListedRule, left_out, own_plan, phrases};
 
 use super::record::Record;
 use super::results::Stacks;
+use crate::campaign::kept::KeptRun;
 use crate::campaign::report::{Finding, PAGE, Report, Signature};
 use crate::campaign::results::Results;
+use crate::campaign::rules::RuleTally;
 use crate::error::Result;
 use crate::exit::Exit;
 use crate::quote::argument;
@@ -29,7 +31,10 @@ impl Results for Stacks {
                 .iter_mut()
                 .find(|known| known.signatures[0].symptom == finding.signatures[0].symptom)
             {
-                Some(known) => known.signatures.extend(finding.signatures),
+                Some(known) => {
+                    known.signatures.extend(finding.signatures);
+                    known.cases += 1;
+                }
                 None => findings.push(finding),
             }
         }
@@ -40,7 +45,7 @@ impl Results for Stacks {
         let is_untested = self.header.shard.is_none() && records.iter().all(|record| record.is_spare());
         let is_decided = undecided.is_empty() && !is_untested && self.parts().all(Stacks::is_complete);
         let stacks = count(records.len() as u64, "stack");
-        let tried = self.calls().summary().map_or(stacks.clone(), |calls| format!("{calls} on {stacks}"));
+        let tried = self.calls().summary().map_or(stacks.clone(), |calls| format!("{calls}, on {stacks}"));
         let summary = match findings.len() {
             0 if !is_decided => "Undecided.".to_owned(),
             0 => "Found no violation.".to_owned(),
@@ -49,10 +54,17 @@ impl Results for Stacks {
         let mut report = Report::new(tried, summary, if is_decided { Exit::Valid } else { Exit::Undecided });
         let outcomes = records.iter().filter_map(|record| record.outcome.as_ref());
         let notes = BTreeSet::from_iter(outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)));
+        let mut rules = RuleTally::default();
+        records
+            .iter()
+            .filter_map(|record| KeptRun::read(&record.dir))
+            .for_each(|run| rules.add(run.results()));
+        report.rules = Some(rules.results("stack"));
         report.findings = findings;
-        report.remarks =
-            undecided.into_iter().chain(notes.iter().map(|note| format!("Note: {note}."))).collect();
-        report.remarks.extend(is_untested.then(|| "No fault could strike: name other --faults.".to_owned()));
+        report.remarks = undecided.into_iter().chain(notes.iter().map(|note| format!("{note}."))).collect();
+        if is_untested {
+            report.remarks.push("None of the faults applies to these tests: name other --faults.".to_owned());
+        }
         report.left_out.extend(self.calls().left_out());
         for record in records.iter().filter(|record| record.is_complete()) {
             // The calls are counted over all stacks instead.
@@ -90,19 +102,26 @@ impl Stacks {
 
 fn violations(Record { dir, outcome, .. }: &Record) -> Vec<Finding> {
     let Some(outcome) = outcome else { return Vec::new() };
+    let run = KeptRun::read(dir);
     let findings = failures(outcome, dir).into_iter().filter_map(|failure| {
         let anomaly = outcome.violations().find(|it| it.message == failure.message)?;
         let (_, detail) = anomaly.message.split_once(anomaly.sentence())?;
+        let mut commands =
+            Vec::from_iter(own_plan(dir, anomaly).map(|command| ("only this".to_owned(), command)));
+        commands.push(("report".to_owned(), argument(dir.join(PAGE))));
+        let rule = run.as_ref().and_then(|run| run.broken_by(&failure.symptom));
         let section = Section {
             title: anomaly.sentence().to_owned(),
-            facts: vec![format!("report: {}", argument(dir.join(PAGE)))],
             detail: detail.trim_start_matches('.').trim().to_owned(),
-            commands: Vec::from_iter(own_plan(dir, anomaly).map(|command| format!("only this: {command}"))),
+            commands,
             ..Section::default()
         };
         Some(Finding {
             section,
             signatures: vec![Signature { symptom: failure.symptom, impacts: failure.impacts }],
+            // The section is its example.
+            rule: rule.map(|rule| ListedRule { examples: Vec::new(), ..rule }),
+            cases: 1,
         })
     });
     findings.collect()

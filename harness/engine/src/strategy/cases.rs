@@ -11,6 +11,7 @@ use crate::backend::Outcome;
 use crate::campaign::groups::Groups;
 use crate::campaign::kind::Kind;
 use crate::campaign::results::{Format, Header};
+use crate::campaign::rules::RuleTally;
 use crate::error::Result;
 use crate::{folder, journal, shard};
 
@@ -44,6 +45,8 @@ pub(crate) struct Cases {
     #[serde(flatten)]
     pub(super) scope: Scope,
     pub(super) left_out: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) rules: RuleTally,
     /// The reason for each case that could not be run.
     pub(super) not_run: Vec<String>,
     /// The lines of the journal, by number.
@@ -58,6 +61,9 @@ pub(crate) struct Entry {
     pub(super) outcome: Outcome,
     /// Whether it has failed, but not often enough.
     pub(super) is_flaky: bool,
+    /// The kinds of fault that took effect.
+    #[serde(default)]
+    pub(super) faults: Vec<String>,
     /// Its directory, if that is kept.
     #[serde(skip)]
     pub(super) place: PathBuf,
@@ -74,6 +80,7 @@ impl Cases {
             header: Header { what, ..Header::default() },
             scope,
             left_out: BTreeSet::new(),
+            rules: RuleTally::default(),
             not_run: Vec::new(),
             entries: BTreeMap::new(),
         }

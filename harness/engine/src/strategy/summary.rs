@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::internal::Symptom;
 use ordeal_campaign::{Share, median};
-use ordeal_report::internal::campaign::Section;
+use ordeal_core::Verdict;
+use ordeal_report::internal::campaign::{RunRow, Section};
 use ordeal_report::{count, thousands};
 
 use super::cases::{Cases, Entry};
 use crate::backend::Outcome;
-use crate::campaign::report::{Finding, Report, link};
+use crate::campaign::report::{Finding, Report, UNRECORDED, link};
 use crate::campaign::results::{Format, Results};
 use crate::error::{Result, usage};
 use crate::exit::Exit;
@@ -26,7 +27,16 @@ impl Results for Cases {
             None => count(done, unit),
         };
         let mut report = Report::new(tried, self.rates(), self.exit_otherwise());
+        report.rules = Some(self.rules.results(unit));
+        if self.rules.is_empty() && done > 0 {
+            report.remarks.push(UNRECORDED.to_owned());
+        }
+        report.runs = self.entries.values().map(|entry| row(entry, dir)).collect();
         report.findings = self.groups().findings(unit, dir);
+        for finding in report.findings.iter_mut().filter(|finding| finding.rule.is_some()) {
+            // The example of its rule says the same.
+            finding.section.detail.clear();
+        }
         report
             .findings
             .extend([true, false].into_iter().filter_map(|is_flaky| self.undecided(is_flaky, dir)));
@@ -55,6 +65,7 @@ impl Results for Cases {
             }
             all.scope.total = all.scope.total.max(part.scope.total);
             all.left_out.extend(part.left_out);
+            all.rules.merge(part.rules);
             all.not_run.extend(part.not_run);
             for (number, entry) in part.entries {
                 all.entries.insert(number, Entry { place: dir.join(&entry.place), ..entry });
@@ -62,6 +73,17 @@ impl Results for Cases {
         }
         Ok(all)
     }
+}
+
+fn row(Entry { number, outcome, faults, place, .. }: &Entry, dir: &Path) -> RunRow {
+    let (verdict, found) = match outcome {
+        Outcome::Passed => (Verdict::Valid, String::new()),
+        Outcome::Failed(failures) => {
+            (Verdict::Invalid, Vec::from_iter(failures.iter().map(|it| it.symptom.to_stored())).join("; "))
+        }
+        Outcome::Undecided(why) | Outcome::NotRun(why) => (Verdict::Unknown, why.clone()),
+    };
+    RunRow { number: *number, verdict, faults: faults.clone(), found, link: link(dir, place) }
 }
 
 impl Cases {
@@ -118,7 +140,7 @@ impl Cases {
             lines.push(if lines.is_empty() {
                 format!("{share} {unit}s fail with `{name}`; {}{when}", share.in_words())
             } else {
-                format!("   {share} with `{name}`{when}")
+                format!("{share} fail with `{name}`{when}")
             });
         }
         if lines.is_empty() { format!("{all} {unit}s fail; {}", all.in_words()) } else { lines.join("\n") }
@@ -145,7 +167,7 @@ impl Cases {
             argument(dir.join(place))
         );
         let section = Section { title, detail: why.clone(), link: link(dir, place), ..Section::default() };
-        Some(Finding { section, signatures: Vec::new() })
+        Some(Finding { section, ..Finding::default() })
     }
 }
 
@@ -164,12 +186,20 @@ mod tests {
             (2, Outcome::Passed, Exit::Valid),
             (3, undecided(), Exit::Undecided),
         ] {
-            cases
-                .entries
-                .insert(number, Entry { number, outcome, is_flaky: false, place: PathBuf::new(), line: 0 });
+            cases.entries.insert(
+                number,
+                Entry {
+                    number,
+                    outcome,
+                    is_flaky: false,
+                    faults: Vec::new(),
+                    place: PathBuf::new(),
+                    line: 0,
+                },
+            );
             assert_eq!(cases.exit_otherwise(), exit);
         }
-        let text = cases.report(Path::new("")).conclude(&[].into(), true).0.text;
-        assert!(text.contains("\n0 of 1 runs fail; below 95 %") && text.contains("2 undecided"), "{text}");
+        let text = cases.report(Path::new("")).conclude(&[].into(), true).text(Default::default());
+        assert!(text.contains(" 0 of 1 runs fail; below 95 %") && text.contains("2 undecided"), "{text}");
     }
 }

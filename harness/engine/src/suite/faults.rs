@@ -88,7 +88,7 @@ impl Injector for Faults {
             let words = NodeNames::of(self.cluster.topology()).fault(&fault, &installed);
             let effects = Effects::new(&[Effect::LinkDegraded], &installed);
             let at_call = AtCall { id: lend_injection_id(&self.cluster)?, fault: fault.clone(), effects };
-            let seen = "the switch has struck a call of the system".into();
+            let seen = "the switch has hit a call of the system".into();
             let report =
                 FaultReport { fault: fault.clone(), installed, proved: true, seen, ..FaultReport::default() };
             self.note(&at_call, [HarnessEvent::Inject { fault, args }, HarnessEvent::Injected(report)]).await;

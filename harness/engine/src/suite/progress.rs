@@ -36,7 +36,7 @@ fn of_repetition(repetition: &Repetition) -> String {
         (false, Some(doubt @ InconclusiveReason::Unanswered { .. })) if repetition.difference.is_some() => {
             format!("failed; {doubt} after the healing")
         }
-        (false, Some(doubt)) => format!("inconclusive, because {doubt}"),
+        (false, Some(doubt)) => format!("failed, but that does not count, because {doubt}"),
         (false, None) => "failed".to_owned(),
     };
     let remark = match (repetition.reconnection, &repetition.difference) {

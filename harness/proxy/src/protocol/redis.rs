@@ -13,6 +13,10 @@ const HOUSEKEEPING: &str = "AUTH CLIENT CLUSTER COMMAND CONFIG ECHO HELLO INFO P
 /// How the names of reads end. Those that wait for a job are among them: what matters is their answer.
 const READS: &str = "BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZPOPMAX BZPOPMIN CARD COUNT EXISTS GET GETALL INDEX KEYS LEN \
                      MEMBER MEMBERS RANGE SCAN TIME TTL TYPE VALS XPENDING XREAD XREADGROUP ZRANGEBYSCORE ZRANK ZSCORE _RO";
+/// The commands that are recognised in their inline form. Other protocols consist of lines too.
+const INLINE: &str = "APPEND AUTH BLPOP BRPOP DECR DECRBY DEL DISCARD EXEC EXISTS EXPIRE GET GETDEL HDEL HGET HGETALL HINCRBY \
+                      HSET INCR INCRBY LLEN LPOP LPUSH LRANGE MGET MSET MULTI PING PUBLISH RPOP RPUSH SADD SELECT SET SETEX \
+                      SETNX SISMEMBER SMEMBERS SREM TTL WATCH ZADD ZRANGE ZREM";
 const EMPTY_ANSWERS: [&[u8]; 5] = [b"$-1\r\n", b"*-1\r\n", b"*0\r\n", b"_\r\n", b":0\r\n"];
 
 #[derive(Default)]
@@ -49,6 +53,48 @@ impl Parser for Redis {
         let size = if EMPTY_ANSWERS.contains(&bytes) { 0 } else { bytes.len() };
         Some(CallAnswer { size, is_error: bytes.starts_with(b"-") })
     }
+}
+
+/// Reads commands that are lines of words, as people type them.
+#[derive(Default)]
+pub(super) struct Inline(Redis);
+
+impl Inline {
+    /// Whether these bytes begin with a whole line that is such a command, and no request of HTTP.
+    pub(super) fn begins(bytes: &[u8]) -> bool {
+        inline_words(bytes).is_some_and(|(_, words)| is_inline_command(&words))
+    }
+}
+
+impl Parser for Inline {
+    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), Foreign> {
+        while let Some((length, mut words)) = inline_words(&input.bytes) {
+            if !is_inline_command(&words) {
+                return Err(Foreign);
+            }
+            input.skip(length);
+            words.truncate(2);
+            self.0.words = words;
+            labels.extend(self.0.command());
+        }
+        Ok(())
+    }
+
+    fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
+        self.0.answer(bytes)
+    }
+}
+
+/// The length of the first line, and its first three words; `None` if it is not complete.
+fn inline_words(bytes: &[u8]) -> Option<(usize, Vec<String>)> {
+    let end = bytes.iter().position(|byte| *byte == b'\n')?;
+    let line = String::from_utf8_lossy(&bytes[..end]);
+    Some((end + 1, line.split_ascii_whitespace().take(3).map(str::to_owned).collect()))
+}
+
+fn is_inline_command(words: &[String]) -> bool {
+    let is_http = words.get(2).is_some_and(|word| word.starts_with("HTTP/"));
+    !is_http && words.first().is_some_and(|name| INLINE.split(' ').any(|known| known == name))
 }
 
 impl Redis {

@@ -135,3 +135,12 @@ fn commands_that_are_sent_together_are_named_by_their_writes() {
     let label = Decoder::default().caller_sent(&redis(&["GET a", "SET a 1", "DEL b", "SET c 1"]), false);
     assert_eq!(label.unwrap().text, "SET, DEL");
 }
+
+#[test]
+fn inline_commands_of_redis_are_told_from_other_lines() {
+    let label = |bytes: &[u8]| Decoder::default().caller_sent(bytes, false).map(|it| (it.text, it.access));
+    assert_eq!(label(b"INCRBY sum:hunter 10\r\n"), Some(("INCRBY sum:*".to_owned(), Access::Write)));
+    assert_eq!(label(b"GET hunter\r\n"), Some(("GET".to_owned(), Access::Read)));
+    assert_eq!(label(b"GET /a HTTP/1.1\r\n\r\n"), Some(("GET /a".to_owned(), Access::Read)));
+    assert_eq!(label(b"set a 0 0 6\r\nhunter\r\n").unwrap().1, Access::Unknown);
+}

@@ -38,7 +38,7 @@ impl fmt::Display for NotJudged {
                 write!(out, "`{route}` got an error, and its usual answer has fresh ids")
             }
             NotJudged::SeveralErrors => write!(out, "several writes got an error"),
-            NotJudged::NotReachedAgain => write!(out, "a later trial did not reach the call"),
+            NotJudged::NotReachedAgain => write!(out, "a later repetition did not reach the call"),
             NotJudged::AdmitsFailure(route) => write!(out, "`{route}` says itself that the work has failed"),
             NotJudged::Deferred(route) => write!(out, "`{route}` says itself that the work is not done yet"),
             NotJudged::Unreadable => write!(out, "no answer that Ordeal can read explains the failure"),

@@ -92,8 +92,8 @@ impl Course {
                 name: "half-applied",
                 failed: self.get(answered)?,
                 claim: format!(
-                    "`{}` is half-applied if {}.\nIt got an error. Sent again, as if nothing had happened: {}.\nGiven its \
-                     usual answer, as if everything had: {}.\nThe suite says {}",
+                    "`{}` is half-applied if {}.\nThe request gets an error. If the client retries it, {}.\nIf the \
+                     client takes it for done, {}.\nThe suite says {}",
                     route(suspect), clause(suspect)?, after_wait(self.get(resent)?), after_wait(self.get(answered)?), headline(suspect)
                 ),
                 proof: "Both recurred on a fresh stack. If the stack needs longer to complete or undo a write, say so with \

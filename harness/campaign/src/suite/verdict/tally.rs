@@ -46,10 +46,21 @@ impl CallTally {
         &self.reached
     }
 
-    /// `12 of 90 calls`; `None` if there are none.
+    /// The number of possible faults at calls.
+    pub(super) fn faults(&self) -> u64 {
+        self.trials.max(self.reached.len() as u64)
+    }
+
+    /// The number of faults that have hit their calls, and have a result.
+    pub(super) fn judged(&self) -> usize {
+        self.reached.difference(&self.not_judged).count()
+    }
+
+    /// `20 of 300 faults at 12 of 90 calls`; `None` if there are no calls.
     pub fn summary(&self) -> Option<String> {
         let tried = self.tried_calls.len() as u64;
-        (self.calls > 0).then(|| format!("{tried} of {} calls", self.calls.max(tried)))
+        let faults = format!("{} of {} faults", self.reached.len(), self.faults());
+        (self.calls > 0).then(|| format!("{faults} at {tried} of {} calls", self.calls.max(tried)))
     }
 
     pub fn left_out(&self) -> Vec<String> {

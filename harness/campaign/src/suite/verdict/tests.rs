@@ -1,4 +1,5 @@
 use super::*;
+use ordeal_core::internal::rules::{RuleOutcome, rule_results};
 use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Struck};
 
 fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<InconclusiveReason>) -> SuiteEvent {
@@ -66,7 +67,8 @@ fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
     let found = judged(&[failed(InconclusiveReason::TimedOut), healed, repetition(Purpose::Faults, 0, None)]);
     assert_eq!(found.verdict, Verdict::Valid);
     assert!(
-        found.summary.starts_with("1 of 2 ")
+        found.summary
+            == "2 faults, in 2 repetitions of the tests; 1 repetition showed nothing about the stack"
             && found.measurements[NOT_COUNTED].to_string().contains("`FAILED sum` with kill db"),
         "{found:?}"
     );
@@ -115,4 +117,21 @@ fn a_stack_that_stayed_down_once_is_undecided() {
         SuiteEvent::Examined { repetition: 4, result: Examination::Unexplained { last: 5 } },
     ];
     assert_eq!(judged(&events).verdict, Verdict::Unknown);
+}
+
+#[test]
+fn only_the_rules_that_were_tested_hold() {
+    let outcomes = |events: &[SuiteEvent]| {
+        let results = rule_results(&judged(events), Some(&RULES));
+        let signs = results.iter().map(|result| match result.outcome {
+            RuleOutcome::Held { .. } => '✓',
+            RuleOutcome::Broken { .. } => '✗',
+            RuleOutcome::NotTested { .. } => '?',
+        });
+        String::from_iter(signs)
+    };
+    assert_eq!(outcomes(&[]), "");
+    assert_eq!(outcomes(&[repetition(Purpose::Faults, 0, None)]), "✓??✓");
+    let examined = SuiteEvent::Examined { repetition: 3, result: Examination::WrongAnswer { recurred: 3 } };
+    assert_eq!(outcomes(&[repetition(Purpose::Faults, 1, None), examined]), "✗???");
 }

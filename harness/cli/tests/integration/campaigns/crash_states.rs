@@ -23,7 +23,7 @@ fn files_have_the_times_of_their_surviving_changes() {
                 --check 'test $(stat -c %Y copy) != 2000'",
     )
     .exits(1)
-    .prints("States fail from `setattr(copy)` by `touch`, and pass again after `rename(t, copy)` by `mv`");
+    .prints("between `setattr(copy)` by `touch` and `rename(t, copy)` by `mv`");
 }
 
 #[test]

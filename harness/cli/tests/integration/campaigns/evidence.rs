@@ -91,7 +91,7 @@ fn a_run_that_cannot_be_carried_out_is_kept_and_listed() {
     let dir = with_node("");
     dir.write("mine/node.sh", "echo no licence; sleep 1; exit 1");
     let line = search("--budget 1s --out s", "true");
-    dir.call(&line).exits(3).concludes("No run came to a verdict").prints("Undecided in 1 run, such as s/1");
+    dir.call(&line).exits(3).concludes("No run came to a verdict").prints("undecided   1 run, such as s/1");
     // Nothing was tested, so the folder serves the corrected target too.
     dir.write("mine/node.sh", "echo up; exec sleep 1000");
     dir.call(&line).exits(0);

@@ -52,13 +52,15 @@ fn it_is_interrupted_resumed_sharded_merged_and_reported() {
         let dir = Folder::new();
         for (part, exit, tried) in [(2, Exit::Valid, 2), (1, Exit::Undecided, 1), (1, Exit::Violation, 2)] {
             let result = run_part(&dir, part);
-            assert_eq!(result.exit, exit, "{}", result.text);
-            assert!(result.text.starts_with(&format!("Tried {tried} of 2 variants.")), "{}", result.text);
+            let text = result.text(Default::default());
+            assert_eq!(result.exit, exit, "{text}");
+            assert!(text.ends_with(&format!("  Tried {tried} of 2 variants.\n")), "{text}");
         }
         assert_eq!(dir.json_lines("1/runs.jsonl").len(), 2);
         assert!(dir.read("1/report.html").contains("./3/report.html") && !dir.path("1/1").exists());
         dir.call("merge 2").exits(3);
-        let merged = dir.call("merge 1 2 --junit junit.xml").exits(1).begins("Tried 4 of 4 variants.");
+        let merged =
+            dir.call("merge 1 2 --junit junit.xml").exits(1).begins("INVALID  Tried 4 of 4 variants.");
         merged.concludes("1 of 4 variants fail.").prints("`nonlinearizable` in 1 variant, such as 1/3");
         assert!(dir.read("junit.xml").contains("<failure"));
     });

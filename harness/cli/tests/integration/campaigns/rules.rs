@@ -57,7 +57,11 @@ fn each_says_what_it_tried_writes_its_reports_and_refuses_the_folders_of_the_oth
     for ((campaign, exit), tried) in CAMPAIGNS.into_iter().zip([1, 1, 1, 0, 0]).zip(tried) {
         let out = name(campaign);
         let printed = dir.call(&line(&dir, campaign, &format!("--out {out} --junit {out}.xml")));
-        printed.exits(exit).begins(&format!("Tried {tried}")).prints(&format!("Report: {out}/report.html"));
+        let (verdict, report) = if exit == 1 { ("INVALID  ", "  report      ") } else { ("", "Report: ") };
+        let printed = printed.exits(exit).begins(&format!("{verdict}Tried {tried}"));
+        printed.prints(&format!("{report}{out}/report.html"));
+        let has_runs = dir.read(&format!("{out}/report.html")).contains("<table class=\"runs\">");
+        assert_eq!(has_runs, ["search", "repeat"].contains(&out), "{out}");
         assert!(dir.read(&format!("{out}/report.html")).contains("VALID"));
         assert_eq!(dir.read(&format!("{out}.xml")).contains("<failure"), exit == 1, "{out}");
         let before = files(&dir.path(out));
@@ -75,7 +79,7 @@ fn the_printed_flags_make_a_violation_known_also_in_a_merge() {
         let out = name(campaign);
         let call = |known: &str| dir.call(&line(&dir, campaign, &format!("--out {out} {known}")));
         let printed = call("--known other").exits(1);
-        let flags = printed.stdout.lines().filter_map(|line| line.strip_prefix("   to pass with it: "));
+        let flags = printed.stdout.lines().filter_map(|line| line.strip_prefix("      to accept: "));
         let known = call(&Vec::from_iter(flags).join(" ")).exits(0).prints("0 new)");
         assert_eq!(known.stdout.contains("Nothing was run"), out != "crash-test", "{known}");
         dir.call(&format!("merge {out}")).exits(0).prints("(known)");

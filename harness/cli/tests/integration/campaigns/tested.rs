@@ -68,7 +68,7 @@ fn a_fault_that_was_named_and_never_drawn_is_not_tested() {
             .call(line)
             .exits(3)
             .prints("Not tested: kill; it has not taken effect in any run. Raise --budget");
-        assert_eq!(said.stdout.matches("Not tested").count(), 1, "{said}");
+        assert_eq!(said.stdout.matches("it has not taken effect in any run").count(), 1, "{said}");
     }
 }
 

@@ -67,6 +67,6 @@ fn a_search_says_that_a_violation_was_only_seen_on_strict() {
         ))
     };
     // The first seed draws `strict`.
-    search("both", "").exits(1).prints("every failing run had --disk strict");
+    search("both", "").exits(1).prints("Every failing run had --disk strict");
     search("named", "--disk ext4").exits(0);
 }

@@ -200,7 +200,7 @@ health = ["true"]"#,
     );
     let user = User::with(&["busybox-1"], &[("store/store.py", STORE), ("store/target.toml", &manifest)]);
     let line = format!("ordeal crash-test --target ./store --crash kill --single-crash -- {SHORT}");
-    user.expect(&line, 0, &["0 failed, 0 undecided", "Left out: crashes during the first start"]);
+    user.expect(&line, 0, &["0 failed, 0 undecided", "crashes during the first start"]);
 }
 
 /// Begins a search, and moves it to the part of its budget for the crash test. Returns the command that continues it.
@@ -219,7 +219,10 @@ fn a_search_ends_with_a_crash_test() {
     let dir = store("");
     let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=exit"), "s/crash-test/failures/1");
     let again = "--again s/crash-test/failures/1";
-    assert!(said.contains("\nThe crash test has found a violation.") && said.contains(again), "{said}");
+    assert!(
+        said.contains("result      The crash test has found a violation.") && said.contains(again),
+        "{said}"
+    );
     dir.call("merge s").exits(1).prints(again);
 }
 
@@ -245,7 +248,10 @@ fn a_violation_in_the_recorded_run_is_one() {
     dir.call("merge c").exits(1).concludes(RECORDED);
 
     let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=invention"), "s/crash-test/trials/1");
-    assert!(said.contains("\nThe crash test has found a violation.") && said.contains(RECORDED), "{said}");
+    assert!(
+        said.contains("result      The crash test has found a violation.") && said.contains(RECORDED),
+        "{said}"
+    );
     assert!(said.contains("ordeal check s/crash-test/recording"), "{said}");
 }
 

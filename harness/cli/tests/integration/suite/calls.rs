@@ -68,12 +68,18 @@ fn parts_find_a_half_applied_write_which_is_drawn_repeated_and_accepted() {
         let options = "--faults lose-response --completes-within 300ms -o flaw=drops-work";
         dir.call(&format!("test {options} {more} python3 -S tests/run.py pays"))
     };
-    test("--for 1ms --out run").exits(1).prints(SENTENCE).prints("1 of 2 calls tried");
+    test("--for 1ms --out run").exits(1).prints(SENTENCE).prints(" possible faults, in ");
+    let findings = dir.json("run/verdict.json")["findings"].take();
+    let suite = findings.as_array().unwrap().iter().find(|it| it["checker"] == "suite").unwrap();
+    assert_eq!(suite["measurements"]["calls"]["tried"], 1);
     assert!(dir.read("run/report.html").contains("POST /debit/* ✓ committed"));
     assert_eq!(dir.read("run/suite/3.plan.json"), dir.read("run/plan.json"));
     test("--for 1ms --out run").exits(2).logs("a longer --for");
 
-    test("--for 1m --jobs 2 --out run").exits(1).prints("Tried 2 of 2 calls on 3 stacks").prints(SENTENCE);
+    test("--for 1m --jobs 2 --out run")
+        .exits(1)
+        .prints(" faults at 2 of 2 calls, on 3 stacks.")
+        .prints(SENTENCE);
     dir.call("check run").exits(1).prints(SENTENCE);
     dir.call("merge run").exits(1).prints("ordeal run --plan run/suite/3.plan.json");
     test("--for 1m --known 'half-applied: `POST /other`' --out run").exits(1);

@@ -17,7 +17,7 @@ use super::past::Past;
 use super::plan::action_of;
 use super::recover::is_acknowledgement;
 use crate::crash_test::outside::Paths;
-use crate::crash_test::system::{FailingCall, Recorded};
+use crate::crash_test::system::{FailingCall, LEFT_OUT, Recorded};
 use crate::error::{Context, Error, Result};
 
 /// Nodes that have not stopped after this time are killed.
@@ -105,7 +105,7 @@ impl Ended {
         if folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
             notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
         }
-        let notes = notes.iter().map(|what| format!("Left out: {what}.")).collect();
+        let notes = notes.iter().map(|what| format!("{LEFT_OUT}{what}.")).collect();
         let recording = self.disks.finish(from_ns, u64::MAX)?;
         let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
         let surroundings = self.surroundings(events, from_ns);

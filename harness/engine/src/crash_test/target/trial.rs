@@ -68,11 +68,11 @@ pub(super) fn execute(
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
-    let result =
+    let outcome =
         verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &steps.inherited)?;
     run.drop_data();
     runtime.shutdown_background();
-    let recovery = match disks.filter(|_| result == TrialResult::Passed) {
+    let recovery = match disks.filter(|_| outcome.result == TrialResult::Passed) {
         Some(disks) => {
             let changed_ns = first_write_ns(&config, restart_ns)?.into_iter().chain(times.disturbed_ns).min();
             // A recovery that is too large is not crashed.
@@ -80,7 +80,7 @@ pub(super) fn execute(
         }
         None => None,
     };
-    Ok(Outcome { started_in: times.until_served, catch_up: times.catch_up, recovery, ..Outcome::of(result) })
+    Ok(Outcome { started_in: times.until_served, catch_up: times.catch_up, recovery, ..outcome })
 }
 
 /// Puts the files into the trial's directory, and mounts that where the run was recorded.

@@ -1,14 +1,16 @@
 //! What the checkers' findings mean for a crash test, in the recorded run and in a recovery.
 
 use ordeal_campaign::internal::{Symptom, general_line};
+use ordeal_core::internal::rules::RuleOutcome;
 use ordeal_core::{Anomaly, Judgement, Workload};
 use ordeal_judge::RunJudged;
 use ordeal_judge::internal::{has_excused_exit, timeless_violation};
+use ordeal_report::internal::rule_results_of;
 use ordeal_runner::internal::Stage;
 use std::sync::Arc;
 
 use super::recover::End;
-use crate::crash_test::system::{TrialResult, Violation};
+use crate::crash_test::system::{Outcome, TrialResult, Violation};
 use crate::error::Result;
 use crate::judge;
 use crate::outcome::fatal_line;
@@ -30,14 +32,17 @@ pub(super) fn of_recovery(
     stage: Stage,
     has_data: bool,
     recorded: &[Symptom],
-) -> Result<TrialResult> {
+) -> Result<Outcome> {
     let judged = judged(run, workload)?;
     let result = result_of(end, stage, has_data, &without(&judged.judgement, recorded));
     if result != TrialResult::Passed {
         // Only now is a report worth its time.
         judge::save(&run.dir, &judged, run.events);
     }
-    Ok(result)
+    let mut outcome = Outcome::of(result);
+    outcome.observed.held = rule_results_of(&judged.judgement);
+    outcome.observed.held.retain(|rule| matches!(rule.outcome, RuleOutcome::Held { .. }));
+    Ok(outcome)
 }
 
 /// Each state inherits the history of the recorded run, so the symptoms of that say nothing about the crash.

@@ -1,0 +1,70 @@
+//! The rules that a suite tests, and the evidence for them.
+
+use ordeal_core::Finding;
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::internal::suite::WORKLOAD;
+
+const RIGHT_ANSWERS: Rule = Rule {
+    sentence: "A fault may cause errors, but no wrong answers",
+    anomalies: &["wrong-answer"],
+    cause: "a write is lost or done twice, or a cache or fallback serves old data",
+    evidence: "repetition(s) with faults",
+};
+const WHOLE_WRITES: Rule = Rule {
+    sentence: "A write that fails is completed or undone",
+    anomalies: &["half-applied"],
+    cause: "one service commits, and nothing finishes or undoes that after an error",
+    evidence: "fault(s) at calls",
+};
+const COMPLETED_WRITES: Rule = Rule {
+    sentence: "A write that is answered is completed in time",
+    anomalies: &["never-completed"],
+    cause: "work after the answer is not stored first, or is not retried",
+    evidence: "fault(s) at calls",
+};
+const RECOVERY: Rule = Rule {
+    sentence: "After a fault, the tests pass again",
+    anomalies: &["no-recovery"],
+    cause: "a client does not reconnect, or waits without a timeout",
+    evidence: "repetition(s) with faults",
+};
+
+/// A suite that cannot be used tests none of them.
+pub const RULES: CheckerRules = CheckerRules {
+    checker: WORKLOAD,
+    always: &[],
+    optional: &[RIGHT_ANSWERS, WHOLE_WRITES, COMPLETED_WRITES, RECOVERY],
+};
+
+/// How much could have broken each rule.
+pub(super) struct Tested {
+    /// The repetitions with faults whose answers were judged; `None` if answers cannot be read.
+    pub(super) answers: Option<usize>,
+    /// The repetitions with faults after which the suite has passed.
+    pub(super) recoveries: usize,
+    /// The faults at calls that were judged.
+    pub(super) calls: usize,
+    /// Whether the user has promised a time in which writes are completed.
+    pub(super) has_deadline: bool,
+}
+
+impl Tested {
+    pub(super) fn note(&self, finding: Finding) -> Finding {
+        let note = |finding: Finding, rule: &Rule, count: usize, otherwise: &str| {
+            if count > 0 { finding.tested(rule, count) } else { finding.not_tested(rule, otherwise) }
+        };
+        let no_fault = "no fault met the tests' traffic";
+        let no_call = "no fault hit a call between services";
+        let finding = match self.answers {
+            Some(count) => note(finding, &RIGHT_ANSWERS, count, no_fault),
+            None => finding.not_tested(&RIGHT_ANSWERS, "the tests' traffic is not plain HTTP"),
+        };
+        let finding = note(finding, &RECOVERY, self.recoveries, "the tests were not repeated after a fault");
+        let finding = note(finding, &WHOLE_WRITES, self.calls, no_call);
+        if self.has_deadline {
+            note(finding, &COMPLETED_WRITES, self.calls, no_call)
+        } else {
+            finding.not_tested(&COMPLETED_WRITES, "no time is promised; give `--completes-within`")
+        }
+    }
+}

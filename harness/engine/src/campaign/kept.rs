@@ -1,0 +1,79 @@
+//! Reads the rules and the examples of a run that a campaign has kept, also one of an earlier release.
+
+use std::path::{Path, PathBuf};
+
+use ordeal_campaign::internal::Symptom;
+use ordeal_core::internal::rules::RuleResult;
+use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_judge::OPTIONS;
+use ordeal_judge::internal::note_rules_of_run;
+use ordeal_os::secrets::mask_json;
+use ordeal_report::Judged;
+use ordeal_report::internal::{ListedRule, RuleList, rule_results_of};
+use ordeal_runner::RunDir;
+
+use crate::outcome::fatal_line;
+use crate::saved;
+
+pub(crate) struct KeptRun {
+    dir: PathBuf,
+    plan: Plan,
+    /// The events that its examples need.
+    history: History,
+    totals: Option<Totals>,
+    judgement: Judgement,
+}
+
+impl KeptRun {
+    /// `None` if it is gone, or has no verdict.
+    pub(crate) fn read(dir: &Path) -> Option<KeptRun> {
+        let run = RunDir::open(dir);
+        let VerdictFile { mut judgement, totals, .. } = saved::read_verdict(&run).ok()?;
+        let plan = ordeal_planner::read_plan(&run.plan()).ok()?;
+        // Those of the harness tell the faults, and the names of the nodes.
+        let mut history = History::default();
+        saved::read_events(&run, |event| {
+            if event.process.client().is_none() {
+                history.events.push(event.clone());
+            }
+        })?;
+        ordeal_judge::add_cited(&run.history(), &OPTIONS, &judgement, &mut history, false);
+        note_rules_of_run(&mut judgement, &history, &plan);
+        Some(KeptRun { dir: dir.to_owned(), plan, history, totals, judgement })
+    }
+
+    pub(crate) fn results(&self) -> Vec<RuleResult> {
+        rule_results_of(&self.judgement)
+    }
+
+    /// The rule that this symptom breaks, with its simplest example.
+    pub(crate) fn broken_by(&self, symptom: &Symptom) -> Option<ListedRule> {
+        let mut judgement = self.judgement.clone();
+        for finding in &mut judgement.findings {
+            finding.anomalies.retain(|anomaly| {
+                let has_line = symptom.fatal_line.is_none() || fatal_line(anomaly) == symptom.fatal_line;
+                anomaly.name == symptom.anomaly && has_line
+            });
+        }
+        let judged = Judged {
+            dir: Some(&self.dir),
+            file: None,
+            plan: Some(&self.plan),
+            history: &self.history,
+            totals: self.totals,
+            judgement: &judgement,
+            logs: &[],
+        };
+        let mut rule = RuleList::of(&judged).rules.into_iter().find(|rule| !rule.examples.is_empty())?;
+        // Its requests come from the history.
+        let mut masked = serde_json::to_value(&rule.examples).ok()?;
+        mask_json(&mut masked);
+        rule.examples = serde_json::from_value(masked).ok()?;
+        Some(rule)
+    }
+}
+
+/// The rule that this symptom breaks in the run with this directory.
+pub(crate) fn broken_rule(run: &Path, symptom: &Symptom) -> Option<ListedRule> {
+    KeptRun::read(run)?.broken_by(symptom)
+}

@@ -1,0 +1,114 @@
+//! Counts how the rules have fared in the cases of a campaign.
+
+use std::collections::BTreeSet;
+
+use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_report::count;
+use serde::{Deserialize, Serialize};
+
+/// One entry for each rule, however many cases there are.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RuleTally(Vec<Counted>);
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Counted {
+    rule: String,
+    /// Numbers of cases.
+    held: u64,
+    broken: u64,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    anomalies: BTreeSet<String>,
+    /// Their usual cause.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    cause: String,
+    /// The first reason why a case has not tested it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    reason: String,
+}
+
+impl RuleTally {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds the results of one case.
+    pub(crate) fn add(&mut self, results: Vec<RuleResult>) {
+        for RuleResult { rule, outcome } in results {
+            let new = Counted { rule, ..Counted::default() };
+            self.put(match outcome {
+                RuleOutcome::Held { .. } => Counted { held: 1, ..new },
+                RuleOutcome::Broken { anomalies, cause, .. } => {
+                    Counted { broken: 1, anomalies: anomalies.into_iter().collect(), cause, ..new }
+                }
+                RuleOutcome::NotTested { reason } => Counted { reason, ..new },
+            });
+        }
+    }
+
+    /// Adds another part of the campaign.
+    pub(crate) fn merge(&mut self, other: RuleTally) {
+        other.0.into_iter().for_each(|counted| self.put(counted));
+    }
+
+    fn put(&mut self, new: Counted) {
+        let Some(known) = self.0.iter_mut().find(|known| known.rule == new.rule) else {
+            return self.0.push(new);
+        };
+        known.held = known.held.saturating_add(new.held);
+        known.broken = known.broken.saturating_add(new.broken);
+        known.anomalies.extend(new.anomalies);
+        for (ours, theirs) in [(&mut known.cause, new.cause), (&mut known.reason, new.reason)] {
+            if ours.is_empty() {
+                *ours = theirs;
+            }
+        }
+    }
+
+    /// A rule is broken if any case has broken it, and else holds if any has tested it. `unit`: what a case is called.
+    pub(crate) fn results(&self, unit: &str) -> Vec<RuleResult> {
+        let result = |counted: &Counted| {
+            let Counted { rule, held, broken, anomalies, cause, reason } = counted.clone();
+            let outcome = if broken > 0 {
+                RuleOutcome::Broken { anomalies: anomalies.into_iter().collect(), count: broken, cause }
+            } else if held > 0 {
+                RuleOutcome::Held { evidence: format!("in {}", count(held, unit)) }
+            } else {
+                RuleOutcome::NotTested { reason }
+            };
+            RuleResult { rule, outcome }
+        };
+        self.0.iter().map(result).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tally(outcomes: &[&RuleOutcome]) -> RuleTally {
+        let mut tally = RuleTally::default();
+        for &outcome in outcomes {
+            tally.add(vec![RuleResult { rule: "Nothing is lost".to_owned(), outcome: outcome.clone() }]);
+        }
+        tally
+    }
+
+    #[test]
+    fn a_rule_holds_in_the_runs_that_have_tested_it_unless_one_breaks_it() {
+        let held = |evidence: &str| RuleOutcome::Held { evidence: evidence.to_owned() };
+        let broken = |count| RuleOutcome::Broken {
+            anomalies: vec!["lost".to_owned()],
+            count,
+            cause: "why".to_owned(),
+        };
+        let untested = RuleOutcome::NotTested { reason: "no write".to_owned() };
+        let mut all = tally(&[&untested]);
+        assert_eq!(all.results("run")[0].outcome, untested);
+        all.merge(tally(&[&held("9 reads"), &untested, &held("7 reads")]));
+        assert_eq!(all.results("run")[0].outcome, held("in 2 runs"));
+        all.merge(tally(&[&broken(30), &held("")]));
+        assert_eq!(all.results("run")[0].outcome, broken(1));
+        assert_eq!(all.0.len(), 1);
+    }
+}

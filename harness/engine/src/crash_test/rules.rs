@@ -1,0 +1,169 @@
+//! The rules of a crash test, and how they have fared.
+
+use std::path::Path;
+
+use ordeal_campaign::internal::Symptom;
+use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_report::count;
+use ordeal_report::internal::ListedRule;
+
+use super::found::Found;
+use super::layout;
+use super::status::{Mishap, Status};
+use super::system::HANG;
+use crate::campaign::kept::broken_rule;
+
+impl Found {
+    fn is_of_commands(&self) -> bool {
+        // Format 1 has only the arguments.
+        self.loads_again.is_some() || self.what.contains("--check ")
+    }
+
+    /// The sentence of a rule, and its usual cause where the findings name none.
+    fn rule(&self, mishap: Mishap, is_hang: bool) -> (&'static str, &'static str) {
+        const ERROR_IGNORED: &str = "an error is ignored, or the cleanup after it destroys data";
+        const WAITS: &str = "a lock is left behind, or an error is retried for ever";
+        match (self.is_of_commands(), is_hang, mishap) {
+            (true, true, _) => ("No command hangs", WAITS),
+            (true, false, Mishap::Crash) => ("After any crash, the check passes", ""),
+            (true, false, Mishap::FailedCall) => {
+                ("After a failed file call, the check passes", ERROR_IGNORED)
+            }
+            (false, true, _) => ("The system starts and serves again", WAITS),
+            (false, false, Mishap::Crash) => ("After any crash, the system keeps its promises", ""),
+            (false, false, Mishap::FailedCall) => {
+                ("After a failed file call, the system keeps its promises", ERROR_IGNORED)
+            }
+        }
+    }
+
+    /// The rule that a kept failure breaks. That of a target is the rule of its checker.
+    pub(super) fn rule_broken_by(&self, mishap: Mishap, symptom: &str, saved: &Path) -> ListedRule {
+        let is_hang = symptom == HANG;
+        if !self.is_of_commands()
+            && !is_hang
+            && let Some(rule) = broken_rule(&saved.join(layout::RUN), &Symptom::from_stored(symptom))
+        {
+            // The crash test knows the cause better.
+            let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: String::new() };
+            return ListedRule { result: RuleResult { outcome, ..rule.result }, examples: Vec::new() };
+        }
+        let (rule, cause) = self.rule(mishap, is_hang);
+        let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: cause.to_owned() };
+        ListedRule { result: RuleResult { rule: rule.to_owned(), outcome }, examples: Vec::new() }
+    }
+
+    /// The rules that no finding breaks. Those of a target's checkers are only known to hold if nothing has failed.
+    pub(super) fn unbroken_rules(&self) -> Vec<RuleResult> {
+        let mut rules = self.own_rules();
+        if self.failed == 0 && self.failing_calls.failed == 0 && self.doubt_about_states().is_none() {
+            rules.extend(self.held.results("crash state"));
+        }
+        rules
+    }
+
+    /// Those of them that only a crash test has.
+    pub(crate) fn own_rules(&self) -> Vec<RuleResult> {
+        let calls = &self.failing_calls;
+        let failed_states = self.unexplained.iter().filter(|it| it.status == Status::Failed);
+        let mut failed = Vec::from_iter(failed_states.map(|it| (Mishap::Crash, &it.symptom)));
+        failed.extend(self.failures.iter().flat_map(|it| &it.cause.symptoms).map(|it| (Mishap::Crash, it)));
+        failed.extend(self.failures.iter().map(|it| (Mishap::Crash, &it.symptom)));
+        failed.extend(
+            calls.groups.iter().filter(|it| it.status == Status::Failed).map(|it| (it.mishap(), &it.symptom)),
+        );
+        let mut rules = Vec::new();
+        let mut list = |(rule, _): (&str, &str), doubt: Option<&str>, passed: u64, unit: &str| {
+            let outcome = match doubt {
+                Some(reason) => RuleOutcome::NotTested { reason: reason.to_owned() },
+                None => RuleOutcome::Held { evidence: format!("in {}", count(passed, unit)) },
+            };
+            rules.push(RuleResult { rule: rule.to_owned(), outcome });
+        };
+        let is_broken =
+            |after: Mishap| failed.iter().any(|(mishap, symptom)| *mishap == after && *symptom != HANG);
+        if !is_broken(Mishap::Crash) {
+            list(self.rule(Mishap::Crash, false), self.doubt_about_states(), self.passed, "crash state");
+        }
+        if calls.has_errors && !is_broken(Mishap::FailedCall) {
+            list(self.rule(Mishap::FailedCall, false), self.doubt_about_calls(), calls.passed, "load");
+        }
+        if failed.iter().all(|(_, symptom)| *symptom != HANG) {
+            let doubt = if self.suspected_hangs > 0 {
+                Some("some starts were slow, and were not repeated alone; raise --budget")
+            } else {
+                self.doubt_about_states()
+            };
+            list(
+                self.rule(Mishap::Crash, true),
+                doubt,
+                self.passed.saturating_add(self.failed),
+                "crash state",
+            );
+        }
+        rules
+    }
+
+    /// Why nothing that has passed means anything.
+    fn doubt_about_all(&self) -> Option<&'static str> {
+        if self.obstacle.is_some() {
+            Some("no crash could be tried")
+        } else if self.is_blind {
+            Some("--check also passes on damaged files")
+        } else if !self.outside.decisive.is_empty() {
+            Some("the commands use files that no state restores; name their directory with --data")
+        } else if self.has_overflowed {
+            Some("other violations may hide it; fix those first")
+        } else {
+            None
+        }
+    }
+
+    fn doubt_about_states(&self) -> Option<&'static str> {
+        if let Some(doubt) = self.doubt_about_all() {
+            Some(doubt)
+        } else if self.has(Status::Flaky)
+            || self.has(Status::Mapped)
+            || (self.failed > 0 && !self.has_failing_state())
+        {
+            Some("a state has failed, but that is not confirmed")
+        } else if self.passed == 0 || self.is_vacuous {
+            Some("no state with acknowledged data has passed")
+        } else {
+            None
+        }
+    }
+
+    fn doubt_about_calls(&self) -> Option<&'static str> {
+        if let Some(doubt) = self.doubt_about_all() {
+            Some(doubt)
+        } else if self.failing_calls.has(Status::Flaky) {
+            Some("a load has failed, but that is not confirmed")
+        } else if self.failing_calls.passed == 0 {
+            Some("no load with a failed call has passed")
+        } else {
+            None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_holds_only_if_its_passing_states_mean_something() {
+        let passing = Found { loads_again: Some(false), passed: 151, ..Found::default() };
+        let first = |found: &Found| found.unbroken_rules().remove(0);
+        assert_eq!(first(&passing).rule, "After any crash, the check passes");
+        assert_eq!(first(&passing).outcome, RuleOutcome::Held { evidence: "in 151 crash states".to_owned() });
+        for doubtful in [
+            Found { is_blind: true, ..passing.clone() },
+            Found { is_vacuous: true, ..passing.clone() },
+            Found { failed: 1, ..passing.clone() },
+            Found { passed: 0, ..passing.clone() },
+        ] {
+            assert!(matches!(first(&doubtful).outcome, RuleOutcome::NotTested { .. }), "{doubtful:?}");
+        }
+    }
+}

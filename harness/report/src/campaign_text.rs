@@ -1,0 +1,52 @@
+//! The result of a campaign on a terminal, in the form of a run's verdict.
+
+use crate::campaign::{CampaignPage, Section};
+use crate::escape::{line, without_commands};
+use crate::layout::Style;
+use crate::rule_text::{Length, rule_text};
+
+/// The column where the text of a row begins.
+const INDENT: usize = 14;
+
+/// The result, the list of rules, what was not tested, and the verdict with how much was tried.
+pub fn campaign_text(page: &CampaignPage, style: Style) -> String {
+    let word = style.paint(page.verdict, &page.verdict.as_str().to_uppercase());
+    let verdict = format!("{word}  {}\n", line(&page.tried));
+    // Scripts may read the first line.
+    let first = if style.width.is_none() { verdict.as_str() } else { "" };
+    let mut notes = row("not tested", &page.left_out.join("\n"), style);
+    notes += &row("note", &page.remarks.join("\n"), style);
+    if let Some(file) = &page.file {
+        notes += &unbroken_row("report", file);
+    }
+    let mut blocks = vec![
+        row("result", &format!("{}\n{}", page.headline, page.details), style),
+        rule_text(&page.rules, Length::Full, style),
+    ];
+    blocks.extend(page.sections.iter().map(|section| undecided(section, style)));
+    blocks.push(notes);
+    blocks.retain(|block| !block.is_empty());
+    without_commands(format!("{first}\n{}\n{verdict}", blocks.join("\n")).into()).into_owned()
+}
+
+fn undecided(section: &Section, style: Style) -> String {
+    let mut lines = vec![section.title.as_str()];
+    lines.extend(section.facts.iter().map(String::as_str));
+    lines.extend(section.short_detail());
+    let mut text = row("undecided", &lines.join("\n"), style);
+    for (purpose, command) in &section.commands {
+        text += &unbroken_row(purpose, command);
+    }
+    text
+}
+
+/// The lines of a text below each other, the first after this label.
+fn row(mut label: &str, text: &str, style: Style) -> String {
+    let lines = text.lines().flat_map(|text| style.lines(&line(text), INDENT));
+    lines.map(|text| unbroken_row(std::mem::take(&mut label), &text)).collect()
+}
+
+/// For paths and commands, which people copy.
+fn unbroken_row(label: &str, text: &str) -> String {
+    format!("{:INDENT$}{}\n", format!("  {label}"), line(text))
+}
