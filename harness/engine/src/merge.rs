@@ -66,7 +66,7 @@ fn merge_as<R: Results>(dirs: &[&PathBuf], events: &Events) -> Result<Conclusion
         known: parts.iter().flat_map(|part| part.header.known.clone()).collect(),
         // A part alone is shown as that part.
         shard: parts.first().filter(|_| parts.len() == 1).and_then(|part| part.header.shard),
-        ..Header::default()
+        what: parts.first().map(|part| part.header.what.clone()).unwrap_or_default(),
     };
     let mut results = parts.into_iter().map(|part| (part.dir, part.results));
     let Some(first) = results.next() else { return usage("name the directories of the parts") };

@@ -220,8 +220,7 @@ fn rule_list(results: Vec<RuleResult>, findings: &[Finding], known: &BTreeSet<Kn
     for rule in rules.iter_mut().filter(|rule| has_violation && rule.is_broken()) {
         let is_side_effect = rule.examples.is_empty();
         if is_side_effect {
-            let explanation =
-                vec!["It broke together with a rule above, probably for the same reason.".to_owned()];
+            let explanation = vec!["The runs that broke it also broke a rule above.".to_owned()];
             rule.examples.push(Example { explanation, ..Example::default() });
         }
         let is_known =
@@ -344,7 +343,7 @@ INVALID  Tried 9 runs.
       to accept: --known 'crash: b'
 
   ✗ Nothing is lost  lost × 3
-      It broke together with a rule above, probably for the same reason.
+      The runs that broke it also broke a rule above.
 
   ✓ Reads are fresh  in 9 runs
   ? Locks expire

@@ -54,7 +54,7 @@ impl Found {
         Failure { cause, states, symptom, detail, saved, .. }: &Failure,
         dir: &Path,
     ) -> Finding {
-        let mut facts = format!("{} This explains {}.", needs(cause), count(*states, "failing state"));
+        let mut facts = format!("{} It was traced from {}.", needs(cause), count(*states, "state"));
         let others = listed(cause.symptoms.iter().filter(|it| *it != symptom).map(|it| format!("\"{it}\"")));
         if !others.is_empty() {
             facts += &format!(" Related states fail with {others}.");

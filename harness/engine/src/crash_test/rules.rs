@@ -16,7 +16,7 @@ use crate::campaign::kept::broken_rule;
 impl Found {
     fn is_of_commands(&self) -> bool {
         // Format 1 has only the arguments.
-        self.loads_again.is_some() || self.what.contains("--check ")
+        self.loads_again.is_some() || ["--setup ", "--load "].iter().any(|first| self.what.starts_with(first))
     }
 
     /// The sentence of a rule, and its usual cause where the findings name none.
@@ -53,8 +53,8 @@ impl Found {
         ListedRule { result: RuleResult { rule: rule.to_owned(), outcome }, examples: Vec::new() }
     }
 
-    /// The rules that no finding breaks. Those of a target's checkers are only known to hold if nothing has failed.
-    pub(super) fn unbroken_rules(&self) -> Vec<RuleResult> {
+    /// What its findings do not say about its rules. Those of a target's checkers only hold if nothing has failed.
+    pub(super) fn rule_results(&self) -> Vec<RuleResult> {
         let mut rules = self.own_rules();
         if self.failed == 0 && self.failing_calls.failed == 0 && self.doubt_about_states().is_none() {
             rules.extend(self.held.results("crash state"));
@@ -88,7 +88,8 @@ impl Found {
         if calls.has_errors && !is_broken(Mishap::FailedCall) {
             list(self.rule(Mishap::FailedCall, false), self.doubt_about_calls(), calls.passed, "load");
         }
-        if failed.iter().all(|(_, symptom)| *symptom != HANG) {
+        let has_hang = failed.iter().any(|(_, symptom)| *symptom == HANG);
+        if !has_hang {
             let doubt = if self.suspected_hangs > 0 {
                 Some("some starts were slow, and were not repeated alone; raise --budget")
             } else {
@@ -100,6 +101,12 @@ impl Found {
                 self.passed.saturating_add(self.failed),
                 "crash state",
             );
+        }
+        if self.is_of_commands() && is_broken(Mishap::Crash) && !has_hang {
+            // Its causes count only the states from which they were traced.
+            let outcome =
+                RuleOutcome::Broken { anomalies: Vec::new(), count: self.failed, cause: String::new() };
+            rules.push(RuleResult { rule: self.rule(Mishap::Crash, false).0.to_owned(), outcome });
         }
         rules
     }
@@ -154,7 +161,7 @@ mod tests {
     #[test]
     fn a_rule_holds_only_if_its_passing_states_mean_something() {
         let passing = Found { loads_again: Some(false), passed: 151, ..Found::default() };
-        let first = |found: &Found| found.unbroken_rules().remove(0);
+        let first = |found: &Found| found.rule_results().remove(0);
         assert_eq!(first(&passing).rule, "After any crash, the check passes");
         assert_eq!(first(&passing).outcome, RuleOutcome::Held { evidence: "in 151 crash states".to_owned() });
         for doubtful in [

@@ -36,7 +36,7 @@ impl Results for Found {
         }
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(tried, self.headline(), exit);
-        report.rules = Some(self.unbroken_rules());
+        report.rules = Some(self.rule_results());
         report.findings = self.findings(dir);
         report.left_out.extend(self.left_out());
         if self.states() > 0 {

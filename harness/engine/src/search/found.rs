@@ -6,6 +6,8 @@ use std::path::Path;
 use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, Swept, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
+use ordeal_runner::RunDir;
+use ordeal_workloads::internal::has_pattern;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -15,7 +17,7 @@ use crate::campaign::kind::Kind;
 use crate::campaign::results::{Format, Header, is_same, portable};
 use crate::campaign::rules::RuleTally;
 use crate::error::{Result, usage};
-use crate::{crash_test, folder, journal, shard, tested};
+use crate::{crash_test, folder, journal, saved, shard, tested};
 
 /// So many undecided runs with a kind of fault show that it is no accident: if none is decided, and if fewer are.
 const UNDECIDED_OF_ALL: u32 = 3;
@@ -166,12 +168,7 @@ impl Format for Found {
         }
         found.explored.variants.complete(&found.violations, &found.explored.failures);
         if found.explored.rules.is_empty() && found.violations.failed > 0 {
-            // Earlier releases recorded only the anomalies of each run. Its workload is the first argument, if any.
-            let workload = found.what.split(' ').next();
-            let has_pattern = !found.what.contains("pattern=false");
-            for entry in journal::read::<Entry>(dir).unwrap_or_default() {
-                found.explored.rules.add(entry.broken_rules(workload, has_pattern));
-            }
+            found.recall_broken_rules(dir);
         }
         Ok(Some(found))
     }
@@ -222,6 +219,19 @@ impl Found {
             violations,
             explored,
         })
+    }
+
+    /// Earlier releases recorded only the anomalies of each run. Their rules depend on the workload of a kept plan.
+    fn recall_broken_rules(&mut self, dir: &Path) {
+        let mut kept = self.explored.variants.0.iter().map(|it| RunDir::open(&dir.join(&it.smallest.run)));
+        let plan = kept.find_map(|run| {
+            saved::expect_regular(&run).ok()?;
+            ordeal_planner::read_plan(&run.plan()).ok()
+        });
+        let workload = plan.as_ref().map(|plan| plan.workload.as_str());
+        for entry in journal::read::<Entry>(dir).unwrap_or_default() {
+            self.explored.rules.add(entry.broken_rules(workload, plan.as_ref().is_some_and(has_pattern)));
+        }
     }
 
     /// The directories of all runs that it names.
