@@ -95,8 +95,10 @@ impl Found {
             Status::Mapped => "a state has failed, but may lack stores through `mmap` that a kill would keep",
             Status::Undecided => "a state is undecided",
         };
+        // A related cause has counted it.
+        let cases = u64::from(related.is_none());
         let mut finding =
-            Finding { section: section(title, detail, saved, dir), cases: 1, ..Finding::default() };
+            Finding { section: section(title, detail, saved, dir), cases, ..Finding::default() };
         if *status == Status::Recorded {
             let symptom = Symptom::from_stored(symptom);
             let run = dir.join(saved);

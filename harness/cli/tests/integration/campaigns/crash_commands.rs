@@ -66,7 +66,7 @@ fn each_symptom_keeps_a_state_and_must_be_known_by_itself() {
     let line = "crash-test --crash kill --out out --setup 'echo 1 > a; echo 1 > b' --load 'exec 3> a; echo 2 > b; echo 2 >&3' \
                 --check 'test -s b || { echo no users; exit 1; }; test -s a || { echo no settings; exit 2; }'";
     let printed = dir.call(line).exits(1);
-    let repeated = printed.stdout.lines().filter_map(|line| line.strip_prefix("   ordeal "));
+    let repeated = printed.stdout.lines().filter_map(|line| line.strip_prefix("      try again: ordeal "));
     let outputs: String = repeated.map(|again| dir.call(again).exits(1).stdout).collect();
     assert!(outputs.contains("no users") && outputs.contains("no settings"), "{printed}");
     let line = format!("{line} --known 'exit code 2: no settings'");
