@@ -1,8 +1,8 @@
 //! The error response that all nodes use.
 
-use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 
 /// An error response: a status code, a reason, and whether the request certainly had no effect.
@@ -62,7 +62,8 @@ impl ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let body = serde_json::json!({ "error": self.reason, "definite": self.definite });
-        (self.status, Json(body)).into_response()
+        // The server logs it together with the request.
+        (self.status, Extension(self), Json(body)).into_response()
     }
 }
 

@@ -3,12 +3,14 @@
 pub mod tables;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod throttle;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use self::throttle::Throttle;
 use crate::{ApiError, PeerClient, PeerError, encode};
 
 /// What a handler returns: a JSON body, or an error response.

@@ -91,6 +91,7 @@ pub struct PeerClient {
 
 #[derive(Debug)]
 struct Link {
+    id: String,
     base: String,
     requests: Semaphore,
     connections: Semaphore,
@@ -122,6 +123,7 @@ impl PeerClient {
             .pool_max_idle_per_host(options.connections_max)
             .build()?;
         let link = |peer: &Peer| Link {
+            id: peer.id.clone(),
             base: format!("http://{}", peer.address),
             requests: Semaphore::new(options.requests_max),
             connections: Semaphore::new(options.connections_max),
@@ -133,6 +135,12 @@ impl PeerClient {
     /// Whether the last completed request to the peer succeeded: a hint for choosing peers.
     pub fn answering(&self, peer: usize) -> bool {
         self.links[peer].answering.load(Ordering::Relaxed)
+    }
+
+    /// The name of the peer.
+    #[doc(hidden)]
+    pub fn id(&self, peer: usize) -> &str {
+        &self.links[peer].id
     }
 
     /// Posts a JSON body to the peer and reads its JSON answer.
@@ -161,7 +169,11 @@ impl PeerClient {
             let _request = link.requests.try_acquire().map_err(|_| PeerError::Busy)?;
             let exchange = tokio::time::timeout(self.options.timeout, self.exchange(link, path, body));
             let answer = exchange.await.unwrap_or_else(|_| Err(PeerError::NoAnswer("timed out".to_owned())));
-            link.answering.store(answer.is_ok(), Ordering::Relaxed);
+            match (link.answering.swap(answer.is_ok(), Ordering::Relaxed), &answer) {
+                (true, Err(why)) => crate::info_throttled!("no result from {}: {why}", link.id),
+                (false, Ok(_)) => crate::info_throttled!("{} answers again", link.id),
+                _ => {}
+            }
             answer
         })
     }

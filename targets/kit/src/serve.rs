@@ -6,7 +6,10 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::Request;
 use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn};
+use axum::response::Response;
 use axum::serve::ListenerExt;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -24,13 +27,16 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// How long requests in flight may take after the node was told to stop.
 const GRACE: Duration = Duration::from_millis(2_000);
 
-/// Logs to stderr, at level `info` unless `RUST_LOG` is set. A second call has no effect.
+/// Logs to stderr, at level `info` and without openraft's own lines, unless `RUST_LOG` is set. A second call has no effect.
 pub fn log_to_stderr() {
     let asked = std::env::var("RUST_LOG").ok().and_then(|levels| levels.parse::<Targets>().ok());
-    let levels = asked.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO));
+    // openraft logs dozens of lines for an election, and one for each heartbeat that is lost.
+    let usual = Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::OFF);
+    let has_targets = asked.is_some();
+    let levels = asked.unwrap_or(usual);
     // An error means that a subscriber is already installed.
     let _ = tracing_subscriber::registry()
-        .with(layer().with_writer(io::stderr).with_ansi(false))
+        .with(layer().with_writer(io::stderr).with_ansi(false).with_target(has_targets))
         .with(levels)
         .try_init();
 }
@@ -100,7 +106,7 @@ pub(crate) fn serve_until(
         stop.await;
         let _ = stopping.send(true);
     };
-    let serving = axum::serve(listener, router).with_graceful_shutdown(stop);
+    let serving = axum::serve(listener, router.layer(from_fn(log_refusal))).with_graceful_shutdown(stop);
     let overtime = async move {
         // The sender is dropped when the server ends.
         let _ = stopped.wait_for(|stopping| *stopping).await;
@@ -115,4 +121,22 @@ pub(crate) fn serve_until(
             }
         }
     })
+}
+
+/// Logs why a valid request was refused, or has an unknown outcome.
+async fn log_refusal(request: Request, next: Next) -> Response {
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let response = next.run(request).await;
+    if let Some(ApiError { status, reason, .. }) = response.extensions().get::<ApiError>() {
+        let path = uri.path();
+        let code = status.as_u16();
+        // Each has its own limit, so that frequent conflicts do not hide the others.
+        if *status == StatusCode::CONFLICT {
+            crate::info_throttled!("refused {method} {path:.100}: {reason:.200}");
+        } else if status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS {
+            crate::info_throttled!("answered {method} {path:.100} with {code}: {reason:.200}");
+        }
+    }
+    response
 }

@@ -69,6 +69,7 @@
 mod consensus;
 #[cfg(test)]
 mod deposed_tests;
+mod elections;
 mod log;
 mod machine;
 mod network;

@@ -411,6 +411,7 @@ impl RaftStateMachine<Types> for Store {
         self.shared.save(saved).await.map_err(|e| failed(&e))?;
         *self.shared.replica() = replica;
         self.shared.announce();
+        tracing::info!(index = meta.last_log_id.map(|id| id.index), "caught up from the leader's snapshot");
         Ok(())
     }
 

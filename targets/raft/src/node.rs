@@ -126,6 +126,7 @@ impl Node {
             let raft = Raft::new(options.own as u64, config, network, log.clone(), store)
                 .await
                 .map_err(raft_error)?;
+            crate::elections::log(&raft, options.peers.clone());
             if !raft.is_initialized().await.map_err(raft_error)? {
                 let nodes = options.peers.iter().map(|peer| BasicNode::new(peer.address));
                 let members: std::collections::BTreeMap<u64, BasicNode> = (0..).zip(nodes).collect();

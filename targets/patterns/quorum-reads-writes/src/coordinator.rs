@@ -145,6 +145,7 @@ impl Coordinator {
                     async move { replicas.update(node, &encoded).await }
                 });
                 written.await.map_err(|why| ApiError::unavailable(why.to_string()))?;
+                ordeal_kit::info_throttled!("wrote the summary of {patient} back to a quorum");
                 Ok(Some(cell))
             }
         }

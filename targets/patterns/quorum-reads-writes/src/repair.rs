@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ordeal_kit::Id;
+use ordeal_kit::{Id, info_throttled};
 use tokio::sync::Semaphore;
 
 use crate::gather::Gathered;
@@ -69,11 +69,16 @@ impl Repairs {
 
 async fn repair(replicas: &Replicas, node: usize, update: Option<Update>) {
     let Some(update) = update else { return };
+    let (part, patient) = match &update {
+        Update::Summary { patient, .. } => ("summary", patient.clone()),
+        Update::Entries { patient, .. } => ("entries", patient.clone()),
+    };
     let outcome = match EncodedUpdate::new(update) {
         Ok(encoded) => replicas.update(node, &encoded).await,
         Err(why) => Err(why.into()),
     };
-    if let Err(why) = outcome {
-        tracing::debug!(node, %why, "cannot repair a replica");
+    match outcome {
+        Ok(()) => info_throttled!("repaired the {part} of {patient} on {}", replicas.peers.id(node)),
+        Err(why) => tracing::debug!(node, %why, "cannot repair a replica"),
     }
 }

@@ -80,11 +80,20 @@ async fn follow(coordinator: Arc<Coordinator>, node: usize) {
 }
 
 async fn learn_from(coordinator: &Coordinator, node: usize, mut from: u64) -> Result<u64, NodeError> {
+    let is_catching_up = !coordinator.cluster().peers.answering(node);
     loop {
         let LearnedAnswer { facts, next } =
             coordinator.cluster().peers.post(node, LEARNED, encode(&LearnedQuery { from })?).await?;
         if !facts.is_empty() {
+            let decisions = facts.len();
             coordinator.cluster().store.learn(facts).await?;
+            if is_catching_up {
+                ordeal_kit::info_throttled!(
+                    decisions,
+                    "caught up with {}",
+                    coordinator.cluster().peers.id(node)
+                );
+            }
         }
         if next <= from {
             return Ok(from);

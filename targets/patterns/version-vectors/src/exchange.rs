@@ -105,6 +105,7 @@ impl Exchange {
 
     /// Pulls until the peer has nothing more.
     async fn pull(&self, peer: usize) -> Result<(), PullError> {
+        let is_catching_up = !self.peers.answering(peer);
         loop {
             let seen = self.store.vectors()?;
             let Pulled { news } = post_json(&self.peers, peer, PULL, &Pull { seen }).await?;
@@ -113,7 +114,11 @@ impl Exchange {
             }
             let more = news.len() >= SKUS_MAX;
             if !news.is_empty() {
+                let skus = news.len();
                 self.store.merge(news).await?;
+                if is_catching_up {
+                    ordeal_kit::info_throttled!(skus, "caught up with {}", self.peers.id(peer));
+                }
             }
             if !more {
                 return Ok(());
