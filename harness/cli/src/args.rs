@@ -112,7 +112,7 @@ pub(crate) enum Command {
     Check(CheckArgs),
     /// Compare several runs of two builds; fails if the second is significantly worse
     Compare(CompareArgs),
-    /// Show a run: its verdict, or its history line by line
+    /// Show a run or a campaign: its verdict, or its history and logs
     Show(ShowArgs),
     /// Check a history from any supported tool and write an HTML report
     Report(ReportArgs),

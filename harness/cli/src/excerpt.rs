@@ -1,16 +1,18 @@
 //! Selects the events of a history that `ordeal show` prints.
 
 mod names;
+mod periods;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::ops::RangeInclusive;
 
-use ordeal_core::internal::NodeNames;
 use ordeal_core::{Event, EventKind, Process};
 use ordeal_judge::internal::request;
-use ordeal_report::internal::{Request, history_line, is_about, keys_of};
+use ordeal_report::internal::{Request, is_about, keys_of};
 use serde_json::Value;
 
 pub(crate) use self::names::{RunNames, UnknownName};
+pub(crate) use self::periods::Periods;
 
 /// Events shown before and after the one of `--around`.
 const AROUND: usize = 10;
@@ -22,7 +24,7 @@ const OTHER_KEYS_MAX: usize = 10_000;
 pub(crate) struct Excerpt {
     /// Show only the history's events about this key
     #[arg(long, allow_negative_numbers = true)]
-    key: Option<String>,
+    pub(crate) key: Option<String>,
     /// Show only the history's operations on this node
     #[arg(long)]
     node: Option<String>,
@@ -50,9 +52,18 @@ impl Excerpt {
     }
 
     /// Whether operations are sought, and not only events of the harness.
-    fn is_for_operations(&self) -> bool {
+    pub(crate) fn is_for_operations(&self) -> bool {
         let client = self.process.as_ref().is_some_and(|process| process.parse::<u64>().is_ok());
         self.key.is_some() || self.node.is_some() || client
+    }
+
+    /// Whether it chooses by more than time and node, so that only the history can tell at which times.
+    pub(crate) fn is_sparse(&self) -> bool {
+        self.key.is_some() || self.process.is_some() || self.kind.is_some() || self.around.is_some()
+    }
+
+    pub(crate) fn has_time(&self, time_ns: u64) -> bool {
+        self.since.is_none_or(|since| since <= time_ns) && self.until.is_none_or(|until| time_ns <= until)
     }
 
     /// Applies the filters that need only the event.
@@ -62,24 +73,30 @@ impl Excerpt {
             (Process::Client(n), Some(asked)) => n.to_string() == asked,
             (Process::Named(name), Some(asked)) => name == asked || asked.parse::<u64>().is_ok(),
         };
-        process
-            && self.kind.is_none_or(|kind| kind == event.kind)
-            && self.since.is_none_or(|since| since <= event.time)
-            && self.until.is_none_or(|until| event.time <= until)
+        process && self.kind.is_none_or(|kind| kind == event.kind) && self.has_time(event.time)
     }
 }
 
 /// An operation whose completion has not come yet.
+#[derive(Clone)]
 struct Pending {
     invoke: Event,
     has_key: bool,
 }
 
+/// What an excerpt says about an event.
+pub(crate) struct Choice {
+    pub(crate) is_chosen: bool,
+    /// Whether it is about the key of `--key`.
+    pub(crate) has_key: bool,
+    pub(crate) request: Option<Request>,
+}
+
 /// Applies an excerpt to a stream of events.
+#[derive(Clone)]
 pub(crate) struct Chosen<'a> {
     excerpt: &'a Excerpt,
     run: &'a RunNames,
-    node_names: NodeNames,
     /// The ids of the nodes of `--node`.
     pub(crate) nodes: Option<Vec<String>>,
     /// The events that the violations of `--key` cite.
@@ -88,10 +105,8 @@ pub(crate) struct Chosen<'a> {
     other_keys: Option<BTreeSet<String>>,
     /// By client.
     pending: HashMap<u64, Pending>,
-    /// The latest events, kept until the one of `--around` comes.
-    before: VecDeque<String>,
-    /// How many more events to show, that one included.
-    after: usize,
+    /// The indices to which `--around` has come.
+    range: RangeInclusive<u64>,
     /// Whether an operation passed the filters.
     found: bool,
 }
@@ -100,48 +115,60 @@ impl<'a> Chosen<'a> {
     /// Fails if the run has no such node.
     pub(crate) fn new(excerpt: &'a Excerpt, run: &'a RunNames) -> Result<Self, UnknownName> {
         let cited = excerpt.key.as_ref().and_then(|key| run.cited(key));
+        let nodes = excerpt.node.as_ref().map(|name| run.nodes(name)).transpose();
         Ok(Chosen {
             excerpt,
             run,
-            node_names: NodeNames::of(&run.topology),
-            nodes: excerpt.node.as_ref().map(|name| run.nodes(name)).transpose()?,
+            nodes: nodes.map_err(|UnknownName(why)| UnknownName(format!("--node: {why}")))?,
             other_keys: (excerpt.key.is_some() && cited.is_none()).then(BTreeSet::new),
             cited: cited.unwrap_or_default(),
             pending: HashMap::new(),
-            before: VecDeque::new(),
-            after: 0,
+            range: 0..=u64::MAX,
             found: false,
         })
     }
 
-    /// Takes the next event, and appends what is to be shown.
-    pub(crate) fn add(&mut self, event: &Event, text: &mut String) {
+    /// Finds the neighbours of the event of `--around`, if that is given. `read` passes on the whole history.
+    pub(crate) fn find_neighbours(&mut self, read: impl FnOnce(&mut dyn FnMut(&Event))) {
+        let Some(asked) = self.excerpt.around else { return };
+        let mut trial = self.clone();
+        let mut before = VecDeque::new();
+        let mut after = Vec::new();
+        read(&mut |event| {
+            if after.len() > AROUND || !trial.take(event).is_chosen {
+                return;
+            }
+            if event.index == asked || !after.is_empty() {
+                after.push(event.index);
+            } else {
+                before.push_back(event.index);
+                if before.len() > AROUND {
+                    before.pop_front();
+                }
+            }
+        });
+        self.range = match after.last() {
+            Some(last) => before.front().copied().unwrap_or(asked)..=*last,
+            None => asked..=asked,
+        };
+    }
+
+    /// Takes the next event.
+    pub(crate) fn take(&mut self, event: &Event) -> Choice {
         let (request, has_key) = self.follow(event);
         let is_clients = event.process.client().is_some();
-        let key = self.excerpt.key.as_deref().filter(|_| is_clients);
-        let nodes = self.nodes.as_ref().zip(event.node.as_deref());
+        let lacks_key = is_clients && self.excerpt.key.is_some() && !has_key;
         let passes = self.excerpt.has(event)
-            && (key.is_none() || has_key)
-            && nodes.is_none_or(|(nodes, node)| nodes.iter().any(|id| id == node));
-        let is_asked = self.excerpt.around == Some(event.index);
-        if !is_asked && !passes {
-            return;
-        }
-        self.found |= is_clients;
-        let line = history_line(event, &self.node_names, request.as_ref(), key.filter(|_| has_key));
-        if is_asked {
-            text.extend(self.before.drain(..));
-            self.after = AROUND + 1;
-        }
-        if self.excerpt.around.is_none() || self.after > 0 {
-            text.push_str(&line);
-            self.after = self.after.saturating_sub(1);
-        } else {
-            self.before.push_back(line);
-            if self.before.len() > AROUND {
-                self.before.pop_front();
-            }
-        }
+            && self.range.contains(&event.index)
+            && !lacks_key
+            && event.node.as_deref().is_none_or(|node| self.has_node(node));
+        let is_chosen = passes || self.excerpt.around == Some(event.index);
+        self.found |= is_chosen && is_clients;
+        Choice { is_chosen, has_key, request }
+    }
+
+    pub(crate) fn has_node(&self, node: &str) -> bool {
+        self.nodes.as_ref().is_none_or(|nodes| nodes.iter().any(|id| id == node))
     }
 
     /// Pairs completions with invocations. Returns the event's request, and whether it is about the key of `--key`.
@@ -221,10 +248,9 @@ mod tests {
         let run = RunNames::default();
         let shown = |excerpt: Excerpt| {
             let mut chosen = Chosen::new(&excerpt, &run).unwrap();
-            let mut text = String::new();
-            history.events.iter().for_each(|event| chosen.add(event, &mut text));
-            let index = |line: &str| line[1..].split(' ').next()?.parse::<u64>().ok();
-            text.lines().map(|line| index(line).unwrap()).collect::<Vec<_>>()
+            chosen.find_neighbours(|take| history.events.iter().for_each(take));
+            let shown = history.events.iter().filter(|event| chosen.take(event).is_chosen);
+            shown.map(|event| event.index).collect::<Vec<_>>()
         };
         let those =
             |wanted: &[u64]| (0..100).filter(|index| wanted.contains(&(index % 4))).collect::<Vec<_>>();
@@ -243,7 +269,7 @@ mod tests {
         assert_eq!(both, [4, 8, 12, 16, 20, 24, 28, 32, 36, 40, 41, 44, 48, 52, 56, 60, 64, 68, 72, 76, 80]);
         let lacks = |excerpt: Excerpt| {
             let mut chosen = Chosen::new(&excerpt, &run).unwrap();
-            history.events.iter().for_each(|event| chosen.add(event, &mut String::new()));
+            history.events.iter().for_each(|event| _ = chosen.take(event));
             chosen.lacks_operations()
         };
         assert!(lacks(Excerpt { key: some("k9"), ..Excerpt::default() }));

@@ -8,8 +8,10 @@ mod commands;
 mod events;
 mod excerpt;
 mod exit;
+mod history;
 mod memory;
 mod progress;
+mod runs;
 mod summaries;
 mod terminal;
 

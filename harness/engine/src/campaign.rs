@@ -203,7 +203,7 @@ impl<R: Format> Campaign<R> {
     /// Notes in the page where it is, or why not. A directory that has become a run keeps the page of that.
     fn write_page(&self, page: &mut CampaignPage) {
         let file = self.dir.join(PAGE);
-        let html = page.html(self.command, &secrets::mask(&self.results.header().what));
+        let html = page.html(&self.dir, self.command, &secrets::mask(&self.results.header().what));
         if !RunDir::open(&self.dir).history().exists()
             && let Err(error) = saved::replace(&file, html.as_bytes())
         {

@@ -1,6 +1,7 @@
 //! `results/index.html`: the list of all runs, updated after each run.
 
 mod cache;
+pub(crate) mod elsewhere;
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read};
@@ -9,7 +10,8 @@ use std::time::UNIX_EPOCH;
 
 use ordeal_core::sorting::sort_by;
 use ordeal_os::beneath;
-use ordeal_report::{INDEX_MARK, Listed};
+use ordeal_report::INDEX_MARK;
+use ordeal_report::internal::{INDEX_FILE, IndexRow, index_above, index_of};
 use ordeal_runner::RunDir;
 
 use self::cache::Cache;
@@ -18,18 +20,22 @@ use crate::event::{Event, Events};
 use crate::outcome::beside;
 use crate::{saved, stamp};
 
-/// The file name of the page.
-const NAME: &str = "index.html";
+/// The usual folder of runs, in the working directory.
+pub(crate) const RESULTS: &str = "results";
 /// The page's mark is within its first bytes.
 const HEAD_BYTES: u64 = 1_000;
 /// The depth of the deepest runs: `TARGET-WORKLOAD/RUN`, `audit/TIME/RUN`, `compare/TIME/BUILD/RUN`.
-const DEPTH: usize = 4;
+pub(crate) const DEPTH: usize = 4;
 
 /// The usual folder of runs. If Ordeal creates it, git ignores it.
 pub(crate) fn results() -> &'static Path {
-    let results = Path::new("results");
+    let results = Path::new(RESULTS);
     // Whoever then creates a run in it reports why that fails.
     let _ = fs::create_dir(results).and_then(|()| fs::write(results.join(".gitignore"), "*\n"));
+    // The page of the first run links to it.
+    if page(results) == Page::None {
+        let _ = write(results);
+    }
     results
 }
 
@@ -46,7 +52,12 @@ pub(crate) fn campaign_dir(out: Option<&Path>, kind: &str) -> PathBuf {
 
 /// Updates the page after a campaign in the directory that [`campaign_dir`] has returned.
 pub(crate) fn update_after(out: Option<&Path>, dir: &Path, events: &Events) {
-    if out.is_some() { update_around(dir, events) } else { update_above(dir, events) }
+    if out.is_some() {
+        elsewhere::record(dir);
+        update_around(dir, events);
+    } else {
+        update_above(dir, events);
+    }
 }
 
 /// Updates the page for a directory in its usual place, `results/KIND/NAME`.
@@ -56,13 +67,20 @@ pub(crate) fn update_above(dir: &Path, events: &Events) {
     }
 }
 
-/// Updates the page for a directory anywhere, if a parent folder has one.
+/// Updates the pages that list a directory anywhere: that of a parent folder, or that of the working directory. Creates
+/// none.
 pub(crate) fn update_around(dir: &Path, events: &Events) {
-    let Ok(dir) = fs::canonicalize(dir) else { return };
-    let is_ours = |dir: &&Path| page(dir) == Page::Ours;
-    if let Some(results) = dir.ancestors().skip(1).take(DEPTH).find(is_ours) {
-        update(results, events);
+    let usual = Path::new(RESULTS);
+    if let Some((results, _)) = index_above(dir) {
+        update(&results, events);
+    } else if has_page(usual) && !elsewhere::is_in_campaign(dir) {
+        update(usual, events);
     }
+}
+
+/// Whether the folder has the page.
+pub(crate) fn has_page(dir: &Path) -> bool {
+    page(dir) == Page::Ours
 }
 
 #[derive(PartialEq, Eq)]
@@ -74,7 +92,7 @@ enum Page {
 }
 
 fn page(dir: &Path) -> Page {
-    let file = match beneath::open(dir, &dir.join(NAME)) {
+    let file = match beneath::open(dir, &dir.join(INDEX_FILE)) {
         Ok(file) => file,
         Err(e) if e.kind() == ErrorKind::InvalidInput => return Page::Foreign,
         Err(_) => return Page::None,
@@ -91,7 +109,7 @@ fn update(results: &Path, events: &Events) {
         return;
     }
     if let Err(error) = write(results) {
-        events.send(Event::IndexNotWritten(&results.join(NAME), error));
+        events.send(Event::IndexNotWritten(&results.join(INDEX_FILE), error));
     }
 }
 
@@ -102,12 +120,13 @@ fn write(results: &Path) -> Result<()> {
     let mut runs = Vec::new();
     let mut cache = Cache::read(results);
     collect(results, "", DEPTH, &mut cache, &mut runs);
-    sort_by(&mut runs, |a: &Listed, b| (&b.began, &b.place).cmp(&(&a.began, &a.place)));
-    saved::replace(&results.join(NAME), ordeal_report::index(&runs).as_bytes())?;
+    collect_elsewhere(&fs::canonicalize(results)?, &mut cache, &mut runs);
+    sort_by(&mut runs, |a: &IndexRow, b| (&b.run.began, &b.run.place).cmp(&(&a.run.began, &a.run.place)));
+    saved::replace(&results.join(INDEX_FILE), index_of(&runs).as_bytes())?;
     cache.write(results)
 }
 
-fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut Vec<Listed>) {
+fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut Vec<IndexRow>) {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         // Symbolic links, such as `latest`, point to runs that are listed anyway.
         if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
@@ -116,7 +135,7 @@ fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut 
         let path = entry.path();
         let name = entry.file_name().to_string_lossy().into_owned();
         let place = if place.is_empty() { name } else { format!("{place}/{name}") };
-        match cache.row(&path, &place, || listed(&path, &place)) {
+        match cache.row(&path, &place, || listed(&path)) {
             Some(run) => runs.push(run),
             None if depth > 1 => collect(&path, &place, depth - 1, cache, runs),
             None => {}
@@ -124,27 +143,37 @@ fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut 
     }
 }
 
+/// Adds the runs that were made with `--out` in the folder that has `results`.
+fn collect_elsewhere(results: &Path, cache: &mut Cache, runs: &mut Vec<IndexRow>) {
+    if !results.ends_with(RESULTS) {
+        return;
+    }
+    let Some(working_dir) = results.parent() else { return };
+    for dir in elsewhere::of(working_dir) {
+        if !dir.starts_with(results) && RunDir::open(&dir).history().exists() {
+            runs.extend(cache.row(&dir, &relative(results, &dir), || listed(&dir)));
+        }
+    }
+}
+
+/// The way from one absolute path to another.
+fn relative(from: &Path, to: &Path) -> String {
+    let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
+    let down = PathBuf::from_iter(to.components().skip(shared));
+    "../".repeat(from.components().count() - shared) + &down.to_string_lossy()
+}
+
 /// The row of a run; `None` if this is not a run directory.
-fn listed(path: &Path, place: &str) -> Option<Listed> {
+pub(crate) fn listed(path: &Path) -> Option<IndexRow> {
     let dir = RunDir::open(path);
     saved::expect_regular(&dir).ok()?;
     let plan = ordeal_planner::read_plan(&dir.plan()).ok()?;
     let judgement = saved::read_verdict(&dir).ok().map(|file| file.judgement);
-    Some(Listed {
-        place: place.to_owned(),
-        began: began(path, &dir.plan())?,
-        target: plan.target,
-        bug: plan.bug,
-        workload: plan.workload,
-        seed: plan.seed,
-        verdict: judgement.as_ref().map(|judgement| judgement.verdict),
-        found: judgement.as_ref().and_then(ordeal_report::headline).unwrap_or_default(),
-        has_logs: path.join("nodes").is_dir(),
-    })
+    Some(IndexRow::of(&plan, judgement.as_ref(), began(path, &dir.plan())?, path.join("nodes").is_dir()))
 }
 
 /// When a run began: from its name, else from the time of its plan.
-fn began(run: &Path, plan: &PathBuf) -> Option<String> {
+pub(crate) fn began(run: &Path, plan: &Path) -> Option<String> {
     let name = run.file_name()?.to_string_lossy();
     let stamp = name.split('-').next().filter(|stamp| stamp::is_one(stamp));
     if let Some(stamp) = stamp {

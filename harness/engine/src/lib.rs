@@ -28,6 +28,7 @@ pub mod merge;
 mod outcome;
 mod pool;
 pub mod quote;
+pub mod recent;
 mod recording;
 pub mod repeat;
 pub mod resolve;

@@ -163,6 +163,8 @@ impl<'a> Recording<'a> {
         show(&judged.judged(&self.dir));
         if self.files.out.is_none() {
             index::update_above(self.dir.path(), self.events);
+        } else if !index::elsewhere::is_in_campaign(self.dir.path()) {
+            index::update_around(self.dir.path(), self.events);
         }
         Ok(judged)
     }
@@ -203,7 +205,9 @@ fn create_dir(out: Option<&Path>, resolved: &Resolved) -> Result<RunDir> {
         Error::Usage(format!("cannot create the run directory {}: {e}", path.display()))
     };
     if let Some(out) = out {
-        return RunDir::create(out).map_err(|e| refused(out, e));
+        let dir = RunDir::create(out).map_err(|e| refused(out, e))?;
+        index::elsewhere::record(dir.path());
+        return Ok(dir);
     }
     let kind = format!("{}-{}", resolved.target.name(), plan.workload);
     let name = format!("{}-{}", stamp::now(), plan.seed);

@@ -1,8 +1,9 @@
 //! Reads and replaces the files of a finished run.
 
-use std::path::Path;
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
 
-use ordeal_core::VerdictFile;
+use ordeal_core::{History, VerdictFile};
 use ordeal_formats::{ReadOptions, Reader};
 use ordeal_os::beneath;
 use ordeal_runner::RunDir;
@@ -13,6 +14,9 @@ use crate::quote::argument;
 
 /// The largest verdict that is read.
 const VERDICT_BYTES_MAX: u64 = 128 << 20;
+/// The longest event of the harness, and the most that is read from the end of a log.
+const EVENT_BYTES_MAX: u64 = 16 << 20;
+const TAIL_BYTES_MAX: u64 = 64 << 20;
 
 /// Refuses a run, which may be somebody else's, if reading its main files could lead out of it or never end. Every command
 /// that is given a run directory begins with this.
@@ -44,7 +48,7 @@ pub(crate) fn expect_single(dir: &RunDir) -> Result<()> {
     let latest = dir.path().join("latest");
     usage(if dir.path().join(journal::FILE).exists() {
         format!(
-            "{at} holds many runs, not one. Name the directory of a run in it; `ordeal merge {at}` prints the result \
+            "{at} holds many runs, not one. Name the directory of a run in it; `ordeal show {at}` prints the result \
              of their campaign"
         )
     } else if RunDir::open(&latest).plan().exists() {
@@ -76,8 +80,51 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
 }
 
 /// Passes on the events of a run's history; `None` if that cannot be read to its end.
-pub(crate) fn read_events(dir: &RunDir, mut take: impl FnMut(&ordeal_core::Event)) -> Option<()> {
+pub fn read_events(dir: &RunDir, mut take: impl FnMut(&ordeal_core::Event)) -> Option<()> {
     let history = beneath::open(dir.path(), &dir.history()).ok()?;
     let reader = Reader::open(Box::new(history), &ReadOptions::default()).ok()?;
     reader.events(&mut take).ok().map(drop)
+}
+
+/// The events of the harness in a run's history. Those of clients are not parsed, so a long history takes little time.
+/// What cannot be read is left out; whoever reads the whole history reports it.
+pub fn harness_events(dir: &RunDir) -> History {
+    let mut history = History::default();
+    let Ok(file) = beneath::open(dir.path(), &dir.history()) else { return history };
+    let mut file = BufReader::with_capacity(1 << 16, file);
+    let mut line = Vec::new();
+    while (&mut file).take(EVENT_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
+        if !has_numbered_process(&line)
+            && let Ok(event) = serde_json::from_slice::<ordeal_core::Event>(&line)
+            && event.process.client().is_none()
+        {
+            history.events.push(event);
+        }
+        line.clear();
+    }
+    history
+}
+
+fn has_numbered_process(line: &[u8]) -> bool {
+    const FIELD: &[u8] = b"\"process\":";
+    let field = line.windows(FIELD.len()).position(|window| window == FIELD);
+    field.and_then(|at| line.get(at + FIELD.len())).is_some_and(u8::is_ascii_digit)
+}
+
+/// The last lines of each log of a node that has any.
+pub fn log_tails(dir: &RunDir, node: &str, lines: usize) -> Vec<(PathBuf, Vec<String>)> {
+    let mut paths = beneath::list(dir.path(), &dir.node(node)).unwrap_or_default();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
+    paths.sort_unstable();
+    let tail = |path: PathBuf| {
+        let mut file = beneath::open(dir.path(), &path).ok()?;
+        file.seek(SeekFrom::Start(file.metadata().ok()?.len().saturating_sub(TAIL_BYTES_MAX))).ok()?;
+        let mut bytes = Vec::new();
+        file.take(TAIL_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+        let mut last =
+            Vec::from_iter(String::from_utf8_lossy(&bytes).lines().rev().take(lines).map(str::to_owned));
+        last.reverse();
+        Some((path, last))
+    };
+    paths.into_iter().filter_map(tail).filter(|(_, last)| !last.is_empty()).collect()
 }

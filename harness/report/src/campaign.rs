@@ -108,10 +108,11 @@ pub enum Line {
 }
 
 impl CampaignPage {
-    /// As one self-contained HTML file.
-    pub fn html(&self, command: &str, arguments: &str) -> String {
+    /// As one self-contained HTML file in this folder.
+    pub fn html(&self, dir: &std::path::Path, command: &str, arguments: &str) -> String {
         let verdict = self.verdict.as_str();
         let body = html! {
+            (crate::index_link::link(dir))
             h1 { "Verdict of " (command) ": " span class=(verdict) { (verdict.to_uppercase()) } }
             p.lead { (self.tried) " " (with_code(&self.headline)) }
             @if !self.details.is_empty() { pre { (self.details) } }

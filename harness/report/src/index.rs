@@ -3,12 +3,15 @@
 use std::fmt::Write;
 
 use maud::{Markup, PreEscaped, html};
-use ordeal_core::Verdict;
+use ordeal_core::{Judgement, Plan, Verdict};
+use serde::{Deserialize, Serialize};
 
+use crate::index_link::INDEX_MARK;
 use crate::page::document;
+use crate::{format, sentence};
 
 /// A run in the table.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Listed {
     /// The run's path relative to the page, with `/`.
     pub place: String,
@@ -30,8 +33,45 @@ pub struct Listed {
     pub has_logs: bool,
 }
 
-/// Marks the page as written by Ordeal.
-pub const INDEX_MARK: &str = "<meta name=\"generator\" content=\"ordeal\">";
+/// A run in the table, with its settings.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct IndexRow {
+    /// The run.
+    pub run: Listed,
+    /// What follows its target on a command line, each with a space before it: ` --bug w-1 -o r=1`.
+    pub options: String,
+    /// The kinds of fault of its plan.
+    pub faults: Vec<String>,
+}
+
+impl IndexRow {
+    /// The row of a run. `began` is as in [`Listed`]. It has no place yet.
+    pub fn of(plan: &Plan, judgement: Option<&Judgement>, began: String, has_logs: bool) -> IndexRow {
+        let command = format::command(plan);
+        let options = command.strip_prefix(&format!("{} on {}", plan.workload, plan.target));
+        let run = Listed {
+            place: String::new(),
+            began,
+            target: plan.target.clone(),
+            bug: plan.bug.clone(),
+            workload: plan.workload.clone(),
+            seed: plan.seed,
+            verdict: judgement.map(|judgement| judgement.verdict),
+            found: judgement.and_then(sentence::headline).unwrap_or_default(),
+            has_logs,
+        };
+        IndexRow { run, options: options.unwrap_or_default().to_owned(), faults: plan.all_fault_kinds() }
+    }
+
+    /// What was run: `patients on quorum-reads-writes --bug w-1; kill, pause`.
+    pub fn subject(&self) -> String {
+        format!("{} on {}{}; {}", self.run.workload, self.run.target, self.options, self.faults_in_words())
+    }
+
+    fn faults_in_words(&self) -> String {
+        if self.faults.is_empty() { "no faults".to_owned() } else { self.faults.join(", ") }
+    }
+}
 
 /// On a narrow screen, each run is a paragraph: what was found begins a new line.
 const STYLE: &str = "\
@@ -51,6 +91,16 @@ for(const one of asked)one.addEventListener('input',show);show()";
 
 /// The page of these runs, in the order given.
 pub fn index(runs: &[Listed]) -> String {
+    let row = |run: &Listed| IndexRow {
+        options: run.bug.as_ref().map_or_else(String::new, |bug| format!(" --bug {bug}")),
+        faults: Vec::new(),
+        run: run.clone(),
+    };
+    index_of(&Vec::from_iter(runs.iter().map(row)))
+}
+
+/// The same with their options and faults.
+pub fn index_of(runs: &[IndexRow]) -> String {
     let body = html! {
         h1 { "Runs" }
         form onsubmit="return false" {
@@ -63,7 +113,7 @@ pub fn index(runs: &[Listed]) -> String {
             table {
                 thead {
                     tr {
-                        @for title in ["began (UTC)", "verdict", "target", "workload", "found", "files"] {
+                        @for title in ["began (UTC)", "verdict", "target", "workload", "found", "faults", "files"] {
                             th { (title) }
                         }
                     }
@@ -76,7 +126,7 @@ pub fn index(runs: &[Listed]) -> String {
     document(&html! { "Runs" }, &PreEscaped(INDEX_MARK.to_owned()), STYLE, &body)
 }
 
-fn row(run: &Listed) -> Markup {
+fn row(IndexRow { run, options, faults }: &IndexRow) -> Markup {
     let verdict = run.verdict.map_or("not checked", Verdict::as_str);
     let (target, workload, place) = (&run.target, &run.workload, address(&run.place));
     html! {
@@ -86,9 +136,10 @@ fn row(run: &Listed) -> Markup {
                 @if run.verdict.is_some() { a class=(verdict) href={ (place) "/report.html" } { (verdict) } }
                 @else { (verdict) }
             }
-            td { (target) @if let Some(bug) = &run.bug { " --bug " (bug) } }
+            td { (target) (options) }
             td { (workload) ", seed " (run.seed) }
-            td { (crate::format::with_code(&run.found)) }
+            td { (format::with_code(&run.found)) }
+            td { (faults.join(", ")) }
             td {
                 a href={ (place) "/history.jsonl" } { "history" }
                 @if run.has_logs { " " a href={ (place) "/nodes/" } { "logs" } }
@@ -121,6 +172,17 @@ pub(crate) fn address(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_row_has_the_options_and_faults_of_its_plan() {
+        let mut plan = Plan::nothing("register", "memory");
+        plan.options.insert("r".to_owned(), "1".to_owned());
+        plan.fault_kinds = vec!["kill".to_owned()];
+        let row = IndexRow::of(&plan, None, String::new(), false);
+        assert_eq!(row.subject(), "register on memory -o r=1; kill");
+        let page = index_of(&[row]);
+        assert!(page.contains("<td>memory -o r=1</td>") && page.contains("<td>kill</td>"), "{page}");
+    }
 
     #[test]
     fn names_are_escaped_and_links_lead_to_the_run() {

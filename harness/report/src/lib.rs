@@ -23,6 +23,7 @@ mod fields;
 mod format;
 mod grid;
 mod index;
+mod index_link;
 mod judged;
 mod junit;
 mod keys;
@@ -45,12 +46,14 @@ mod table;
 #[cfg(test)]
 mod testing;
 mod text;
+mod transcript;
 
 #[allow(deprecated, reason = "exported for programs that still use it")]
 pub use compat::html;
 pub use escape::{plain, plain_json, shell_word};
 pub use format::{count, kind, thousands};
-pub use index::{INDEX_MARK, Listed, index};
+pub use index::{Listed, index};
+pub use index_link::INDEX_MARK;
 pub use judged::{Judged, LogLine};
 pub use junit::{Case, junit, junit_suite};
 pub use layout::Style;
@@ -72,6 +75,8 @@ pub mod internal {
     pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
     pub use crate::fields::abridged;
     pub use crate::grid::{Grid, wrapped};
+    pub use crate::index::{IndexRow, index_of};
+    pub use crate::index_link::{INDEX_FILE, index_above};
     pub use crate::junit::junit_with_left_out;
     pub use crate::keys::{is_about, keys_of};
     pub use crate::layout::{columns, wrap};
@@ -83,6 +88,7 @@ pub mod internal {
     pub use crate::rule_text::{Length, rule_text};
     pub use crate::sentence::{UNTRIED, left_out, phrases};
     pub use crate::text::history_line;
+    pub use crate::transcript::{Transcript, TranscriptOptions};
 
     /// The report of a campaign.
     pub mod campaign {

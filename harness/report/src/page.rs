@@ -68,6 +68,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let headline = if is_violated { None } else { sentence::headline(judged.judgement) };
     let title = html! { (word.to_lowercase()) ": " (what) };
     let body = html! {
+        @if let Some(dir) = judged.dir { (crate::index_link::link(dir)) }
         h1 { span class=(verdict.as_str()) { (word) } " " (what) }
         p.note {
             (text::extent(judged)) "."

@@ -151,14 +151,17 @@ pub(crate) enum ExportFormat {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShowArgs {
-    /// A run directory
-    pub(crate) dir: PathBuf,
+    /// A run, a campaign, or a folder of runs [default: the newest run that was started in this folder]
+    pub(crate) dir: Option<PathBuf>,
     /// Show the history instead of the verdict
     #[arg(long)]
     pub(crate) history: bool,
     #[command(flatten)]
     pub(crate) excerpt: Excerpt,
+    /// Merge the nodes' logs into the history; alone, show the time around the first violation
+    #[arg(long)]
+    pub(crate) logs: bool,
     /// Print the verdict as JSON
-    #[arg(long, conflicts_with_all = ["history", "Excerpt"])]
+    #[arg(long, conflicts_with_all = ["history", "logs", "Excerpt"])]
     pub(crate) json: bool,
 }

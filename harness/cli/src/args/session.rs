@@ -1,6 +1,7 @@
 //! Arguments of `ordeal up`, and of the commands inside it.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 
 use ordeal_planner::RunRequest;
 
@@ -55,8 +56,11 @@ pub(crate) enum SessionCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Inside a cluster: print the end of a node's logs
+    /// Print the end of a node's logs, inside a cluster or after a run
+    #[command(allow_missing_positional = true)]
     Logs {
+        /// A finished run [default: the cluster that this command runs in, or else the newest run]
+        run: Option<PathBuf>,
         /// The node, e.g. `n1` or `db-1`
         node: String,
         /// The number of lines of each log

@@ -14,6 +14,7 @@ pub(crate) mod fault;
 pub(crate) mod generate;
 pub(crate) mod image;
 pub(crate) mod list;
+mod logs;
 pub(crate) mod manual;
 pub(crate) mod new;
 pub(crate) mod node;

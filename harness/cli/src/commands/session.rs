@@ -12,13 +12,20 @@ use ordeal_report::{plain, plain_json};
 use ordeal_runner::sandbox;
 use serde_json::{Value, json};
 
+use super::logs;
 use crate::args::{LoadAction, SessionCommand};
 use crate::exit::{print, usage};
 use crate::terminal::{eprint, warn};
 
 /// Returns the exit code, which may be that of a command.
 pub(crate) fn main(command: &SessionCommand) -> anyhow::Result<u8> {
-    let ran = Control::from_env().and_then(|control| run(&control, command));
+    let control = Control::from_env();
+    if let SessionCommand::Logs { run, node, lines } = command
+        && (run.is_some() || control.is_err())
+    {
+        return Ok(logs::of_finished_run(run.as_deref(), node, *lines)? as u8);
+    }
+    let ran = control.and_then(|control| run(&control, command));
     ran.or_else(|error| match error {
         Error::NoCluster | Error::Refused { code: ErrorCode::Invalid | ErrorCode::Conflict, .. } => {
             usage(error.to_string())
@@ -50,15 +57,8 @@ fn run(control: &Control, command: &SessionCommand) -> Result<u8, Error> {
             return Ok(0);
         }
         SessionCommand::Status { json: false } => status(control)?,
-        SessionCommand::Logs { node, lines } => {
-            let logs = control.logs(node, *lines)?.into_iter().filter(|log| !log.lines.is_empty());
-            let text: String = logs
-                .map(|log| format!("==> {} <==\n{}\n", log.path.display(), log.lines.join("\n")))
-                .collect();
-            if text.is_empty() {
-                eprint(&format!("ordeal: {node} has logged nothing"));
-            }
-            text
+        SessionCommand::Logs { node, lines, .. } => {
+            logs::text(node, control.logs(node, *lines)?.into_iter().map(|log| (log.path, log.lines)))
         }
         SessionCommand::Exec { node, command } => return exec(control, node, command),
         SessionCommand::Invoke { node, f, value, key } => {

@@ -1,47 +1,140 @@
-//! `ordeal show`: prints a recorded run as text.
+//! `ordeal show`: prints the verdict or the history of a stored run, or the result of a campaign.
 
-use ordeal_core::{Event, History, RunEvent, Totals, VerdictFile};
+use std::path::Path;
+
+use ordeal_core::{Anomaly, History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_engine::quote::argument;
+use ordeal_engine::recent::Stored;
 use ordeal_engine::{Exit, file, resolve, saved};
 use ordeal_judge::OPTIONS;
-use ordeal_report::Judged;
+use ordeal_report::internal::RuleList;
+use ordeal_report::{Judged, plain};
 use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;
 use crate::events::events;
-use crate::excerpt::{Chosen, Excerpt, RunNames, UnknownName};
-use crate::exit::{print, print_piece};
+use crate::excerpt::Periods;
+use crate::exit::print;
+use crate::history::{self, HistoryRequest};
+use crate::runs::{self, Named};
 use crate::summaries;
-use crate::terminal::eprint;
+use crate::terminal::{eprint, is_quiet};
 
 pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
-    let dir = RunDir::open(&args.dir);
-    saved::expect_regular(&dir)?;
-    if args.history || args.excerpt.is_asked() {
-        show_history(&dir, &args.excerpt)?;
-        return Ok(Exit::Valid);
+    let named = Named::by(args.dir.as_deref());
+    let is_filtered = args.history || args.excerpt.is_asked();
+    if is_filtered || args.logs {
+        let dir = named.run()?;
+        // A run without a verdict has no violation.
+        let periods =
+            if is_filtered { None } else { Run::read(&dir).ok().and_then(|run| run.first_violation()) };
+        if let Some(periods) = &periods {
+            let periods = periods.in_words();
+            eprint(&format!(
+                "ordeal: around the first violation, {periods}; add --history for the whole run"
+            ));
+        }
+        history::show(&dir, &HistoryRequest { excerpt: &args.excerpt, periods, has_logs: args.logs })?;
+    } else if args.json {
+        show_verdict(&named.run()?, true)?;
+    } else {
+        match &named {
+            Named::One(dir) => show_result(dir)?,
+            Named::Several { folder, stored } => show_newest(stored, *folder)?,
+        }
     }
-    let plan = resolve::read_plan(&dir.plan(), &events())?;
-    let VerdictFile { mut judgement, totals, cut_off, .. } = saved::read_verdict(&dir)?;
-    let (totals, truncated) = match totals {
-        Some(totals) => (totals, cut_off),
-        None => count(&dir)?,
-    };
-    let mut history = History { events: Vec::new(), truncated };
-    ordeal_judge::add_cited(&dir.history(), &OPTIONS, &judgement, &mut history, false);
-    // For the names of nodes.
-    history.events.insert(0, Event { index: u64::MAX, ..RunEvent::Topology(dir.topology()).at(0) });
-    ordeal_judge::internal::note_rules_of_run(&mut judgement, &history, &plan);
-    let judged = Judged {
-        dir: Some(dir.path()),
-        file: None,
-        plan: Some(&plan),
-        history: &history,
-        totals: Some(totals),
-        judgement: &judgement,
-        logs: &[],
-    };
-    print(&summaries::printed(&judged, args.json));
     Ok(Exit::Valid)
+}
+
+fn show_newest(stored: &[Stored], folder: Option<&Path>) -> anyhow::Result<()> {
+    let Some((newest, others)) = stored.split_first() else { return runs::no_run(stored) };
+    if newest.is_campaign() {
+        eprint(&format!("ordeal: the newest campaign is {}", argument(&newest.dir)));
+    }
+    // The list helps most if the newest run has no verdict.
+    let shown = show_result(&newest.dir);
+    if !is_quiet() {
+        print(&runs::list(others, folder));
+    }
+    shown
+}
+
+fn show_result(dir: &Path) -> anyhow::Result<()> {
+    let stored = Stored::at(dir);
+    if let Some(campaign) = stored.as_ref().filter(|stored| stored.is_campaign()) {
+        print(&plain(&campaign.conclusion(&events())?.text));
+        return Ok(());
+    }
+    if let Some(shrunk) = stored.and_then(|stored| stored.shrunk()) {
+        eprint(&format!("ordeal: the result of `ordeal shrink`: {shrunk}"));
+    }
+    show_verdict(&Named::One(dir).run()?, false)
+}
+
+fn show_verdict(dir: &RunDir, as_json: bool) -> anyhow::Result<()> {
+    print(&summaries::printed(&Run::read(dir)?.judged(), as_json));
+    Ok(())
+}
+
+/// A stored run with what its verdict needs of the history: the events of the harness, and the cited ones.
+struct Run<'a> {
+    dir: &'a RunDir,
+    plan: Plan,
+    history: History,
+    totals: Totals,
+    judgement: Judgement,
+}
+
+impl<'a> Run<'a> {
+    fn read(dir: &'a RunDir) -> anyhow::Result<Run<'a>> {
+        let plan = resolve::read_plan(&dir.plan(), &events())?;
+        let VerdictFile { mut judgement, totals, cut_off, .. } = saved::read_verdict(dir)?;
+        let (totals, truncated) = match totals {
+            Some(totals) => (totals, cut_off),
+            None => count(dir)?,
+        };
+        let mut history = History { truncated, ..saved::harness_events(dir) };
+        ordeal_judge::add_cited(&dir.history(), &OPTIONS, &judgement, &mut history, false);
+        // Verdicts of the first releases do not say which faults were active.
+        let has_faults = |it: &Anomaly| it.details.get("during").or(it.details.get("between")).is_some();
+        if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
+            ordeal_report::note_faults(&mut judgement, &history);
+        }
+        ordeal_judge::internal::note_rules_of_run(&mut judgement, &history, &plan);
+        Ok(Run { dir, plan, history, totals, judgement })
+    }
+
+    fn judged(&self) -> Judged<'_> {
+        Judged {
+            dir: Some(self.dir.path()),
+            file: None,
+            plan: Some(&self.plan),
+            history: &self.history,
+            totals: Some(self.totals),
+            judgement: &self.judgement,
+            logs: &[],
+        }
+    }
+
+    /// The times of the requests in the verdict's first example, or else of the first anomaly that cites events.
+    fn first_violation(&self) -> Option<Periods> {
+        let list = RuleList::of(&self.judged());
+        let example = list.rules.iter().flat_map(|rule| &rule.examples).next()?;
+        let mut spans = Vec::from_iter(example.requests.iter().filter_map(|request| request.span_ns));
+        if spans.is_empty() {
+            let mut anomalies = self.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+            let cited = &anomalies.find(|anomaly| !anomaly.events.is_empty())?.events;
+            spans.extend(
+                cited.iter().filter_map(|index| self.history.event(*index)).map(|it| (it.time, it.time)),
+            );
+        }
+        spans.sort_unstable();
+        let mut periods = Periods::default();
+        for &(from_ns, to_ns) in &spans {
+            periods.add(from_ns, to_ns);
+        }
+        if spans.is_empty() { None } else { Some(periods) }
+    }
 }
 
 /// Counts the operations of an older run, whose verdict lacks the totals.
@@ -51,52 +144,4 @@ fn count(dir: &RunDir) -> anyhow::Result<(Totals, Option<String>)> {
     let totals =
         Totals { ok: summary.ok, fail: summary.fail, info: summary.info, time_ns_max: summary.time_ns_max };
     Ok((totals, summary.truncated))
-}
-
-fn show_history(dir: &RunDir, excerpt: &Excerpt) -> anyhow::Result<()> {
-    let path = dir.history();
-    let findings = saved::read_verdict(dir).into_iter().flat_map(|saved| saved.judgement.findings);
-    let run = RunNames {
-        plan: ordeal_planner::read_plan(&dir.plan()).ok(),
-        topology: dir.topology(),
-        anomalies: findings.flat_map(|finding| finding.anomalies).collect(),
-    };
-    let mut chosen = match Chosen::new(excerpt, &run) {
-        Ok(chosen) => chosen,
-        Err(unknown) => {
-            explain(&unknown);
-            return Ok(());
-        }
-    };
-    let mut text = String::new();
-    let read = file::open(&path, &OPTIONS, &events())?.0.events(&mut |event| {
-        chosen.add(event, &mut text);
-        // Faults alone would bury the error about a mistyped key.
-        if !chosen.lacks_key() {
-            print_piece(&mut text);
-        }
-    });
-    if read.is_ok()
-        && let Err(unknown) = chosen.expect_key()
-    {
-        explain(&unknown);
-        return Ok(());
-    }
-    print(&text);
-    file::or_usage(&path, read)?;
-    if chosen.lacks_operations() {
-        eprint("ordeal: no operation matches these filters");
-        for id in chosen.nodes.iter().flatten() {
-            eprint(&format!(
-                "ordeal: the logs of {id} are in {}",
-                dir.path().join("nodes").join(id).display()
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// A filter that matches nothing is not an error: scripts look for a key in many runs.
-fn explain(UnknownName(message): &UnknownName) {
-    eprint(&format!("ordeal: {message}"));
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, Plan, Topology, names};
+use ordeal_engine::saved;
+use ordeal_runner::RunDir;
 
 /// The most keys that an error suggests.
 const EXAMPLES: usize = 8;
@@ -21,8 +23,17 @@ pub(crate) struct RunNames {
 }
 
 impl RunNames {
+    pub(crate) fn read(dir: &RunDir) -> RunNames {
+        let findings = saved::read_verdict(dir).into_iter().flat_map(|saved| saved.judgement.findings);
+        RunNames {
+            plan: ordeal_planner::read_plan(&dir.plan()).ok(),
+            topology: dir.topology(),
+            anomalies: findings.flat_map(|finding| finding.anomalies).collect(),
+        }
+    }
+
     /// The ids of the nodes with this id, name or role.
-    pub(super) fn nodes(&self, name: &str) -> Result<Vec<String>, UnknownName> {
+    pub(crate) fn nodes(&self, name: &str) -> Result<Vec<String>, UnknownName> {
         if let Some(role) = self.topology.role(name) {
             return Ok(role.nodes.iter().copied().map(names::node).collect());
         }
@@ -38,7 +49,7 @@ impl RunNames {
         let hint = names::meant(name, ids.iter().map(|id| called.get(id)));
         let both = |id: &String| called.0.get(id).map_or_else(|| id.clone(), |name| format!("{name} ({id})"));
         let nodes = Vec::from_iter(ids.iter().map(both)).join(", ");
-        Err(UnknownName(format!("--node: this run has no node `{name}`{hint}; its nodes are {nodes}")))
+        Err(UnknownName(format!("this run has no node `{name}`{hint}; its nodes are {nodes}")))
     }
 
     /// The events that the violations of this key cite; `None` if it has no violation.

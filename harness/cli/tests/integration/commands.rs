@@ -6,6 +6,7 @@
 mod evidence;
 mod hints;
 mod histories;
+mod show;
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};

@@ -112,8 +112,9 @@ fn a_search_fails_only_for_violations_that_are_not_known() {
     search("--known 'nonlinearizable after kill'").exits(2).logs("there is no effect `kill`");
     search("--known nonlinearizable").exits(0).prints("(1 known, 0 new)").prints(" s (known)");
     dir.call("merge s").exits(0);
-    for command in ["show s", "report s", "check s"] {
-        dir.call(command).exits(2).logs("s holds many runs, not one").logs("`ordeal merge s`");
+    assert_eq!(dir.call("show s").exits(0).stdout, dir.call("merge s").stdout);
+    for command in ["show s --history", "report s", "check s"] {
+        dir.call(command).exits(2).logs("s holds many runs, not one").logs("`ordeal show s`");
     }
 }
 

@@ -5,9 +5,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use ordeal_core::Verdict;
 use ordeal_os::beneath;
-use ordeal_report::Listed;
+use ordeal_report::internal::IndexRow;
 use ordeal_runner::RunDir;
 
 use crate::error::Result;
@@ -19,10 +18,8 @@ const BYTES_MAX: u64 = 64 << 20;
 
 /// Size and time of the last change of a run's directory, plan and verdict.
 type Stamps = [Option<(u64, i64, i64)>; 3];
-/// The fields of [`Listed`] after its place.
-type Fields = (String, String, Option<String>, String, u64, Option<Verdict>, String, bool);
 /// By place.
-type Rows = BTreeMap<String, (Stamps, Fields)>;
+type Rows = BTreeMap<String, (Stamps, IndexRow)>;
 
 pub(super) struct Cache {
     stored: Rows,
@@ -42,22 +39,19 @@ impl Cache {
         &mut self,
         run: &Path,
         place: &str,
-        read: impl FnOnce() -> Option<Listed>,
-    ) -> Option<Listed> {
+        read: impl FnOnce() -> Option<IndexRow>,
+    ) -> Option<IndexRow> {
         let dir = RunDir::open(run);
         let stamps = [run, &dir.plan(), &dir.verdict()].map(|path| {
             fs::symlink_metadata(path).ok().map(|file| (file.len(), file.ctime(), file.ctime_nsec()))
         });
-        let fields = match self.stored.remove(place) {
-            Some((before, fields)) if before == stamps => fields,
-            _ => {
-                let Listed { began, target, bug, workload, seed, verdict, found, has_logs, .. } = read()?;
-                (began, target, bug, workload, seed, verdict, found, has_logs)
-            }
+        let mut row = match self.stored.remove(place) {
+            Some((before, row)) if before == stamps => row,
+            _ => read()?,
         };
-        self.current.insert(place.to_owned(), (stamps, fields.clone()));
-        let (began, target, bug, workload, seed, verdict, found, has_logs) = fields;
-        Some(Listed { place: place.to_owned(), began, target, bug, workload, seed, verdict, found, has_logs })
+        place.clone_into(&mut row.run.place);
+        self.current.insert(place.to_owned(), (stamps, row.clone()));
+        Some(row)
     }
 
     pub(super) fn write(self, results: &Path) -> Result<()> {
@@ -79,9 +73,9 @@ mod tests {
             let mut read = false;
             let row = cache.row(run.path(), "run", || {
                 read = true;
-                super::super::listed(run.path(), "run")
+                super::super::listed(run.path())
             });
-            assert_eq!(row.unwrap().target, "memory");
+            assert_eq!(row.unwrap().run.target, "memory");
             cache.write(results.path()).unwrap();
             read
         };
