@@ -149,8 +149,15 @@ impl<'a> Transcript<'a> {
         if is_only_listed {
             ids.extend(self.key);
         }
-        let focus = Focus { ids: &ids, text: mark.unwrap_or_default() };
+        // Unless the mark names other fields, a status tells most.
+        let telling = format!("{} status", mark.unwrap_or_default());
+        let focus = Focus { ids: &ids, text: &telling };
         let read = narrow::read(op, request.as_ref());
+        if let Some(request) = &mut request {
+            narrow::lift_fields(request);
+        }
+        let shortened = op.complete.and_then(narrow::with_short_error);
+        let shown = Operation { complete: shortened.as_ref().or(op.complete), ..*op };
         Row {
             index: Some(op.index()),
             from_ns: op.invoke.time,
@@ -161,7 +168,7 @@ impl<'a> Transcript<'a> {
             }],
             is_cited: citation.is_some(),
             content: Content::Operation {
-                exchange: Exchange::of(op, request.as_ref(), focus),
+                exchange: Exchange::of(&shown, request.as_ref(), focus),
                 wrong: mark.map(str::to_owned),
                 read,
                 is_final: self.harness.is_final(op.invoke.time),

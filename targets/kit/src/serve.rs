@@ -27,16 +27,13 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// How long requests in flight may take after the node was told to stop.
 const GRACE: Duration = Duration::from_millis(2_000);
 
-/// Logs to stderr, at level `info` and without openraft's own lines, unless `RUST_LOG` is set. A second call has no effect.
+/// Logs to stderr, at level `info` unless `RUST_LOG` is set. A second call has no effect.
 pub fn log_to_stderr() {
     let asked = std::env::var("RUST_LOG").ok().and_then(|levels| levels.parse::<Targets>().ok());
-    // openraft logs dozens of lines for an election, and one for each heartbeat that is lost.
-    let usual = Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::OFF);
-    let has_targets = asked.is_some();
-    let levels = asked.unwrap_or(usual);
+    let levels = asked.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO));
     // An error means that a subscriber is already installed.
     let _ = tracing_subscriber::registry()
-        .with(layer().with_writer(io::stderr).with_ansi(false).with_target(has_targets))
+        .with(layer().with_writer(io::stderr).with_ansi(false))
         .with(levels)
         .try_init();
 }

@@ -4,6 +4,9 @@ use std::ffi::OsString;
 
 use ordeal_engine::Exit;
 use ordeal_targets::maelstrom::relay;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::args::{NodeArgs, TrivialArgs};
 use crate::exit::usage;
@@ -19,11 +22,16 @@ pub(crate) fn main(args: &NodeArgs) -> anyhow::Result<Exit> {
             ordeal_targets::BUILD_HINT
         ));
     };
+    // openraft logs dozens of lines for an election, and one for each heartbeat that is lost.
+    let levels = Targets::new().with_default(LevelFilter::INFO).with_target("openraft", LevelFilter::OFF);
     // The harness collects the node's standard error.
     tracing_subscriber::fmt()
         .with_max_level(tracing::Level::INFO)
         .with_writer(std::io::stderr)
         .with_ansi(false)
+        .with_target(false)
+        .finish()
+        .with(levels)
         .init();
     match entry.run_node(args.args.clone()) {
         None | Some(Ok(())) => Ok(Exit::Valid),

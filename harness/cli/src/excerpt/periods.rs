@@ -1,7 +1,7 @@
 //! The times around some events.
 
 /// How long before and after an event counts as its time. A line of a log is noticed up to 50 ms late.
-const MARGIN_NS: u64 = 250_000_000;
+const MARGIN_NS: u64 = 150_000_000;
 
 /// Disjoint periods in order, each from and to in nanoseconds.
 #[derive(Debug, Default)]

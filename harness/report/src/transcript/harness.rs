@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ordeal_core::internal::suite::{Repetition, SuiteEvent};
 use ordeal_core::internal::{NodeNames, TestEvent, TestOutcome};
 use ordeal_core::{Event, FaultWindow, HarnessEvent, History, Phase, RunEvent, Timeline};
 
@@ -81,6 +82,9 @@ impl Harness {
         if let Some(test) = TestEvent::of(event) {
             return Some(Content::Note(of_test(&test)));
         }
+        if let Some(SuiteEvent::Repetition(repetition)) = SuiteEvent::of(event) {
+            return Some(Content::Note(of_repetition(&repetition)));
+        }
         if BOOKKEEPING.contains(&&*event.f) { None } else { Some(as_recorded(event)) }
     }
 
@@ -138,6 +142,15 @@ fn of_test(test: &TestEvent) -> String {
     };
     let failure = test.failure.as_ref().map_or_else(String::new, |failure| format!(": {failure}"));
     format!("the test {} {outcome}{failure}", test.name)
+}
+
+fn of_repetition(repetition: &Repetition) -> String {
+    let end = match repetition.exit_code {
+        Some(code) => format!("ended with exit code {code}"),
+        None => "was stopped".to_owned(),
+    };
+    let faults = repetition.conditions().unwrap_or_else(|| "no fault".to_owned());
+    format!("repetition {} of the tests {end}; {faults}", repetition.number)
 }
 
 fn as_recorded(event: &Event) -> Content {

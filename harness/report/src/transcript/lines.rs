@@ -13,8 +13,8 @@ use crate::pairs::cut;
 const ROOM_MIN: usize = 30;
 /// The most lines of a note, a mark or a line of a log.
 const LINES_MAX: usize = 3;
-/// Folded reads on more nodes than this only count them.
-const PLACES_MAX: usize = 3;
+/// The nodes of folded reads are only counted if their names take more columns than this.
+const PLACES_COLUMNS_MAX: usize = 8;
 /// What stands before a line of a log.
 const LOG_BAR: &str = "│ ";
 
@@ -97,10 +97,11 @@ fn period(row: &Row) -> String {
 fn repetitions(times: u64, places: &[String]) -> String {
     let mut places = places.to_vec();
     places.sort_unstable();
+    let names = line(&places.join(" "));
     match places.len() {
         _ if times == 1 => String::new(),
         0 | 1 => format!("  × {}", thousands(times)),
-        2..=PLACES_MAX => format!("  × {} on {}", thousands(times), line(&places.join(" "))),
+        _ if columns(&names) <= PLACES_COLUMNS_MAX => format!("  × {} on {names}", thousands(times)),
         count => format!("  × {} on {count} nodes", thousands(times)),
     }
 }
