@@ -1,13 +1,12 @@
 //! The run that a command means, and the list of the others.
 
-use std::fmt::Write;
 use std::path::Path;
 
 use ordeal_engine::quote::argument;
 use ordeal_engine::recent::{self, Stored};
 use ordeal_engine::saved;
-use ordeal_report::internal::wrap;
-use ordeal_report::{count, plain};
+use ordeal_report::count;
+use ordeal_report::internal::{row, unbroken_row};
 use ordeal_runner::RunDir;
 
 use crate::exit::usage;
@@ -15,8 +14,6 @@ use crate::terminal::{eprint, style};
 
 /// The most other runs that are listed.
 const LISTED_MAX: usize = 5;
-/// The column where the text of a listed run begins.
-const INDENT: usize = 14;
 
 /// What a path or its absence stands for.
 pub(crate) enum Named<'a> {
@@ -74,27 +71,19 @@ pub(crate) fn no_run<T>(stored: &[Stored]) -> anyhow::Result<T> {
 
 /// The list that follows the newest run.
 pub(crate) fn list(others: &[Stored], folder: Option<&Path>) -> String {
-    let room = style().width.map_or(usize::MAX, |width| width.saturating_sub(INDENT).max(INDENT));
     let mut text = String::new();
-    let mut row = |label: &str, line: &str| {
-        // Writing to a string cannot fail.
-        let _ = writeln!(text, "{:INDENT$}{}", format!("  {label}"), plain(line));
-    };
     for stored in others.iter().take(LISTED_MAX) {
         let summary = stored.summary();
-        let mut label = summary.verdict.map_or("no verdict".to_owned(), |it| it.as_str().to_uppercase());
-        let subject = plain(summary.subject.trim_end()).replace('\n', " ");
-        let lines = if room == usize::MAX { vec![subject] } else { wrap(&subject, room) };
-        for line in lines {
-            row(&std::mem::take(&mut label), &line);
-        }
-        row("", &argument(&stored.dir));
+        let label = summary.verdict.map_or("no verdict".to_owned(), |it| it.as_str().to_uppercase());
+        text += &row(&label, summary.subject.trim_end(), style());
+        text += &unbroken_row("", &argument(&stored.dir));
     }
     if others.len() > LISTED_MAX {
-        row("…", &format!("and {}", count((others.len() - LISTED_MAX) as u64, "older run")));
+        text +=
+            &unbroken_row("…", &format!("and {}", count((others.len() - LISTED_MAX) as u64, "older run")));
     }
     if let Some(page) = recent::index_page(folder) {
-        row("all runs", &argument(&page));
+        text += &unbroken_row("all runs", &argument(&page));
     }
     match others {
         _ if text.is_empty() => text,

@@ -4,8 +4,10 @@ use std::process::ExitCode;
 
 use ordeal_core::Verdict;
 use ordeal_report::internal::campaign::{CampaignPage, campaign_text};
-use ordeal_report::internal::junit_with_left_out;
+use ordeal_report::internal::{campaign_markdown, junit_with_left_out, wrapped};
 use ordeal_report::{Case, Style, plain};
+
+use crate::quote::code_block;
 
 /// How `ordeal` ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,7 +83,15 @@ impl Conclusion {
     pub fn text(&self, style: Style) -> String {
         match &self.body {
             Body::Verdict(page) => campaign_text(page, style),
-            Body::Text(text) => plain(text).into_owned(),
+            Body::Text(text) => wrapped(&plain(text), style),
+        }
+    }
+
+    /// As a part of a Markdown page about this command.
+    pub fn markdown(&self, command: &str) -> String {
+        match &self.body {
+            Body::Verdict(page) => campaign_markdown(command, page),
+            Body::Text(text) => format!("## {command}\n\n{}", code_block(&plain(text))),
         }
     }
 

@@ -6,13 +6,10 @@ use ordeal_core::internal::suite;
 use ordeal_core::{Anomaly, Finding, Verdict};
 
 use crate::escape::{line, shell_word, without_commands};
-use crate::layout::Style;
+use crate::layout::{Style, row, unbroken_row};
 use crate::rule_list::{self, RuleList};
 use crate::rule_text::{Length, rule_text};
 use crate::{Judged, driver, format, outages, pairs, sentence, text};
-
-/// The column where the text of a row begins.
-const INDENT: usize = 14;
 
 /// The verdict without the findings and proofs of [`text`](crate::text()), and with the same last line.
 pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
@@ -66,16 +63,15 @@ impl Brief<'_> {
     /// Writes texts below each other, the first after this label.
     fn row(&mut self, mut label: &str, texts: impl IntoIterator<Item = String>) -> Result {
         for text in texts {
-            for line in self.style.lines(&pairs::cut(&line(&text), text::SOLE_HEADLINE), INDENT) {
-                self.unbroken_row(std::mem::take(&mut label), &line)?;
-            }
+            self.out +=
+                &row(std::mem::take(&mut label), &pairs::cut(&line(&text), text::SOLE_HEADLINE), self.style);
         }
         Ok(())
     }
 
     /// For paths and commands, which people copy.
     fn unbroken_row(&mut self, label: &str, text: &str) -> Result {
-        writeln!(self.out, "{:INDENT$}{}", format!("  {label}"), line(text))
+        self.out.write_str(&unbroken_row(label, text))
     }
 
     /// Why the run is undecided, and the errors that may explain it.

@@ -2,11 +2,8 @@
 
 use crate::campaign::{CampaignPage, Section};
 use crate::escape::{line, without_commands};
-use crate::layout::Style;
+use crate::layout::{Style, row, unbroken_row};
 use crate::rule_text::{Length, rule_text};
-
-/// The column where the text of a row begins.
-const INDENT: usize = 14;
 
 /// The result, the list of rules, what was not tested, and the verdict with how much was tried.
 pub fn campaign_text(page: &CampaignPage, style: Style) -> String {
@@ -38,15 +35,4 @@ fn undecided(section: &Section, style: Style) -> String {
         text += &unbroken_row(purpose, command);
     }
     text
-}
-
-/// The lines of a text below each other, the first after this label.
-fn row(mut label: &str, text: &str, style: Style) -> String {
-    let lines = text.lines().flat_map(|text| style.lines(&line(text), INDENT));
-    lines.map(|text| unbroken_row(std::mem::take(&mut label), &text)).collect()
-}
-
-/// For paths and commands, which people copy.
-fn unbroken_row(label: &str, text: &str) -> String {
-    format!("{:INDENT$}{}\n", format!("  {label}"), line(text))
 }

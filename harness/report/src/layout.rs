@@ -1,13 +1,18 @@
 //! Lays text out for a terminal: lines break between words, and paths and commands stay whole.
 
+use ordeal_core::Verdict;
 use textwrap::core::{Word, display_width};
 use textwrap::{Options, WordSeparator, WordSplitter};
+
+use crate::escape::line;
 
 /// The longest line, and the shortest even on a narrow terminal, in columns.
 const COLUMNS_MAX: usize = 100;
 const COLUMNS_MIN: usize = 30;
 /// Longer text in backticks is a quotation, unless it is one of Ordeal's commands.
 const CODE_COLUMNS_MAX: usize = 80;
+/// The column where the text of a row begins.
+const ROW_INDENT: usize = 14;
 
 /// How text is formatted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,8 +24,7 @@ pub struct Style {
 }
 
 impl Style {
-    pub(crate) fn paint(self, verdict: ordeal_core::Verdict, text: &str) -> String {
-        use ordeal_core::Verdict;
+    pub(crate) fn paint(self, verdict: Verdict, text: &str) -> String {
         let code = match verdict {
             Verdict::Valid => "32",
             Verdict::Vacuous | Verdict::Unknown => "33",
@@ -42,6 +46,17 @@ impl Style {
             None => vec![text.to_owned()],
         }
     }
+}
+
+/// The lines of a text below each other, the first after this label.
+pub fn row(mut label: &str, text: &str, style: Style) -> String {
+    let lines = text.lines().flat_map(|text| style.lines(&line(text), ROW_INDENT));
+    lines.map(|text| unbroken_row(std::mem::take(&mut label), &text)).collect()
+}
+
+/// The same for paths and commands, which people copy.
+pub fn unbroken_row(label: &str, text: &str) -> String {
+    format!("{:ROW_INDENT$}{}\n", format!("  {label}"), line(text))
 }
 
 /// The columns that a text takes.

@@ -79,8 +79,8 @@ pub mod internal {
     pub use crate::index_link::{INDEX_FILE, index_above};
     pub use crate::junit::junit_with_left_out;
     pub use crate::keys::{is_about, keys_of};
-    pub use crate::layout::{columns, wrap};
-    pub use crate::markdown::rule_markdown;
+    pub use crate::layout::{columns, row, unbroken_row, wrap};
+    pub use crate::markdown::campaign_markdown;
     pub use crate::operations::list_operations;
     pub use crate::release::RELEASE;
     pub use crate::request::{Request, Terms, Wording};

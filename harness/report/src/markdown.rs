@@ -5,6 +5,7 @@ use std::fmt::Write;
 use ordeal_core::Verdict;
 use ordeal_core::internal::rules::RuleOutcome;
 
+use crate::campaign::CampaignPage;
 use crate::rule_list::{ListedRule, RuleList};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period};
 use crate::{Judged, driver, format, pairs, sentence, text};
@@ -47,8 +48,22 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     Ok(())
 }
 
+/// The result of a campaign, below a heading with its command.
+pub fn campaign_markdown(command: &str, page: &CampaignPage) -> String {
+    let mut blocks = vec![format!("## {}: {}", page.verdict.as_str().to_uppercase(), code(command))];
+    blocks.extend([&page.tried, &page.headline].map(|text| prose(text)));
+    blocks.extend(page.details.lines().map(prose));
+    blocks.push(rule_markdown(&page.rules).trim_end().to_owned());
+    let undecided = page.sections.iter().map(|section| format!("Undecided: {}", section.title));
+    let left_out = page.left_out.iter().map(|what| format!("Not tested: {what}."));
+    let remarks = undecided.chain(left_out).chain(page.remarks.iter().cloned());
+    blocks.extend(remarks.take(ENTRIES).map(|remark| prose(&remark)));
+    blocks.retain(|block| !block.is_empty());
+    blocks.join("\n\n") + "\n"
+}
+
 /// The list of rules.
-pub fn rule_markdown(list: &RuleList) -> String {
+fn rule_markdown(list: &RuleList) -> String {
     let mut lines =
         Vec::from_iter(list.standstills.iter().map(|it| format!("- ! {}", prose(&format::capitalised(it)))));
     for rule in list.rules.iter().take(ENTRIES) {
@@ -77,6 +92,9 @@ fn examples(rule: &ListedRule) -> Vec<String> {
         }
         lines.extend(example.explanation.iter().map(|line| code(line)));
         lines.push(prose(&circumstances(example, if nth == 0 { rule.cause() } else { "" })));
+        lines.extend(
+            example.commands.iter().map(|(purpose, command)| format!("{purpose}: {}", code(command))),
+        );
     }
     lines.retain(|line| !line.is_empty());
     lines

@@ -5,13 +5,11 @@ use std::path::{Path, PathBuf};
 use clap::Parser;
 use ordeal_engine::bench_search::{self, BenchSearchRequest};
 use ordeal_engine::compare::{self, BothRun};
-use ordeal_engine::quote::code_block;
 use ordeal_engine::repeat::{self, RepeatRequest};
 use ordeal_engine::search::{self, SearchRequest};
 use ordeal_engine::shrink::{self, ShrinkRequest};
 use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
-use ordeal_report::Style;
 use ordeal_runner::RunDir;
 
 use super::run::prepared;
@@ -20,7 +18,7 @@ use crate::args::{
     Summaries,
 };
 use crate::events::{engine, events};
-use crate::exit::{print_wrapped, usage};
+use crate::exit::{print, usage};
 use crate::summaries;
 use crate::terminal::{eprint, style};
 
@@ -110,11 +108,7 @@ pub(super) fn summarise(
 
 pub(super) fn write_summaries(command: &str, conclusion: &Conclusion, files: &Summaries) {
     let name = format!("ordeal {command}");
-    summaries::write_files(
-        files,
-        || conclusion.junit(&name),
-        || format!("## {name}\n\n{}", code_block(&conclusion.text(Style::default()))),
-    );
+    summaries::write_files(files, || conclusion.junit(&name), || conclusion.markdown(&name));
 }
 
 pub(crate) fn compare(args: &CompareArgs) -> anyhow::Result<Exit> {
@@ -147,7 +141,7 @@ pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
 
 /// Prints a result for the width of the terminal.
 pub(super) fn conclude(conclusion: &Conclusion) -> Exit {
-    print_wrapped(&conclusion.text(style()));
+    print(&conclusion.text(style()));
     conclusion.exit
 }
 

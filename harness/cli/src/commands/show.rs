@@ -7,8 +7,8 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::recent::Stored;
 use ordeal_engine::{Exit, file, resolve, saved};
 use ordeal_judge::OPTIONS;
+use ordeal_report::Judged;
 use ordeal_report::internal::RuleList;
-use ordeal_report::{Judged, plain};
 use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;
@@ -18,7 +18,7 @@ use crate::exit::print;
 use crate::history::{self, HistoryRequest};
 use crate::runs::{self, Named};
 use crate::summaries;
-use crate::terminal::{eprint, is_quiet};
+use crate::terminal::{eprint, is_quiet, style};
 
 pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
     let named = Named::by(args.dir.as_deref());
@@ -62,7 +62,7 @@ fn show_newest(stored: &[Stored], folder: Option<&Path>) -> anyhow::Result<()> {
 fn show_result(dir: &Path) -> anyhow::Result<()> {
     let stored = Stored::at(dir);
     if let Some(campaign) = stored.as_ref().filter(|stored| stored.is_campaign()) {
-        print(&plain(&campaign.conclusion(&events())?.text));
+        print(&campaign.conclusion(&events())?.text(style()));
         return Ok(());
     }
     if let Some(shrunk) = stored.and_then(|stored| stored.shrunk()) {

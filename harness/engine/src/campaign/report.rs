@@ -411,7 +411,8 @@ INVALID  Tried 9 runs.
         report.remarks.push(secret.to_owned());
         report.left_out.insert(secret.to_owned());
         let mut html = String::new();
-        let conclusion = report.conclude_with(&BTreeSet::new(), true, |page| html = page.html(Path::new(""), "search", ""));
+        let conclusion = report
+            .conclude_with(&BTreeSet::new(), true, |page| html = page.html(Path::new(""), "search", ""));
         for form in [conclusion.junit("ordeal"), html, conclusion.text(Style::default())] {
             assert!(form.contains("****") && !form.contains("password"), "{form}");
         }
