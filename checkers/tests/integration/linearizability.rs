@@ -275,7 +275,7 @@ fn the_earliest_violation_of_a_short_history_is_reported() {
     }
     let finding = check(Register::default(), &script);
     let keys = Vec::from_iter(finding.anomalies.iter().map(|anomaly| anomaly.key.clone()));
-    assert_eq!(keys, [Some(ordeal_core::Key::Int(1))]);
+    assert_eq!(keys, [Some(Key::Int(1))]);
 }
 
 #[test]
