@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 use serde::Deserialize;
 
@@ -125,21 +126,19 @@ fn conflicting_versions(facts: &Facts<'_>) -> Vec<Anomaly> {
     let mut makers = BTreeMap::new();
     for (account, op, request) in facts.observed() {
         let at = (&account.id, account.version);
-        let (balance, first) = balances.entry(at).or_insert((account.balance, op));
-        if *balance != account.balance {
+        let known = *balances.entry(at).or_insert((account.balance, op));
+        if known.0 != account.balance {
+            let mut both = [known, (account.balance, op)];
+            sort_by_number(&mut both, |(_, op)| op.call);
+            let [(was, earlier), (is, later)] = both;
+            let (id, version) = at;
             let message = format!(
-                "{} with balance {} at version {}, but {} showed {balance} at that version.",
-                answered(op),
-                account.balance,
-                account.version,
-                which(first)
+                "{} with balance {is} at version {version}, but {} showed {was} at that version.",
+                answered(later),
+                which(earlier)
             );
-            let mark = format!(
-                "{} has balance {} at version {}, not {balance}",
-                account.id, account.balance, account.version
-            );
-            let found = anomaly_of("two-balances", Some(&account.id), message, &[first, op]);
-            anomalies.push(found.blaming(op.index()).marking(mark));
+            let mark = format!("{id} has balance {is} at version {version}, not {was}");
+            anomalies.push(anomaly_of("two-balances", Some(id), message, &[earlier, later]).marking(mark));
         }
         let Some(request) = request.map(|request| &request.transfer.request_id) else { continue };
         let (maker, by) = makers.entry(at).or_insert((request, op));
@@ -230,7 +229,10 @@ fn unexplained(facts: &Facts<'_>, versions_of: &Versions<'_>) -> Vec<Anomaly> {
                 let (why, transfer) = match maker {
                     Some(request) => {
                         let moved = change_of(&request.transfer, account).unwrap_or(0);
-                        (format!("but {} moves {moved:+}", request.transfer.request_id), request.cited())
+                        (
+                            format!("but {} made that version with {moved:+}", request.transfer.request_id),
+                            request.cited(),
+                        )
                     }
                     None => lookalike(facts, account, change),
                 };
@@ -321,7 +323,7 @@ fn missing(facts: &Facts<'_>) -> Vec<Anomaly> {
                     which(first)
                 );
                 let found = anomaly_of("missing-account", Some(account), message, &[first, seen.op]);
-                anomalies.push(found.marking(format!("{account} no longer exists")));
+                anomalies.push(found.marking(format!("{account} is not found, though it was open")));
             }
         }
     }

@@ -12,9 +12,9 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use ordeal_checkers::format::{count, listed};
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Finding, History, Operation};
+use ordeal_core::{Finding, History, Operation};
 
-use super::super::answers::Transfer;
+use super::super::answers::{Account, Transfer};
 use super::Facts;
 use crate::batch::Batch;
 use crate::report::{Report, anomaly_of, place_at, which};
@@ -42,20 +42,22 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     let mut anomalies = Vec::new();
     if let Some(cycle) = graph.cycle() {
         let observed: Vec<&str> = cycle.iter().map(|&point| &*graph.points[point].about).collect();
-        let shown_by: Vec<&Operation<'_>> =
+        let mut shown_by: Vec<&Operation<'_>> =
             cycle.iter().filter_map(|&point| graph.points[point].shown_by).collect();
+        shown_by.extend(second_receipts(&facts, &shown_by));
         let short: Vec<&str> = cycle.iter().map(|&point| &*graph.points[point].name).collect();
         let message = format!(
-            "no serial order exists, because these {} form a cycle: {}. Each must come before the next, and \
-             the last before the first: {}.",
+            "no order fits the versions and times of these {}: {}. They form a cycle, in which each must come \
+             before the next, and the last before the first: {}.",
             cycle.len(),
             listed(&short, IN_SENTENCE, ", "),
             observed.join("; ")
         );
         let found = anomaly_of("not-serializable", None, message, &shown_by);
-        anomalies.push(match cycle[..] {
-            [one, other] => marked_pair(found, &facts, [&graph.points[one], &graph.points[other]]),
-            _ => found,
+        let points = Vec::from_iter(cycle.iter().map(|&point| &graph.points[point]));
+        anomalies.push(match stale(&facts, &points).or_else(|| fractured(&facts, &points)) {
+            Some((op, mark)) => found.blaming(op).marking(mark),
+            None => found,
         });
     }
     let (effects, reads) = (graph.effects, facts.seen.len());
@@ -65,36 +67,55 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
         .tested(&SERIAL, effects + reads)
 }
 
-/// Marks a cycle of two operations if the later one is behind the earlier, or if a read has seen half of a transfer.
-fn marked_pair(found: Anomaly, facts: &Facts<'_>, mut pair: [&Point<'_>; 2]) -> Anomaly {
-    sort_by_number(&mut pair, |point| point.call);
-    let [Some(first), Some(second)] = pair.map(|point| point.shown_by) else { return found };
-    let accounts_of = |wanted: &Operation<'_>| {
-        let observed = facts.observed().filter(|(_, op, _)| op.index() == wanted.index());
-        Vec::from_iter(observed.map(|(account, ..)| account))
+/// For each of these transfers that was made twice, the attempt with the other receipt. It may close the cycle.
+fn second_receipts<'a>(facts: &Facts<'a>, cycle: &[&Operation<'a>]) -> Vec<&'a Operation<'a>> {
+    let second = |op: &&Operation<'_>| {
+        let receipts = &facts.requests.get(op.input()["request_id"].as_str()?)?.receipts;
+        receipts.iter().find(|(receipt, _)| *receipt != receipts[0].0).map(|(_, op)| *op)
     };
-    // An account of which `op` shows an older version than `other`.
-    let behind = |op: &Operation<'_>, other: &Operation<'_>| {
-        let newer = accounts_of(other);
-        accounts_of(op).into_iter().find_map(|old| {
-            let new = newer.iter().find(|new| new.id == old.id && new.version > old.version)?;
-            Some((old, new.version))
-        })
+    cycle.iter().filter_map(second).collect()
+}
+
+/// The accounts in the response to this operation.
+fn accounts_of<'f>(facts: &'f Facts<'_>, point: &Point<'_>) -> Vec<&'f Account> {
+    let index = point.shown_by.map(Operation::index);
+    facts.observed().filter(|(_, op, _)| Some(op.index()) == index).map(|(account, ..)| account).collect()
+}
+
+/// An account that is older in the first list than in the second, and its version there.
+fn behind<'f>(accounts: &[&'f Account], others: &[&Account]) -> Option<(&'f Account, u64)> {
+    accounts.iter().find_map(|old| {
+        let new = others.iter().find(|new| new.id == old.id && new.version > old.version)?;
+        Some((*old, new.version))
+    })
+}
+
+/// The index and the mark of an operation in a short cycle that is behind one that had ended before it began.
+fn stale(facts: &Facts<'_>, cycle: &[&Point<'_>]) -> Option<(u64, String)> {
+    if cycle.len() > IN_SENTENCE {
+        return None;
+    }
+    let pairs = cycle.iter().flat_map(|earlier| cycle.iter().map(move |later| (earlier, later)));
+    pairs.filter(|(earlier, later)| earlier.ret < later.call).find_map(|(earlier, later)| {
+        let (old, newer) = behind(&accounts_of(facts, later), &accounts_of(facts, earlier))?;
+        Some((later.shown_by?.index(), format!("{} has version {}, after {newer}", old.id, old.version)))
+    })
+}
+
+/// The same for a read that has seen only half of a transfer.
+fn fractured(facts: &Facts<'_>, cycle: &[&Point<'_>]) -> Option<(u64, String)> {
+    let is_transfer = |point: &Point<'_>| point.shown_by.is_some_and(|op| op.f() == "transfer");
+    let (transfer, read) = match *cycle {
+        [one, other] if is_transfer(one) && !is_transfer(other) => (one, other),
+        [one, other] if is_transfer(other) && !is_transfer(one) => (other, one),
+        _ => return None,
     };
-    if pair[0].ret < pair[1].call {
-        let Some((old, newer)) = behind(second, first) else { return found };
-        return found
-            .blaming(second.index())
-            .marking(format!("{} has version {}, after {newer}", old.id, old.version));
-    }
-    let (transfer, read) = if first.f() == "transfer" { (first, second) } else { (second, first) };
-    let is_fractured = transfer.f() == "transfer" && read.f() != "transfer" && accounts_of(read).len() > 1;
-    match (behind(read, transfer), transfer.input()["request_id"].as_str()) {
-        (Some((old, _)), Some(id)) if is_fractured => found
-            .blaming(read.index())
-            .marking(format!("{} lacks {id}, but the other account has it", old.id)),
-        _ => found,
-    }
+    let seen = accounts_of(facts, read);
+    let made = accounts_of(facts, transfer);
+    let (old, _) = behind(&seen, &made)?;
+    let new = made.iter().find(|account| seen.contains(account))?;
+    let id = transfer.shown_by?.input()["request_id"].as_str()?;
+    Some((read.shown_by?.index(), format!("{} lacks {id}, but {} has it", old.id, new.id)))
 }
 
 /// A node of the graph: something that takes effect at one moment, or a moment in real time.

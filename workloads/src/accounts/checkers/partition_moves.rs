@@ -184,7 +184,7 @@ fn members_lost(
             answered(op),
             map.nodes.join(", ")
         );
-        Some(anomaly_of("member-lost", None, message, &[op]).marking(format!("nodes lacks {name}")))
+        Some(anomaly_of("member-lost", None, message, &[op]).marking(format!("{name} is not in nodes")))
     };
     answers.iter().filter_map(lost).collect()
 }
@@ -198,7 +198,7 @@ fn needless(initial_members: usize, map: &Partitions, left: u64, op: &Operation<
     let needed: u64 = shares.sum::<u64>() + 2 * left * share_of_leaver;
     let message = || {
         format!(
-            "{} with epochs after {moved} moves of partitions, though {needed} would do to grow from \
+            "{} with epochs that show {moved} moves of partitions, though {needed} would do to grow from \
              {initial_members} to {} nodes.",
             answered(op),
             map.nodes.len()

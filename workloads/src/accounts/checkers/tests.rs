@@ -127,7 +127,7 @@ fn a_cycle_of_two_operations_has_a_mark() {
         explanation(&ORDER, &history, "not-serializable").0
     };
     assert_eq!(mark(read(20, 1, 100)), "a has version 1, after 2");
-    assert_eq!(mark(snapshot(12, (2, 99), (1, 100))), "b lacks t1, but the other account has it");
+    assert_eq!(mark(snapshot(12, (2, 99), (1, 100))), "b lacks t1, but a has it");
 }
 
 #[test]

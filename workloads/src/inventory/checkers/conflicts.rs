@@ -85,8 +85,13 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     if takes > 0 && (1..nodes.len()).contains(&answers.len()) {
         report.undecided(format!("only {} of {} nodes reported their conflicts", answers.len(), nodes.len()));
     }
-    let checked =
-        format!("reports of {} compared with {}", count(answers.len(), "node"), count(due, "real conflict"));
+    let checked = if takes == 0 {
+        "no stock-take was acknowledged".to_owned()
+    } else if answers.is_empty() {
+        "no node reported its conflicts in the final reads".to_owned()
+    } else {
+        format!("reports of {} compared with {}", count(answers.len(), "node"), count(due, "real conflict"))
+    };
     let finding = report
         .finding(NAME, checked, takes == 0 || answers.is_empty())
         .with("stock_takes", takes)

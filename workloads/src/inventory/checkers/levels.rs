@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Phases;
+use ordeal_checkers::format::count;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
@@ -163,7 +164,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         ambiguous += sku.check_reads(&reads, &phases, &mut report);
     }
     if unread > 0 && acknowledged > 0 && reads_checked > 0 {
-        report.undecided(format!("{unread} SKUs were not read at the end"));
+        report.undecided(format!("the final reads lack {}", count(unread, "SKU")));
     }
     let checked = format!("{reads_checked} reads after {acknowledged} acknowledged updates");
     let finding = report
@@ -262,7 +263,7 @@ impl<'g, 'h> Sku<'g, 'h> {
                     format!("{} with the rule {}, but this SKU has {due}.", answered(op), stock.rule);
                 report.add(
                     anomaly("wrong-rule", Some(self.key), &[op], message)
-                        .marking(format!("the rule is {due}")),
+                        .marking(format!("rule must be {due}")),
                 );
             }
             self.all_were_asked(op, stock, report);
@@ -304,7 +305,8 @@ impl<'g, 'h> Sku<'g, 'h> {
                 answered(op),
                 stock.level
             );
-            report.note("wrong-level", Some(self.key), &[op], message);
+            let mark = format!("level {}, but its vector makes {due}", stock.level);
+            report.add(anomaly("wrong-level", Some(self.key), &[op], message).marking(mark));
         }
         least != most
     }

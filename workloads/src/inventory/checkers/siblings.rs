@@ -14,7 +14,7 @@ use crate::report::{Report, anomaly, answered};
 pub(super) const TRUE_SIBLING: Rule = Rule {
     sentence: "A sibling is a stock-take as it was accepted",
     anomalies: &["invented-sibling"],
-    cause: "a refused stock-take is kept, or a merge changes its count or vector",
+    cause: "a refused or retried stock-take is kept, or a merge changes a sibling",
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_KEPT: Rule = Rule {
@@ -124,7 +124,7 @@ impl<'g, 'h> StockTakes<'g, 'h> {
             Some(Update { counted: Some(sent), .. }) if sent != counted => {
                 format!("counted {sent}, not {counted}")
             }
-            Some(Update { done: Some(_), .. }) => "got another number or vector".to_owned(),
+            Some(Update { done: Some(_), .. }) => "was acknowledged with another number or vector".to_owned(),
             Some(_) => "has the number of another stock-take".to_owned(),
         };
         let message = format!(

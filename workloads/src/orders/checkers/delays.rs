@@ -113,10 +113,9 @@ fn overdue(observed: &Observed<'_>, report: &mut Report) {
                 sent.event.timestamp,
                 if order.outcome.status == Status::Buffered { "still buffered" } else { "not processed" }
             );
+            let mark = format!("timestamp {} is overdue at event time {reached}", sent.event.timestamp);
             let found = anomaly_of("overdue", Some(&order.order), message, &observed.shown(&order.order, op));
-            report.add(
-                found.blaming(op.index()).marking(format!("overdue: event time was {reached} or later")),
-            );
+            report.add(found.blaming(op.index()).marking(mark));
         }
     }
 }

@@ -22,7 +22,7 @@ const NAME: &str = "sequences";
 const IN_ORDER: Rule = Rule {
     sentence: "Events are processed by timestamp, after their dependencies",
     anomalies: &["out-of-order"],
-    cause: "an event does not wait for the watermark, or ties are broken otherwise",
+    cause: "the watermark or `depends_on` is not awaited, or ties are broken otherwise",
     evidence: "processed event(s)",
 };
 const SAME: Rule = Rule {
@@ -34,7 +34,7 @@ const SAME: Rule = Rule {
 const STABLE: Rule = Rule {
     sentence: "A processed event keeps its position and its outcome",
     anomalies: &["sequence-changed"],
-    cause: "an event is shown as processed before that is durable",
+    cause: "an event is shown before that is durable, or a replay has another order",
     evidence: "earlier read(s)",
 };
 const COMPLETE: Rule = Rule {
@@ -209,9 +209,24 @@ fn order(observed: &Observed<'_>, of: &Final<'_>, report: &mut Report) {
             must.id,
             must.timestamp
         );
+        let is_awaited = |id: &&String| events[..place].iter().all(|earlier| earlier.id != **id);
+        let (other, mark) = match is.depends_on.iter().find(is_awaited) {
+            Some(awaited) if field == "`depends_on`" => {
+                (awaited, format!("{} did not wait for {awaited} in its {field}", is.id))
+            }
+            _ if is.timestamp == must.timestamp => {
+                (&must.id, format!("{} before {}, though {field} breaks their tie", is.id, must.id))
+            }
+            _ => (
+                &must.id,
+                format!(
+                    "{} with timestamp {} before {} with {}",
+                    is.id, is.timestamp, must.id, must.timestamp
+                ),
+            ),
+        };
         // One attempt of each is enough, so that both fit into the example.
-        let shown_by = [observed.shown(&is.id, of.op)[0], observed.shown(&must.id, of.op)[0], of.op];
-        let mark = format!("{} before {}, despite {field}", is.id, must.id);
+        let shown_by = [observed.shown(&is.id, of.op)[0], observed.shown(other, of.op)[0], of.op];
         report.add(anomaly_of("out-of-order", Some(&is.id), message, &shown_by).marking(mark));
     }
 }

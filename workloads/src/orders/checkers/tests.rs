@@ -287,6 +287,13 @@ fn explanations_name_what_differs_and_cite_refusals() {
     assert_eq!(mark, "m1 applied, not m1 rejected as sold-out");
     let (mark, _) = explained(&OUTCOMES, vec![read_stock(400, 2, 7)], "wrong-level");
     assert_eq!(mark, "processed 7, but 5 in the end");
+    for (order, mark) in [
+        ([0, 2, 3, 1, 4], "o1 did not wait for m1 in its `depends_on`"),
+        ([0, 1, 2, 4, 3], "o3 with timestamp 1030 before o2 with 1020"),
+    ] {
+        let lines = with(&order.map(|place: usize| all[place].clone()));
+        assert_eq!(explanation(&sequences_checker(2, u64::MAX), &history(&lines), "out-of-order").0, mark);
+    }
     let refused = send(300, &order("o9", 1_040, 1, &[]), "", 0).ended("fail");
     for (more, mark, cited) in [
         (vec![refused, buffered(400, "o9")], r#"status "buffered", but it had been refused"#, vec![300, 400]),

@@ -201,7 +201,7 @@ fn check_agreement<'o>(
                 in_words(&event.1),
                 which(page)
             );
-            let mark = format!("event {} is {}", shown.sequence, in_words(&event.1));
+            let mark = format!("the stream has {} as event {}", in_words(&event.1), shown.sequence);
             let found = anomaly("score-not-in-stream", Some(of), &[shown.op, page], message);
             report.add(found.blaming(shown.op.index()).marking(mark));
         }

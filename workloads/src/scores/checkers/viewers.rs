@@ -18,7 +18,7 @@ const NAME: &str = "viewers";
 pub(super) const LATEST: Rule = Rule {
     sentence: "Every node answers from the latest score",
     anomalies: &["stale-score", "score-went-back"],
-    cause: "a goal is acknowledged while a cache or replica may serve the old score",
+    cause: "a cache still serves the old score after a goal, or a crash lost the goal",
     evidence: "read(s)",
 };
 

@@ -114,7 +114,7 @@ fn twice(customer: &str, read: &Customer, op: &Operation<'_>, attempts: &Attempt
     let shown_by =
         Vec::from_iter(sent.filter(|put| put.call < op.ret && put.kind() != EventKind::Fail).chain([op]));
     let found = anomaly_of("call-recorded-twice", Some(customer), message, &shown_by);
-    Some(found.blaming(op.index()).marking(format!("calls has {id} twice")))
+    Some(found.blaming(op.index()).marking(format!("{id} is in calls twice")))
 }
 
 fn unasked<'r, 'a: 'r>(
@@ -241,7 +241,7 @@ fn lost(
     );
     Some(
         anomaly_of("lost-call", Some(customer), message, &[*put, op])
-            .marking(format!("calls lacks {}", request_id(*request))),
+            .marking(format!("{} is not in calls", request_id(*request))),
     )
 }
 
