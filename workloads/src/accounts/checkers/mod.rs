@@ -3,42 +3,21 @@
 mod effects;
 mod order;
 mod partition_moves;
+mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use effects::effects_checker;
-use ordeal_core::internal::rules::{CheckerRules, Marked, Rule};
+use ordeal_core::internal::rules::Marked;
 use ordeal_core::{Anomaly, EventKind, Key, Operation};
 pub(super) use order::ORDER;
 pub(super) use partition_moves::moves_checker;
+pub(super) use rules::{BANK_RULES, RULES};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::answers::{Account, Balances, Receipt, Transfer};
 use crate::report::{anomaly_of, answered, output_of, result, which};
-
-const TOTAL: Rule = Rule {
-    sentence: "Every snapshot has the same total",
-    anomalies: &["wrong-total"],
-    cause: "a transfer is not atomic, or the accounts are read at different moments",
-    evidence: "snapshot(s)",
-};
-const COVERED: Rule = Rule {
-    sentence: "No account is overdrawn",
-    anomalies: &["negative-value"],
-    cause: "the balance is checked and changed in two steps, without a lock",
-    evidence: "snapshot(s)",
-};
-const COMPLETE: Rule = Rule {
-    sentence: "A snapshot has a balance for each account, and no others",
-    anomalies: &["missing-account", "unexpected-account", "no-number"],
-    cause: "accounts that could not be read are left out, or `ids` is ignored",
-    evidence: "snapshot(s)",
-};
-
-pub(super) const BANK_RULES: CheckerRules = CheckerRules::new("bank", &[TOTAL, COVERED, COMPLETE]);
-
-pub(super) const RULES: &[CheckerRules] = &[effects::RULES, BANK_RULES, order::RULES, partition_moves::RULES];
 
 /// A transfer with all its attempts.
 struct Request<'a> {

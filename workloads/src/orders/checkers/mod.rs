@@ -10,6 +10,7 @@ mod marks;
 mod observed;
 mod outcomes;
 mod promises;
+mod rules;
 mod sequences;
 mod shop;
 
@@ -18,17 +19,14 @@ pub(super) use drain::quiet_ms;
 pub(super) use observed::with_advice;
 pub(super) use outcomes::{FORWARDS, LEVEL, NEVER_OVERSOLD, ORDER_READ, OUTCOMES, PRICE};
 pub(super) use promises::promises_checker;
+pub(super) use rules::RULES;
 pub(super) use sequences::sequences_checker;
 pub(super) use shop::total_price;
 
 use ordeal_core::Operation;
-use ordeal_core::internal::rules::CheckerRules;
 use serde_json::Value;
 
 use crate::responses::Constant;
-
-pub(super) const RULES: &[CheckerRules] =
-    &[sequences::RULES, promises::RULES, outcomes::RULES, delays::RULES];
 
 /// What never changes: the settings of the buffer, which all nodes share.
 pub(super) fn constants(op: &Operation<'_>, output: &Value) -> Vec<Constant> {

@@ -2,40 +2,22 @@
 
 mod feeds;
 mod hits;
+mod rules;
 mod viewers;
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Event, EventKind, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 pub(super) use feeds::{FEEDS, UNNUMBERED_FEED_RULES};
 pub(super) use hits::HITS;
+pub(super) use rules::{LINEARIZABLE_RULES, RULES};
 pub(super) use viewers::VIEWERS;
 
 use crate::adapter::Adapter;
 use crate::responses::Constant;
 use crate::scores::op::Score;
-
-const LINEARIZABLE: Rule =
-    Rule { anomalies: &["nonlinearizable"], evidence: "operation(s)", ..viewers::LATEST };
-const AGREEMENT: Rule = Rule {
-    sentence: "In the end, all nodes show the same scores and events",
-    anomalies: &["divergence"],
-    cause: "a cache has missed an invalidation, and keeps its copy",
-    evidence: "",
-};
-
-pub(super) const LINEARIZABLE_RULES: CheckerRules = CheckerRules::new("linearizable", &[LINEARIZABLE]);
-
-pub(super) const RULES: &[CheckerRules] = &[
-    feeds::RULES,
-    viewers::RULES,
-    LINEARIZABLE_RULES,
-    CheckerRules::new("convergence", &[AGREEMENT]),
-    hits::RULES,
-];
 
 /// Hides from a checker whether a copy or the database answered, because both must return the same.
 pub(super) fn answered<C: Checker>(checker: C) -> Adapter<C> {

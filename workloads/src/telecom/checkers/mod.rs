@@ -6,16 +6,17 @@ mod leftovers;
 mod owners;
 mod records;
 mod routings;
+mod rules;
 
 pub(super) use balance::balance_checker;
 pub(super) use handovers::HANDOVERS;
 pub(super) use leftovers::leftovers_checker;
 use ordeal_checkers::{AppendList, Linearizable};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Event, EventKind, Key, Operation};
 pub(super) use owners::OWNERS;
 pub(super) use records::RECORDS;
 pub(super) use routings::ROUTINGS;
+pub(super) use rules::{RULES, RULES_OF_CALLS};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -23,23 +24,6 @@ use super::answers::{By, Customer, Done, Load, Routing, request_id};
 use crate::adapter::Adapter;
 use crate::report::result;
 use crate::responses::{Constant, response_to};
-
-const LINEARIZABLE: Rule =
-    Rule { anomalies: &["nonlinearizable"], evidence: "operation(s)", ..records::DURABLE };
-const LIST_RULES: CheckerRules = CheckerRules::new("linearizable(list)", &[LINEARIZABLE]);
-
-/// Those of the checkers that know nothing of shards.
-pub(super) const RULES_OF_CALLS: &[CheckerRules] = &[records::RULES, LIST_RULES];
-
-pub(super) const RULES: &[CheckerRules] = &[
-    records::RULES,
-    LIST_RULES,
-    owners::RULES,
-    routings::RULES,
-    balance::RULES,
-    leftovers::RULES,
-    handovers::RULES,
-];
 
 /// Checks the calls of each customer as an append-only list.
 pub(super) fn list_checker() -> impl Checker {
