@@ -6,6 +6,7 @@
 
 pub mod assertions;
 pub mod beneath;
+pub mod cache;
 pub mod files;
 pub mod mutex;
 pub mod netlink;

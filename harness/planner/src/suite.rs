@@ -72,9 +72,10 @@ pub(crate) fn choose_faults(
         match usable(kind, context, plan, &*resolved.target) {
             Ok(fault) => resolved.faults.push(fault),
             Err(why) => {
-                _ = plan
-                    .faults_skipped
-                    .insert(OF_CALLS.to_owned(), format!("no call between services can be struck: {why}"));
+                _ = plan.faults_skipped.insert(
+                    OF_CALLS.to_owned(),
+                    format!("no fault can be aimed at a call between services: {why}"),
+                );
             }
         }
     }

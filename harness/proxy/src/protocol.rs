@@ -9,6 +9,7 @@ mod redis;
 mod sql;
 
 use ordeal_campaign::suite::{Access, CallAnswer, Label};
+use ordeal_core::internal::suite::TURN;
 
 use self::parser::{Foreign, Input, Parser, listed};
 
@@ -33,7 +34,7 @@ impl Decoder {
     pub(crate) fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
         let is_new_turn = !std::mem::replace(&mut self.is_callers_turn, true) || follows_pause;
         let Some(mut labels) = self.parse(bytes) else {
-            return is_new_turn.then(|| Label::new("turn".to_owned(), Access::Unknown, bytes.len()));
+            return is_new_turn.then(|| Label::new(TURN.to_owned(), Access::Unknown, bytes.len()));
         };
         let access = labels.iter().map(|label| label.access).max()?;
         labels.retain(|label| label.access == access);

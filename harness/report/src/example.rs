@@ -2,12 +2,13 @@
 
 use ordeal_core::internal::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation, names};
+use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
 
 use crate::blamed::{blamed, is_proof};
-use crate::during::Faults;
+use crate::during::{Faults, span};
 use crate::exchange::{Exchange, Focus};
+use crate::keys::ids_in;
 use crate::request::Terms;
 use crate::{Judged, driver, format, pairs, sentence};
 
@@ -81,15 +82,15 @@ impl<'j> Examples<'j> {
 
     /// The least of these belongs to the simplest example: it has no fault, few requests, and comes early.
     pub(crate) fn complexity(&self, anomaly: &Anomaly) -> impl Ord + use<> {
-        let requests = evidence(&self.known, anomaly).len();
+        let requests = evidence(&self.known, anomaly, self.judged.history).len();
         let is_short = (1..=REQUESTS_MAX).contains(&requests);
         (!is_short, self.disturbance(anomaly), requests, self.end_ns(anomaly))
     }
 
     /// When the violation had happened; `None` if it cites no event.
     pub(crate) fn end_ns(&self, anomaly: &Anomaly) -> Option<u64> {
-        let operations = evidence(&self.known, anomaly);
-        let of_operations = operations.iter().map(|op| crate::during::span(op).1).max();
+        let operations = evidence(&self.known, anomaly, self.judged.history);
+        let of_operations = operations.iter().map(|op| span(op).1).max();
         let events = anomaly.events.iter().filter_map(|index| self.judged.history.event(*index));
         of_operations.or_else(|| events.map(|event| event.time).max())
     }
@@ -105,7 +106,7 @@ impl<'j> Examples<'j> {
     }
 
     pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
-        let operations = evidence(&self.known, anomaly);
+        let operations = evidence(&self.known, anomaly, self.judged.history);
         let shown = shown(&operations, anomaly);
         let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op)));
         let has_mark = anomaly.mark().is_some() && requests.iter().any(|request| request.wrong.is_some());
@@ -138,28 +139,29 @@ impl<'j> Examples<'j> {
         match self.disturbance(anomaly) {
             Disturbance::None => Some("it took no fault".to_owned()),
             Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
-            Disturbance::Meanwhile => sentence::faults(anomaly),
+            Disturbance::Meanwhile => sentence::few_faults(anomaly),
         }
     }
 
     fn request(&self, anomaly: &Anomaly, op: &Operation<'_>) -> CitedRequest {
+        let names = format::names(self.judged.history);
         let is_blamed = blamed(anomaly) == Some(op.index());
         CitedRequest {
             event: op.index(),
-            span_ns: pairs::is_stamped(self.judged.history).then(|| crate::during::span(op)),
+            span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
             place: match op.node() {
-                Some(node) => format::names(self.judged.history).get(node).to_owned(),
+                Some(node) => names.get(node).to_owned(),
                 None => format!("client {}", op.process()),
             },
             exchange: noted_exchange(anomaly, op).unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
-            wrong: is_blamed.then(|| anomaly.mark().unwrap_or_default().to_owned()),
+            wrong: is_blamed.then(|| names.in_message(anomaly.mark().unwrap_or_default())),
         }
     }
 }
 
 /// The operations that show the violation.
-fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
-    let mut operations = pairs::cited(known, anomaly);
+fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
+    let mut operations = pairs::cited(known, anomaly, history);
     operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
     operations
 }
@@ -183,15 +185,15 @@ fn shown<'h>(operations: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'
 
 fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange {
     let text = anomaly.mark().unwrap_or_default();
-    let words = text.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
-    let has_digit = |word: &&str| word.contains(|c: char| c.is_ascii_digit()) && names::index(word).is_none();
-    let (numbers, mut ids): (Vec<&str>, _) =
-        words.filter(has_digit).partition(|word| word.parse::<i64>().is_ok());
+    let mut ids = ids_in(text);
     // An operation on the key has nothing else; in any other, the key is the element to look for.
-    let key = anomaly.key.as_ref().filter(|key| op.key() != Some(key)).map(ToString::to_string);
+    let own_key = op.key().map(ToString::to_string);
+    let key = anomaly.key.as_ref().map(ToString::to_string);
     ids.extend(key.as_deref());
+    ids.extend(ids_in(anomaly.sentence()));
+    ids.retain(|id| Some(*id) != own_key.as_deref());
     if op.output().is_some_and(|output| output[0].is_number()) {
-        ids.extend(numbers.first());
+        ids.extend(text.split([' ', ',', ':']).find(|word| word.parse::<i64>().is_ok()));
     }
     let output = op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| &end.value);
     Exchange::of(op, terms(op.invoke, output).as_ref(), Focus { ids: &ids, text })
@@ -207,8 +209,8 @@ pub fn note_exchanges(judgement: &mut Judgement, history: &History, terms: Terms
     let known = pairs::known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
         let mut exchanges = serde_json::Map::new();
-        let drawn = pairs::cited(&known, anomaly).into_iter().rev().take(DRAWN_MAX);
-        for op in shown(&evidence(&known, anomaly), anomaly).into_iter().chain(drawn) {
+        let drawn = pairs::cited(&known, anomaly, history).into_iter().rev().take(DRAWN_MAX);
+        for op in shown(&evidence(&known, anomaly, history), anomaly).into_iter().chain(drawn) {
             exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, &op, terms)));
         }
         if !exchanges.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {

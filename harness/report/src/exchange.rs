@@ -2,7 +2,7 @@
 
 use ordeal_core::{EventKind, Operation};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::keys::{mentions, shows};
 use crate::layout::columns;
@@ -13,9 +13,14 @@ use crate::request::Request;
 const ITEMS_MAX: usize = 4;
 /// An object with more fields than this is a map, and is treated like a list.
 const RECORD_FIELDS_MAX: usize = 12;
+/// An inner object with more fields than this stays whole.
+const LIFTED_MAX: usize = 6;
 /// The most characters of a field, and those that it keeps even in a narrow line.
 const FIELD_CHARS_MAX: usize = 160;
 const FIELD_CHARS_MIN: usize = 28;
+
+/// The most characters of a method with its URL.
+const REQUEST_CHARS_MAX: usize = 48;
 
 /// What the reader looks for in an operation.
 #[derive(Clone, Copy, Debug, Default)]
@@ -53,22 +58,21 @@ impl Exchange {
         let node = op.node().unwrap_or_default();
         let error = op.complete.and_then(|end| end.error.as_deref());
         let with_error =
-            |outcome: &str| error.map_or(outcome.to_owned(), |error| format!("{outcome}: {error}"));
+            |outcome: &str| error.map_or(outcome.to_owned(), |error| format!("{outcome}: {}", reason(error)));
         let result = match op.kind() {
             EventKind::Ok => {
                 let news = output.and_then(|output| without_echo(output, input, &format!("{line} {node}")));
-                // Without a contract, null is what a read has found.
-                let is_read = request.is_none() && input.is_null();
+                let is_read = input.is_null() && request.is_none_or(|it| it.line.starts_with("GET "));
                 match news {
                     Some(news) => Gist::of(&news, focus),
-                    None if is_read => Gist::text("null"),
+                    None if is_read && output.is_some_and(Value::is_null) => Gist::text("null"),
                     None => Gist::text("ok"),
                 }
             }
             EventKind::Fail => Gist::text(&with_error("failed")),
             EventKind::Info | EventKind::Invoke => Gist::text(&with_error("unknown")),
         };
-        Exchange { request: line, input: Gist::of(input, focus), result }
+        Exchange { request: cut(&line, REQUEST_CHARS_MAX), input: Gist::of(input, focus), result }
     }
 
     /// In about this many columns. Fields are left out of the longer side first.
@@ -134,7 +138,7 @@ fn without_echo(output: &Value, input: &Value, line: &str) -> Option<Value> {
     let Value::Object(fields) = output else { return Some(output.clone()) };
     let is_in_line =
         |value: &Value| value.as_str().is_some_and(|id| line.split(['/', ' ', '?']).any(|it| it == id));
-    let mut news = serde_json::Map::new();
+    let mut news = Map::new();
     for (name, value) in fields {
         if input.get(name) == Some(value) || is_in_line(value) {
             continue;
@@ -149,16 +153,70 @@ fn without_echo(output: &Value, input: &Value, line: &str) -> Option<Value> {
     if news.is_empty() && !fields.is_empty() { None } else { Some(news.into()) }
 }
 
-/// The fields as text: those that the focus names first, and then the short ones, such as a status.
-fn ranked(fields: &serde_json::Map<String, Value>, focus: Focus<'_>) -> Vec<String> {
+/// An error such as `HTTP 503 {"error": "no majority", …}` with only its reason.
+fn reason(error: &str) -> String {
+    let (status, body) = error.split_at(error.find('{').unwrap_or(0));
+    match body.parse::<Value>().ok().as_ref().and_then(|body| body["error"].as_str()) {
+        Some(reason) => format!("{status}{reason}"),
+        None => error.to_owned(),
+    }
+}
+
+/// The fields of a record. Those of small inner records are among them, so that each can be left out by itself.
+fn lifted(record: &Map<String, Value>) -> Vec<(&String, &Value)> {
+    let mut fields: Vec<(&String, &Value)> = Vec::new();
+    for (name, value) in record {
+        let is_free =
+            |name: &String| !record.contains_key(name) && fields.iter().all(|(other, _)| *other != name);
+        // The names in a map are data, such as nodes or accounts, and mean nothing alone.
+        let is_field = |name: &String| !name.contains(|c: char| c.is_ascii_digit());
+        match value {
+            Value::Object(inner)
+                if (1..=LIFTED_MAX).contains(&inner.len())
+                    && inner.keys().all(|it| is_free(it) && is_field(it)) =>
+            {
+                fields.extend(inner);
+            }
+            _ => fields.push((name, value)),
+        }
+    }
+    fields
+}
+
+/// How much a field tells the reader, in descending order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Relevance {
+    NameInFocus,
+    WordInFocus,
+    HasId,
+    /// It is where an id would be.
+    LongList,
+    /// Such as a status.
+    Word,
+    NumberInFocus,
+    Other,
+    Null,
+}
+
+fn relevance(name: &str, value: &Value, focus: Focus<'_>) -> Relevance {
+    match value {
+        _ if shows(focus.text, name) => Relevance::NameInFocus,
+        Value::String(word) if !word.is_empty() && shows(focus.text, word) => Relevance::WordInFocus,
+        _ if focus.ids.iter().any(|id| mentions(value, id)) => Relevance::HasId,
+        Value::Array(items) if items.len() > ITEMS_MAX => Relevance::LongList,
+        Value::String(word) if !word.contains(|c: char| c.is_ascii_digit()) => Relevance::Word,
+        Value::Number(number) if shows(focus.text, &number.to_string()) => Relevance::NumberInFocus,
+        Value::Null => Relevance::Null,
+        _ => Relevance::Other,
+    }
+}
+
+/// The fields as text, the most relevant one first, and then the short ones.
+fn ranked(record: &Map<String, Value>, focus: Focus<'_>) -> Vec<String> {
     let mut ranked = Vec::new();
-    for (name, value) in fields {
+    for (name, value) in lifted(record) {
         let text = format!("{name}: {}", written(value, focus));
-        let mut words =
-            text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
-        let is_named = words.any(|word| shows(focus.text, word));
-        let has_id = focus.ids.iter().any(|id| mentions(value, id));
-        ranked.push((!is_named, !has_id, value.is_null(), text.len(), text));
+        ranked.push((relevance(name, value, focus), text.len(), text));
     }
     ranked.sort_unstable();
     ranked.into_iter().map(|(.., text)| text).collect()
@@ -166,8 +224,7 @@ fn ranked(fields: &serde_json::Map<String, Value>, focus: Focus<'_>) -> Vec<Stri
 
 fn written(value: &Value, focus: Focus<'_>) -> String {
     match value {
-        // The steps of a transaction are all needed.
-        Value::Array(items) if items.len() <= ITEMS_MAX || items.iter().all(|step| step[0].is_string()) => {
+        Value::Array(items) if is_shown_whole(items) => {
             format!("[{}]", Vec::from_iter(items.iter().map(|item| written(item, focus))).join(", "))
         }
         Value::Array(items) => {
@@ -185,6 +242,12 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
         },
         other => other.to_string(),
     }
+}
+
+/// A few simple values, one record, or the steps of a transaction, which are all needed.
+fn is_shown_whole(items: &[Value]) -> bool {
+    let is_short = items.len() <= ITEMS_MAX && !items.iter().any(Value::is_object);
+    is_short || items.len() == 1 || items.iter().all(|step| step[0].is_string())
 }
 
 #[cfg(test)]
@@ -210,6 +273,19 @@ mod tests {
             r#"POST /trades/t1 {volume: 462, …} → {status: "confirmed"}"#
         );
         assert!(text(body.clone(), body, focus, 100).ends_with("} → ok"));
+    }
+
+    #[test]
+    fn the_field_that_a_mark_names_comes_first() {
+        let response = json!({ "shard": 1, "state": { "version": 3, "owner": null } });
+        let focus = Focus { ids: &[], text: "version 3, not 1" };
+        assert_eq!(text(Value::Null, response, focus, 36), "POST /trades/t1 → {version: 3, …}");
+    }
+
+    #[test]
+    fn an_error_is_shown_with_its_reason() {
+        assert_eq!(reason(r#"HTTP 503 {"definite":true,"error":"no majority"}"#), "HTTP 503 no majority");
+        assert_eq!(reason("refused {"), "refused {");
     }
 
     #[test]

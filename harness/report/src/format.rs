@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::internal::{DiskModel, NodeNames, Settings, rules};
+use ordeal_core::internal::{DiskModel, NodeNames, Settings};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Timeline, Topology,
@@ -51,7 +51,7 @@ pub(crate) fn is_in_force(fault: &FaultWindow, from_ns: u64, to_ns: u64) -> bool
 
 /// A number with commas between thousands.
 pub fn thousands(n: u64) -> String {
-    rules::thousands(n)
+    ordeal_core::internal::thousands(n)
 }
 
 /// A number with its noun: `1 node`, `2,000 nodes`.

@@ -1,6 +1,6 @@
 //! Which events are about a key: the one rule for `ordeal show` and for the table of a report.
 
-use ordeal_core::Event;
+use ordeal_core::{Event, names};
 use serde_json::Value;
 
 /// Whether a client's event has this key, has a step with it, or names it in its value.
@@ -35,6 +35,17 @@ pub(crate) fn mentions(value: &Value, key: &str) -> bool {
         Value::Object(fields) => fields.iter().any(|(name, value)| name == key || mentions(value, key)),
         Value::Null | Value::Bool(_) => false,
     }
+}
+
+/// The words of a text that are ids, such as `e975`. Names of nodes are none.
+pub(crate) fn ids_in(text: &str) -> Vec<&str> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
+    let is_id = |word: &&str| {
+        word.contains(|c: char| c.is_ascii_digit())
+            && word.parse::<i64>().is_err()
+            && names::index(word).is_none()
+    };
+    words.filter(is_id).collect()
 }
 
 /// Whether a text has the key as a word of its own.

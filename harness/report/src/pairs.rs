@@ -40,10 +40,29 @@ pub(crate) fn known<'h>(history: &'h History, judgement: &Judgement) -> Vec<Oper
 }
 
 /// Those of the known operations whose invocation the anomaly cites, by their start.
-pub(crate) fn cited<'h>(known: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
+///
+/// Checkers see all attempts of a request as one operation, and cite the first invocation with the first
+/// acknowledgement. Such an operation ends with that acknowledgement here too.
+pub(crate) fn cited<'h>(
+    known: &[Operation<'h>],
+    anomaly: &Anomaly,
+    history: &'h History,
+) -> Vec<Operation<'h>> {
     let indices: BTreeSet<u64> = anomaly.events.iter().copied().collect();
     let at = |index: u64| known.binary_search_by_key(&index, Operation::index).ok();
     let mut operations: Vec<_> = indices.into_iter().filter_map(|index| Some(known[at(index)?])).collect();
+    for op in operations.iter_mut().filter(|op| op.complete.is_none_or(|end| !indices.contains(&end.index))) {
+        let next = anomaly.events.iter().skip_while(|index| **index != op.index()).nth(1);
+        if let Some(end) = next.and_then(|index| history.event(*index))
+            && (end.kind, &end.f, &end.key) == (EventKind::Ok, &op.invoke.f, &op.invoke.key)
+            && !known.iter().any(|other| {
+                indices.contains(&other.index()) && other.complete.is_some_and(|it| it.index == end.index)
+            })
+        {
+            op.complete = Some(end);
+            op.ret = if end.time > 0 { end.time } else { end.index };
+        }
+    }
     sort_by_number(&mut operations, |op| op.call);
     operations
 }
@@ -91,6 +110,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_request_that_was_sent_again_ends_with_its_acknowledgement() {
+        let attempts =
+            [(1, 0, "invoke", "put"), (2, 0, "info", "put"), (3, 1, "invoke", "put"), (4, 1, "ok", "put")];
+        let history = crate::testing::history(&attempts);
+        let known = known(&history, &Judgement::of(Vec::new()));
+        let ends = |events: &[u64]| {
+            let operations = cited(&known, &crate::testing::anomaly("", events, Value::Null), &history);
+            Vec::from_iter(operations.iter().map(|op| (op.kind(), op.ret)))
+        };
+        assert_eq!(ends(&[0, 3]), [(EventKind::Ok, 4)]);
+        assert_eq!(ends(&[0, 3, 2]), [(EventKind::Info, 2), (EventKind::Ok, 4)]);
+    }
 
     #[test]
     fn long_lists_are_shortened_to_their_end() {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use ordeal_core::internal::NodeNames;
-use ordeal_core::{Anomaly, EventKind, FaultWindow, Operation};
+use ordeal_core::{Anomaly, EventKind, FaultWindow, History, Operation};
 use serde_json::Value;
 
 use crate::blamed::blamed;
@@ -77,6 +77,7 @@ impl Axis {
 
 /// What all pictures of a report share.
 pub(crate) struct Scene<'h> {
+    history: &'h History,
     operations: Vec<Operation<'h>>,
     faults: Vec<FaultWindow>,
     pub(crate) names: NodeNames,
@@ -92,6 +93,7 @@ impl<'h> Scene<'h> {
         let kept = format::totals(&Judged { totals: None, ..*judged });
         let all = format::totals(judged);
         Scene {
+            history: judged.history,
             operations: known(judged.history, judged.judgement),
             faults: Faults::of(judged.history).with_true_times(faults),
             names: format::names(judged.history),
@@ -103,7 +105,7 @@ impl<'h> Scene<'h> {
 
 /// The picture, if the anomaly cites operations.
 pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
-    let mut operations = cited(&scene.operations, anomaly);
+    let mut operations = cited(&scene.operations, anomaly, scene.history);
     if operations.is_empty() {
         return html! {};
     }
@@ -335,7 +337,7 @@ fn px(length: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{History, Judgement, Totals};
+    use ordeal_core::{Judgement, Totals};
 
     use super::*;
     use crate::testing::{anomaly, history, invalid};

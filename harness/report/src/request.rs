@@ -1,11 +1,11 @@
 //! Operations in the terms of an HTTP contract. The judge supplies them, because only a workload knows its contract.
 
-use ordeal_core::{Anomaly, Event, EventKind, names};
+use ordeal_core::{Anomaly, Event, EventKind};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::fields::abridged;
-use crate::keys::mentions;
+use crate::keys::{ids_in, mentions};
 
 /// The field of an anomaly's details with the [`Wording`] of its events.
 const REQUESTS: &str = "requests";
@@ -42,9 +42,7 @@ impl Request {
     /// An event that this anomaly cites. Long lists are cut around the rarest of the ids in its message, such as `o407`.
     pub fn wording_in(&self, anomaly: &Anomaly, event: &Event) -> Wording {
         let body = self.body_of(event).to_string();
-        let words = anomaly.message.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
-        let ids =
-            words.filter(|word| word.contains(|c: char| c.is_ascii_digit()) && names::index(word).is_none());
+        let ids = ids_in(&anomaly.message).into_iter();
         let counted = ids.map(|id| (id, body.matches(&format!("\"{id}\"")).count()));
         let key = anomaly.key.as_ref().map(ToString::to_string);
         // A response may repeat the key of its request beside the list.

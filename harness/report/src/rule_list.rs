@@ -133,7 +133,8 @@ fn merge(known: &mut RuleOutcome, other: RuleOutcome) {
             RuleOutcome::Broken { anomalies, count, .. },
             RuleOutcome::Broken { anomalies: more, count: added, .. },
         ) => {
-            *count += added;
+            // They may have seen the same violations.
+            *count = added.max(*count);
             for name in more {
                 if !anomalies.contains(&name) {
                     anomalies.push(name);

@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn a_broken_rule_stands_once_with_an_example_that_took_no_fault() {
-        let twice = [4, 0].map(|first| invalid(vec![stale(first).marking("not 100")]).tested(&WHOLE, 2));
+        let found = invalid([4, 0].map(|first| stale(first).marking("not 100")).into()).tested(&WHOLE, 2);
         let expected = "  ✗ A read is fresh                                          wrong × 2
       0.001–0.002 s  n1  write 100 → 101
       0.003–0.004 s  n1  read 102 → 103  ← not 100
@@ -297,7 +297,7 @@ mod tests {
 
     1 other rule held.
 ";
-        assert_eq!(text(twice.to_vec(), Length::Short), expected);
+        assert_eq!(text(vec![found.clone(), found], Length::Short), expected);
     }
 
     #[test]

@@ -195,6 +195,15 @@ pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
     if faults.is_empty() { None } else { Some(faults.join("; ")) }
 }
 
+/// The same for an example, in which many faults are only counted.
+pub(crate) fn few_faults(anomaly: &Anomaly) -> Option<String> {
+    let number = |field: &str| anomaly.details[field].as_array().map_or(0, Vec::len);
+    match number(DURING) + number(BETWEEN) {
+        0..=FAULTS => faults(anomaly),
+        all => Some(format!("there were {all} different faults in this time")),
+    }
+}
+
 fn listed(faults: &Value) -> Option<String> {
     let faults: Vec<&str> = faults.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     match faults.len() {
@@ -221,7 +230,7 @@ pub fn note_faults(judgement: &mut Judgement, history: &History) {
 /// The intervals of the operations that the sentence is about, and the times of the harness events that the anomaly
 /// cites.
 fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<Span> {
-    let operations = cited(known, anomaly);
+    let operations = cited(known, anomaly, history);
     let blamed = blamed(anomaly);
     // The anomaly also cites the operation that fits into no order, even if others prove the violation.
     let is_evidence = |op: &&Operation<'_>| blamed == Some(op.index()) || is_proof(anomaly, Some(op.index()));

@@ -22,6 +22,7 @@ use self::lines::Columns;
 use self::row::{Content, Row};
 use crate::exchange::{Exchange, Focus};
 use crate::judged::LogLine;
+use crate::keys::ids_in;
 use crate::layout::Style;
 use crate::request::Request;
 
@@ -145,7 +146,7 @@ impl<'a> Transcript<'a> {
         if let (Some(request), Some(key), true) = (&mut request, self.key, is_only_listed) {
             narrow::to_key(request, key);
         }
-        let mut ids = citations::ids(mark.unwrap_or_default());
+        let mut ids = ids_in(mark.unwrap_or_default());
         if is_only_listed {
             ids.extend(self.key);
         }
@@ -153,11 +154,6 @@ impl<'a> Transcript<'a> {
         let telling = format!("{} status", mark.unwrap_or_default());
         let focus = Focus { ids: &ids, text: &telling };
         let read = narrow::read(op, request.as_ref());
-        if let Some(request) = &mut request {
-            narrow::lift_fields(request);
-        }
-        let shortened = op.complete.and_then(narrow::with_short_error);
-        let shown = Operation { complete: shortened.as_ref().or(op.complete), ..*op };
         Row {
             index: Some(op.index()),
             from_ns: op.invoke.time,
@@ -168,7 +164,7 @@ impl<'a> Transcript<'a> {
             }],
             is_cited: citation.is_some(),
             content: Content::Operation {
-                exchange: Exchange::of(&shown, request.as_ref(), focus),
+                exchange: Exchange::of(op, request.as_ref(), focus),
                 wrong: mark.map(str::to_owned),
                 read,
                 is_final: self.harness.is_final(op.invoke.time),

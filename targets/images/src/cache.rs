@@ -51,11 +51,7 @@ impl Cache {
     /// # Errors
     /// If none of these is set, or the folder cannot be written.
     pub fn open() -> Result<Self, ImageError> {
-        let places = [("ORDEAL_CACHE", ""), ("XDG_CACHE_HOME", "ordeal"), ("HOME", ".cache/ordeal")];
-        let place = |(variable, below): (&str, &str)| {
-            Some(Path::new(&std::env::var_os(variable).filter(|value| !value.is_empty())?).join(below))
-        };
-        let folder = places.into_iter().find_map(place);
+        let folder = ordeal_os::cache::folder();
         let folder = folder.ok_or_else(|| ImageError::Cache("set HOME or ORDEAL_CACHE".to_owned()))?;
         Cache::open_in(&folder.join("images"))
     }

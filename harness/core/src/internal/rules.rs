@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::numbers::thousands;
 use crate::{Anomaly, Finding, Verdict};
 
 /// The measurement with a number or a reason for each rule, by the name of its first anomaly.
@@ -229,17 +230,4 @@ pub fn rule_results(finding: &Finding, rules: Option<&CheckerRules>) -> Vec<Rule
         results.push(own_rule(nameless()));
     }
     results
-}
-
-/// A number with commas between thousands.
-pub fn thousands(n: u64) -> String {
-    let digits = n.to_string();
-    let mut out = String::new();
-    for (i, c) in digits.chars().enumerate() {
-        if i > 0 && (digits.len() - i).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(c);
-    }
-    out
 }

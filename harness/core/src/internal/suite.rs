@@ -7,7 +7,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-pub use self::calls::{Arrow, Call, CallFault, CallResult, OnError, Point, Sequence, TURNS};
+pub use self::calls::{Arrow, Call, CallFault, CallResult, OnError, Point, Sequence, TURN, TURNS};
 pub use crate::plan::SUITE as WORKLOAD;
 use crate::{Event, EventKind, Plan, Process};
 
@@ -397,7 +397,7 @@ impl fmt::Display for InconclusiveReason {
             InconclusiveReason::TimedOut => write!(out, "the suite did not end"),
             InconclusiveReason::TooManyRequests => write!(out, "the suite sent too many requests to follow"),
             InconclusiveReason::Skipped => write!(out, "the suite skipped most of its requests"),
-            InconclusiveReason::NoFault => write!(out, "no fault struck"),
+            InconclusiveReason::NoFault => write!(out, "no fault took effect"),
         }
     }
 }

@@ -8,6 +8,7 @@ use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use ordeal_os::cache;
 use serde::{Deserialize, Serialize};
 
 use crate::journal;
@@ -34,7 +35,7 @@ pub(crate) fn is_in_campaign(dir: &Path) -> bool {
 pub(crate) fn record(dir: &Path) {
     if !is_in_campaign(dir)
         && let (Some(cache), Ok(working_dir), Ok(dir)) =
-            (cache(), std::env::current_dir(), fs::canonicalize(dir))
+            (cache::folder(), std::env::current_dir(), fs::canonicalize(dir))
     {
         let _ = add(&cache, Entry { working_dir, dir });
     }
@@ -42,15 +43,7 @@ pub(crate) fn record(dir: &Path) {
 
 /// The directories of this working directory that still exist.
 pub(crate) fn of(working_dir: &Path) -> Vec<PathBuf> {
-    cache().and_then(|cache| read(&cache, working_dir).ok()).unwrap_or_default()
-}
-
-/// The folder that also has the cache of images.
-fn cache() -> Option<PathBuf> {
-    let places = [("ORDEAL_CACHE", ""), ("XDG_CACHE_HOME", "ordeal"), ("HOME", ".cache/ordeal")];
-    places.into_iter().find_map(|(variable, below)| {
-        Some(Path::new(&std::env::var_os(variable).filter(|value| !value.is_empty())?).join(below))
-    })
+    cache::folder().and_then(|cache| read(&cache, working_dir).ok()).unwrap_or_default()
 }
 
 fn add(cache: &Path, new: Entry) -> io::Result<()> {

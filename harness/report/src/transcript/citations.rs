@@ -44,10 +44,3 @@ impl<'a> Citations<'a> {
         citations.min_by_key(|it| (it.wrong.is_none(), !it.is_of_key)).copied()
     }
 }
-
-/// The ids that a mark names, such as `e975`.
-pub(super) fn ids(mark: &str) -> Vec<&str> {
-    let words = mark.split(|c: char| !c.is_alphanumeric() && !"/-_".contains(c));
-    let is_id = |word: &&str| word.contains(|c: char| c.is_ascii_digit()) && word.parse::<i64>().is_err();
-    words.filter(is_id).collect()
-}

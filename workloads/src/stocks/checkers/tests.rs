@@ -196,10 +196,8 @@ fn a_takeover_needs_a_holder_that_is_down_and_has_not_released_its_lease() {
         let lines = [vec![acquire("n4", 10, 7)], later].concat();
         let finding = TAKEOVER.check(&history(&lines, fault("pause", &json!({"nodes": [3]}), 100, 3_000)));
         assert_eq!(finding.measurements["takeovers"], takeovers);
-        assert_eq!(
-            finding.measurements[LEFT_OUT].to_string().contains("takeover of a lease"),
-            takeovers == 0
-        );
+        let left_out = finding.measurements.get(LEFT_OUT).map(Value::to_string).unwrap_or_default();
+        assert_eq!(left_out.contains("takeover of a lease"), takeovers == 0);
     }
 }
 

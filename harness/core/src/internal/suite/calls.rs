@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// How the route begins of the turns of another protocol than HTTP. Their port follows.
 pub const TURNS: &str = "port ";
+/// The label that plans have for a call in a protocol that Ordeal cannot read.
+pub const TURN: &str = "turn";
 
 /// A request of the suite, named so that it is found again in another repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,7 +47,8 @@ pub struct Point {
 
 impl fmt::Display for Point {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "`{} → {}: {}`", self.caller, self.callee, self.label)?;
+        let label = if self.label == TURN { "message" } else { &self.label };
+        write!(out, "`{} → {}: {label}`", self.caller, self.callee)?;
         if self.nth > 1 { write!(out, " #{}", self.nth) } else { Ok(()) }
     }
 }
