@@ -192,7 +192,7 @@ fn without_two(claim: &str, facts: &ClaimFacts<'_>, verdict: &str, decision: &st
     if !refused.is_empty() {
         let departments = Vec::from_iter(refused.keys().copied()).join(" and ");
         message += &format!(" The `{verdict}` of {departments} was refused.");
-        mark = format!("the {verdict} of {departments} was refused");
+        mark = format!("the verdict of `{departments}` was refused");
         shown_by.extend(refused.into_values());
     }
     shown_by.push(op);
@@ -227,7 +227,7 @@ fn invented(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
         };
         let message = format!("{shown}, though {} with that verdict was refused.", which(refused));
         let found = anomaly_of("invented-confirmation", Some(claim), message, &[refused, op]);
-        Some(found.blaming(op.index()).marking(format!("the {verdict} of {department} was refused")))
+        Some(found.blaming(op.index()).marking(format!("the verdict of `{department}` was refused")))
     })
 }
 
@@ -257,6 +257,6 @@ fn lost(claim: &str, facts: &ClaimFacts<'_>) -> Option<Anomaly> {
             answered(op)
         );
         let found = anomaly_of("lost-confirmation", Some(claim), message, &[by, op]);
-        Some(found.blaming(op.index()).marking(format!("lacks the {verdict} of {department}")))
+        Some(found.blaming(op.index()).marking(format!("lacks the verdict of `{department}`")))
     })
 }

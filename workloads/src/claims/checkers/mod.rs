@@ -4,6 +4,7 @@
 mod decisions;
 mod documents;
 mod premiums;
+mod rules;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -11,55 +12,15 @@ use std::collections::BTreeMap;
 pub(super) use decisions::DECISIONS;
 pub(super) use documents::DOCUMENTS;
 use ordeal_checkers::{FINAL_READS, Phases};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{EventKind, History, Operation};
 pub(super) use premiums::PREMIUMS;
+pub(super) use rules::{CORE_RULES, RULES};
 use serde::Deserialize;
 use serde_json::Value;
 pub(super) use versions::CORE_VERSIONS;
 
 use crate::report::{name_of, which};
 use crate::responses::{Constant, response_to};
-
-const LATEST_CLAIM: Rule = Rule {
-    sentence: "A response shows the latest state of its claim",
-    anomalies: &["nonlinearizable"],
-    cause: "a node answers from old state, or an acknowledged change was lost",
-    evidence: "operation(s)",
-};
-const LATEST_HOLDER: Rule = Rule {
-    sentence: "A read sees the latest holder of a policy",
-    anomalies: &["nonlinearizable"],
-    cause: "a node answers from old state, or a change is lost or applied again",
-    evidence: "operation(s)",
-};
-const LATEST_PREMIUM: Rule = Rule {
-    sentence: "A premium includes every earlier adjustment exactly once",
-    anomalies: &["nonlinearizable"],
-    cause: "adjustments race, a retry is applied again, or a read is stale",
-    evidence: "operation(s)",
-};
-
-/// The rules of the whole contract.
-pub(super) const RULES: &[CheckerRules] = &[
-    decisions::RULES,
-    CheckerRules::new("linearizable(claim)", &[LATEST_CLAIM]),
-    versions::RULES,
-    premiums::RULES,
-    documents::RULES,
-    documents::FINAL_RULES,
-];
-
-/// The rules of the business core.
-pub(super) const CORE_RULES: &[CheckerRules] = &[
-    CheckerRules::new("linearizable(claim)", &[LATEST_CLAIM]),
-    CheckerRules::new("linearizable(register)", &[LATEST_HOLDER]),
-    CheckerRules::new("linearizable(premium)", &[LATEST_PREMIUM]),
-    decisions::CORE_RULES,
-    premiums::RULES,
-    documents::RULES,
-    documents::FINAL_RULES,
-];
 
 /// A policy in a response. The business core has no versions, so there all are 0.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

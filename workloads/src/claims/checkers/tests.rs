@@ -378,7 +378,7 @@ fn a_wrong_decision_cites_a_refused_verdict_and_no_later_one() {
         .reads("approved")
         .confirm("policyholder", "approve", "ok", "approved");
     let found = explained(&DECISIONS, &script);
-    assert_eq!(found.mark(), Some("the approve of approval was refused"));
+    assert_eq!(found.mark(), Some("the verdict of `approval` was refused"));
     assert_eq!((&found.events[..], found.blamed()), (&[0, 1, 2, 3, 4, 5][..], Some(4)));
 }
 

@@ -2,12 +2,13 @@
 
 mod audit;
 mod local_reads;
+mod rules;
 mod takeover;
 mod tokens;
 
 use ordeal_checkers::models::RegisterNames;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Event, EventKind, Operation};
+pub(super) use rules::{CORE_RULES, RULES};
 use serde_json::Value;
 
 pub(super) use audit::audit_checker;
@@ -17,32 +18,6 @@ pub(super) use tokens::FENCING_TOKENS;
 
 use crate::adapter::Adapter;
 use crate::responses::Constant;
-
-const LATEST_PRICE: Rule = Rule {
-    sentence: "A strong read sees the latest price",
-    anomalies: &["nonlinearizable"],
-    cause: "an old holder still serves, or a new one starts without the last price",
-    evidence: "operation(s)",
-};
-/// The business core has neither holders nor local reads.
-const LATEST_CORE_PRICE: Rule = Rule {
-    sentence: "A read sees the latest price",
-    cause: "a node answers from old state, or an update is lost or applied again",
-    ..LATEST_PRICE
-};
-
-/// The rules of the whole contract.
-pub(super) const RULES: &[CheckerRules] = &[
-    tokens::RULES,
-    CheckerRules::new("linearizable(register)", &[LATEST_PRICE]),
-    local_reads::RULES,
-    audit::RULES,
-    takeover::RULES,
-];
-
-/// The rules of the business core.
-pub(super) const CORE_RULES: &[CheckerRules] =
-    &[CheckerRules::new("linearizable(register)", &[LATEST_CORE_PRICE])];
 
 /// A price as a register with this read.
 pub(super) fn register_names(read: &'static str) -> RegisterNames {

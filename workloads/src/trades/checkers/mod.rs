@@ -6,6 +6,7 @@ mod copies;
 mod decisions;
 mod executions;
 mod ledgers;
+mod rules;
 mod waiting_lists;
 
 use std::collections::BTreeMap;
@@ -16,8 +17,8 @@ pub(super) use decisions::DECISIONS;
 pub(super) use executions::EXECUTIONS;
 pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
-use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
+pub(super) use rules::{CORE_RULES, RULES};
 use serde::Deserialize;
 use serde_json::Value;
 pub(super) use waiting_lists::WAITING_LISTS;
@@ -26,13 +27,6 @@ use super::Details;
 use super::answers::{Answer, Status};
 use crate::report::{Report, node, parsed, which};
 use crate::responses::Constant;
-
-/// The rules of the whole contract.
-pub(super) const RULES: &[CheckerRules] =
-    &[decisions::RULES, answers::RULES, copies::RULES, ledgers::RULES, waiting_lists::RULES];
-
-/// The rules of the business core.
-pub(super) const CORE_RULES: &[CheckerRules] = &[decisions::RULES, answers::RULES, executions::RULES];
 
 /// The requests and responses for one trade.
 #[derive(Default)]
