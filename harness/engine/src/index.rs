@@ -11,7 +11,7 @@ use std::time::UNIX_EPOCH;
 use ordeal_core::sorting::sort_by;
 use ordeal_os::beneath;
 use ordeal_report::INDEX_MARK;
-use ordeal_report::internal::{INDEX_FILE, IndexRow, index_above, index_of};
+use ordeal_report::internal::{INDEX_FILE, IndexRow, RESULTS, index_above, index_of};
 use ordeal_runner::RunDir;
 
 use self::cache::Cache;
@@ -20,8 +20,6 @@ use crate::event::{Event, Events};
 use crate::outcome::beside;
 use crate::{saved, stamp};
 
-/// The usual folder of runs, in the working directory.
-pub(crate) const RESULTS: &str = "results";
 /// The page's mark is within its first bytes.
 const HEAD_BYTES: u64 = 1_000;
 /// The depth of the deepest runs: `TARGET-WORKLOAD/RUN`, `audit/TIME/RUN`, `compare/TIME/BUILD/RUN`.

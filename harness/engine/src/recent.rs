@@ -6,14 +6,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::Verdict;
-use ordeal_report::internal::INDEX_FILE;
+use ordeal_report::internal::{INDEX_FILE, RESULTS};
 use ordeal_runner::RunDir;
 
 use crate::campaign::kind::Kind;
 use crate::error::{Result, usage};
 use crate::event::Events;
 use crate::exit::Conclusion;
-use crate::index::{self, DEPTH, RESULTS, elsewhere};
+use crate::index::{self, DEPTH, elsewhere};
 use crate::quote::argument;
 use crate::{folder, merge};
 

@@ -8,6 +8,8 @@ use maud::{Markup, html};
 
 /// The file name of the page.
 pub const INDEX_FILE: &str = "index.html";
+/// The usual folder of runs, in the working directory.
+pub const RESULTS: &str = "results";
 /// The page's mark is within its first bytes.
 const HEAD_BYTES: u64 = 1_000;
 /// The page lists runs down to this depth.
@@ -33,9 +35,15 @@ fn has_index(folder: &Path) -> bool {
 
 /// The link from a page in this folder to the list of runs; empty if there is none.
 pub(crate) fn link(dir: &Path) -> Markup {
-    html! {
-        @if let Some((_, levels)) = index_above(dir) {
-            nav { a href={ ("../".repeat(levels)) (INDEX_FILE) } { "All runs" } }
-        }
+    html! { @if let Some(address) = address(dir) { nav { a href=(address) { "All runs" } } } }
+}
+
+/// The page above the folder, or else that of the working directory, which also lists the runs of `--out`.
+fn address(dir: &Path) -> Option<String> {
+    if let Some((_, levels)) = index_above(dir) {
+        return Some(format!("{}{INDEX_FILE}", "../".repeat(levels)));
     }
+    let dir = dir.canonicalize().ok()?;
+    let levels = dir.strip_prefix(std::env::current_dir().ok()?).ok()?.components().count();
+    has_index(Path::new(RESULTS)).then(|| format!("{}{RESULTS}/{INDEX_FILE}", "../".repeat(levels)))
 }

@@ -76,7 +76,7 @@ pub mod internal {
     pub use crate::fields::abridged;
     pub use crate::grid::{Grid, wrapped};
     pub use crate::index::{IndexRow, index_of};
-    pub use crate::index_link::{INDEX_FILE, index_above};
+    pub use crate::index_link::{INDEX_FILE, RESULTS, index_above};
     pub use crate::junit::junit_with_left_out;
     pub use crate::keys::{is_about, keys_of};
     pub use crate::layout::{columns, row, unbroken_row, wrap};

@@ -389,7 +389,7 @@ fn a_refused_verdict_that_is_listed_is_cited() {
         let refused = Script::default().confirm(department, "approve", "fail", "");
         explained(&DECISIONS, &refused.ok("read", "c1", Value::Null, claim.clone()))
     };
-    assert_eq!(after("finance").mark(), Some("the approve of finance was refused"));
+    assert_eq!(after("finance").mark(), Some("the verdict of `finance` was refused"));
     assert_eq!(after("finance").events, [0, 1, 2, 3]);
     assert_eq!(after("approval").mark(), Some("finance had not sent approve"));
     assert_eq!(after("approval").events, [2, 3]);
