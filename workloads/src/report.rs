@@ -5,7 +5,8 @@ use std::fmt::Display;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::internal::at_time;
-use ordeal_core::internal::rules::{COUNTS, INCOMPLETE};
+use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::rules::{COUNTS, Evidence, INCOMPLETE, Rule};
 use ordeal_core::{Anomaly, Finding, Key, Operation, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -93,6 +94,17 @@ impl Report {
             finding.measurements.extend(self.undecided.map(|why| (INCOMPLETE.to_owned(), why.into())));
         }
         finding
+    }
+}
+
+/// Records that a rule was not tested. `--quiet` and JUnit list only the phrase, which ends with the reason in parentheses.
+pub(crate) fn left_out(mut finding: Finding, rule: &Rule, phrase: &str, remedy: Option<&str>) -> Finding {
+    if let Value::Array(phrases) = finding.measurements.entry(LEFT_OUT.to_owned()).or_insert(json!([])) {
+        phrases.push(phrase.into());
+    }
+    match remedy {
+        Some(remedy) => finding.not_tested(rule, &format!("{phrase}; {remedy}")),
+        None => finding.not_tested(rule, phrase),
     }
 }
 

@@ -46,6 +46,7 @@ use self::found::Entry;
 pub use self::found::Found;
 pub use self::process::{TRIAL_COMMAND, serve};
 pub use self::request::{CrashTestRequest, Subject};
+pub use self::rules::RULES;
 use crate::budget::Budget;
 use crate::campaign::Campaign;
 use crate::campaign::report::PAGE;

@@ -9,7 +9,7 @@ use crate::escape::{line, shell_word, without_commands};
 use crate::layout::{Style, row, unbroken_row};
 use crate::rule_list::{self, RuleList};
 use crate::rule_text::{Length, rule_text};
-use crate::{Judged, driver, format, outages, pairs, sentence, text};
+use crate::{Judged, driver, format, outages, pairs, remarks, sentence, text};
 
 /// The verdict without the findings and proofs of [`text`](crate::text()), and with the same last line.
 pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
@@ -46,7 +46,7 @@ impl Brief<'_> {
             writeln!(self.out, "{rules}")?;
         }
         self.write_undecided()?;
-        self.row("not tested", sentence::not_tested(self.judged))?;
+        self.row("not tested", remarks::not_tested(self.judged))?;
         if judgement.verdict == Verdict::Valid {
             self.row("warning", sentence::caveats(judgement))?;
         }

@@ -9,7 +9,7 @@ use crate::format::{count, thousands, with_code};
 use crate::index::address;
 use crate::page::document;
 use crate::rule_html::rule_list;
-use crate::rule_list::RuleList;
+use crate::rule_list::{RuleList, states};
 
 const STYLE: &str = "\
 pre{white-space:pre-wrap;overflow-wrap:anywhere}h2,p{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\
@@ -108,6 +108,12 @@ pub enum Line {
 }
 
 impl CampaignPage {
+    /// What was left out, unless a rule says so.
+    pub(crate) fn not_tested(&self) -> Vec<&str> {
+        let is_stated = |phrase: &&str| states(self.rules.rules.iter().map(|rule| &rule.result), phrase);
+        self.left_out.iter().map(String::as_str).filter(|phrase| !is_stated(phrase)).collect()
+    }
+
     /// As one self-contained HTML file in this folder.
     pub fn html(&self, dir: &std::path::Path, command: &str, arguments: &str) -> String {
         let verdict = self.verdict.as_str();
@@ -121,7 +127,7 @@ impl CampaignPage {
             (run_table(&self.runs))
             h2 { "What was tried" }
             p { "Settings: " code { (arguments) } }
-            @for what in &self.left_out { p { "Not tested: " (with_code(what)) "." } }
+            @for what in self.not_tested() { p { "Not tested: " (with_code(what)) "." } }
             @for remark in self.remarks.iter().flat_map(|remark| remark.lines()) { p { (with_code(remark)) } }
         };
         document(&html! { (verdict) ": " (command) }, &html! {}, STYLE, &body)

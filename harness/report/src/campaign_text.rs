@@ -11,7 +11,7 @@ pub fn campaign_text(page: &CampaignPage, style: Style) -> String {
     let verdict = format!("{word}  {}\n", line(&page.tried));
     // Scripts may read the first line.
     let first = if style.width.is_none() { verdict.as_str() } else { "" };
-    let mut notes = row("not tested", &page.left_out.join("\n"), style);
+    let mut notes = row("not tested", &page.not_tested().join("\n"), style);
     notes += &row("note", &page.remarks.join("\n"), style);
     if let Some(file) = &page.file {
         notes += &unbroken_row("report", file);

@@ -35,6 +35,7 @@ mod page;
 mod pairs;
 mod picture;
 mod release;
+mod remarks;
 mod request;
 mod rows;
 mod rule_html;

@@ -8,7 +8,7 @@ use ordeal_core::internal::rules::RuleOutcome;
 use crate::campaign::CampaignPage;
 use crate::rule_list::{ListedRule, RuleList};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period};
-use crate::{Judged, driver, format, pairs, sentence, text};
+use crate::{Judged, driver, format, pairs, remarks, sentence, text};
 
 /// The most rules and remarks shown, the most lines of the examples of a rule, and the most characters of each text.
 /// GitHub rejects a summary of more than 1 MiB.
@@ -39,7 +39,7 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
         writeln!(out, "{}\n", code(&why))?;
     }
     out.push_str(&rule_markdown(&RuleList::of(judged)));
-    for remark in sentence::remarks(judged).iter().take(ENTRIES) {
+    for remark in remarks::all(judged).iter().take(ENTRIES) {
         writeln!(out, "\n{}", prose(remark))?;
     }
     if let Some(dir) = judged.dir {
@@ -55,7 +55,7 @@ pub fn campaign_markdown(command: &str, page: &CampaignPage) -> String {
     blocks.extend(page.details.lines().map(prose));
     blocks.push(rule_markdown(&page.rules).trim_end().to_owned());
     let undecided = page.sections.iter().map(|section| format!("Undecided: {}", section.title));
-    let left_out = page.left_out.iter().map(|what| format!("Not tested: {what}."));
+    let left_out = page.not_tested().into_iter().map(|what| format!("Not tested: {what}."));
     let remarks = undecided.chain(left_out).chain(page.remarks.iter().cloned());
     blocks.extend(remarks.take(ENTRIES).map(|remark| prose(&remark)));
     blocks.retain(|block| !block.is_empty());

@@ -11,7 +11,7 @@ use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names
 use crate::picture::Scene;
 use crate::{
     Judged, Operations, axis, broken_rules, driver, execution_table, executions, format, outages, plain_json,
-    rule_html, sentence, text,
+    remarks, rule_html, sentence, text,
 };
 
 /// The style that all pages share.
@@ -77,7 +77,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
         @if let Some(meaning) = driver::verdict_meaning(judged.judgement) { p.note { (meaning) } }
         @if let Some(headline) = headline { p.lead { (format::with_code(&headline)) } }
         (broken_rules::section(judged, operations, &Scene::of(judged, &timeline.faults)))
-        @for remark in sentence::remarks(judged) { p { (format::with_code(&remark)) } }
+        @for remark in remarks::all(judged) { p { (format::with_code(&remark)) } }
         @if let Some(outage) = outages::unexcused(judged) { p.unknown { "Outage: " (outage) "." } }
         (facts(judged))
         (axis::axis(judged, &timeline, operations, &executions))

@@ -50,7 +50,7 @@ pub(crate) fn cited<'h>(
 ) -> Vec<Operation<'h>> {
     let indices: BTreeSet<u64> = anomaly.events.iter().copied().collect();
     let at = |index: u64| known.binary_search_by_key(&index, Operation::index).ok();
-    let mut operations: Vec<_> = indices.into_iter().filter_map(|index| Some(known[at(index)?])).collect();
+    let mut operations: Vec<_> = indices.iter().filter_map(|index| Some(known[at(*index)?])).collect();
     for op in operations.iter_mut().filter(|op| op.complete.is_none_or(|end| !indices.contains(&end.index))) {
         let next = anomaly.events.iter().skip_while(|index| **index != op.index()).nth(1);
         if let Some(end) = next.and_then(|index| history.event(*index))

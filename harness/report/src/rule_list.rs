@@ -61,6 +61,13 @@ impl RuleList {
     }
 }
 
+/// Whether one of these rules already says that this was left out.
+pub(crate) fn states<'r>(mut rules: impl Iterator<Item = &'r RuleResult>, left_out: &str) -> bool {
+    rules.any(
+        |rule| matches!(&rule.outcome, RuleOutcome::NotTested { reason } if reason.starts_with(left_out)),
+    )
+}
+
 /// The rules in the order of the list, each with the anomalies of its examples.
 pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResult, Vec<&'j Anomaly>)> {
     let examples = Examples::of(judged);

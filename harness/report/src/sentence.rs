@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::blamed::{blamed, is_proof};
 use crate::during::{Faults, Span, span};
 use crate::pairs::{cited, known};
-use crate::{Judged, driver, format};
+use crate::{driver, format};
 
 /// The fields of an anomaly's details that list the faults: those during its operations, and those between them.
 const DURING: &str = "during";
@@ -81,46 +81,6 @@ pub const UNTRIED: &str = "untried";
 /// What a run has left out on purpose, each as a phrase with the reason. It does not change the verdict.
 pub fn left_out(judgement: &Judgement) -> Vec<String> {
     phrases(judgement, LEFT_OUT)
-}
-
-/// That, and for a valid run also the faults that it lacked.
-pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
-    let judgement = judged.judgement;
-    let mut lacking = Vec::new();
-    if judgement.verdict == Verdict::Valid && judged.plan.is_some() {
-        let faults = format::faults(judged);
-        let groups = phrases(judgement, UNTRIED);
-        if faults.is_empty() {
-            lacking.push("any fault".to_owned());
-        } else if !groups.is_empty() {
-            lacking.push(format!("--faults {}", groups.join(",")));
-        }
-        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
-        lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
-    }
-    lacking.extend(left_out(judgement));
-    lacking
-}
-
-/// What a page says below the list of rules.
-pub(crate) fn remarks(judged: &Judged<'_>) -> Vec<String> {
-    let judgement = judged.judgement;
-    let of_suite =
-        judgement.findings.iter().filter(|it| it.checker == WORKLOAD && it.verdict != Verdict::Unknown);
-    let labelled = [
-        ("Tried", of_suite.map(|finding| finding.summary.clone()).collect()),
-        ("Not tested", not_tested(judged)),
-        ("Not counted", not_counted(judgement)),
-        ("Note", phrases(judgement, NOTES)),
-    ];
-    let mut remarks = Vec::new();
-    if judgement.verdict == Verdict::Valid {
-        remarks.extend(caveats(judgement));
-    }
-    for (label, phrases) in labelled {
-        remarks.extend(phrases.iter().map(|phrase| format!("{label}: {phrase}.")));
-    }
-    remarks
 }
 
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.

@@ -31,12 +31,7 @@ impl KeptRun {
         let VerdictFile { mut judgement, totals, .. } = saved::read_verdict(&run).ok()?;
         let plan = ordeal_planner::read_plan(&run.plan()).ok()?;
         // Those of the harness tell the faults, and the names of the nodes.
-        let mut history = History::default();
-        saved::read_events(&run, |event| {
-            if event.process.client().is_none() {
-                history.events.push(event.clone());
-            }
-        })?;
+        let mut history = saved::harness_events(&run);
         ordeal_judge::add_cited(&run.history(), &OPTIONS, &judgement, &mut history, false);
         note_rules_of_run(&mut judgement, &history, &plan);
         Some(KeptRun { dir: dir.to_owned(), plan, history, totals, judgement })

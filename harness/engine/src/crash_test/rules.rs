@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome, RuleResult};
 use ordeal_report::count;
 use ordeal_report::internal::ListedRule;
 
@@ -13,27 +13,46 @@ use super::status::{Mishap, Status};
 use super::system::HANG;
 use crate::campaign::kept::broken_rule;
 
+// Their anomalies are the symptoms of the user's commands or of the checkers. The findings name the cause of a crash.
+const CHECK_AFTER_CRASH: Rule =
+    Rule { sentence: "After any crash, the check passes", anomalies: &[], cause: "", evidence: "" };
+const CHECK_AFTER_ERROR: Rule = Rule {
+    sentence: "After a failed file call, the check passes",
+    cause: "an error is ignored, or the cleanup after it destroys data",
+    ..CHECK_AFTER_CRASH
+};
+const COMMANDS_END: Rule = Rule {
+    sentence: "No command hangs",
+    anomalies: &[HANG],
+    cause: "a lock is left behind, or an error is retried for ever",
+    evidence: "",
+};
+const SYSTEM_AFTER_CRASH: Rule =
+    Rule { sentence: "After any crash, the system keeps its promises", ..CHECK_AFTER_CRASH };
+const SYSTEM_AFTER_ERROR: Rule =
+    Rule { sentence: "After a failed file call, the system keeps its promises", ..CHECK_AFTER_ERROR };
+const SYSTEM_STARTS: Rule = Rule { sentence: "The system starts and serves again", ..COMMANDS_END };
+
+/// The rules of a crash test of commands, and of a target.
+pub static RULES: &[CheckerRules] = &[
+    CheckerRules::new("--check", &[CHECK_AFTER_CRASH, CHECK_AFTER_ERROR, COMMANDS_END]),
+    CheckerRules::new("--target", &[SYSTEM_AFTER_CRASH, SYSTEM_AFTER_ERROR, SYSTEM_STARTS]),
+];
+
 impl Found {
     fn is_of_commands(&self) -> bool {
         // Format 1 has only the arguments.
         self.loads_again.is_some() || ["--setup ", "--load "].iter().any(|first| self.what.starts_with(first))
     }
 
-    /// The sentence of a rule, and its usual cause where the findings name none.
-    fn rule(&self, mishap: Mishap, is_hang: bool) -> (&'static str, &'static str) {
-        const ERROR_IGNORED: &str = "an error is ignored, or the cleanup after it destroys data";
-        const WAITS: &str = "a lock is left behind, or an error is retried for ever";
+    fn rule(&self, mishap: Mishap, is_hang: bool) -> &'static Rule {
         match (self.is_of_commands(), is_hang, mishap) {
-            (true, true, _) => ("No command hangs", WAITS),
-            (true, false, Mishap::Crash) => ("After any crash, the check passes", ""),
-            (true, false, Mishap::FailedCall) => {
-                ("After a failed file call, the check passes", ERROR_IGNORED)
-            }
-            (false, true, _) => ("The system starts and serves again", WAITS),
-            (false, false, Mishap::Crash) => ("After any crash, the system keeps its promises", ""),
-            (false, false, Mishap::FailedCall) => {
-                ("After a failed file call, the system keeps its promises", ERROR_IGNORED)
-            }
+            (true, true, _) => &COMMANDS_END,
+            (true, false, Mishap::Crash) => &CHECK_AFTER_CRASH,
+            (true, false, Mishap::FailedCall) => &CHECK_AFTER_ERROR,
+            (false, true, _) => &SYSTEM_STARTS,
+            (false, false, Mishap::Crash) => &SYSTEM_AFTER_CRASH,
+            (false, false, Mishap::FailedCall) => &SYSTEM_AFTER_ERROR,
         }
     }
 
@@ -48,7 +67,7 @@ impl Found {
             let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: String::new() };
             return ListedRule { result: RuleResult { outcome, ..rule.result }, examples: Vec::new() };
         }
-        let (rule, cause) = self.rule(mishap, is_hang);
+        let &Rule { sentence: rule, cause, .. } = self.rule(mishap, is_hang);
         let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: cause.to_owned() };
         ListedRule { result: RuleResult { rule: rule.to_owned(), outcome }, examples: Vec::new() }
     }
@@ -73,12 +92,12 @@ impl Found {
             calls.groups.iter().filter(|it| it.status == Status::Failed).map(|it| (it.mishap(), &it.symptom)),
         );
         let mut rules = Vec::new();
-        let mut list = |(rule, _): (&str, &str), doubt: Option<&str>, passed: u64, unit: &str| {
+        let mut list = |rule: &Rule, doubt: Option<&str>, passed: u64, unit: &str| {
             let outcome = match doubt {
                 Some(reason) => RuleOutcome::NotTested { reason: reason.to_owned() },
                 None => RuleOutcome::Held { evidence: format!("in {}", count(passed, unit)) },
             };
-            rules.push(RuleResult { rule: rule.to_owned(), outcome });
+            rules.push(RuleResult { rule: rule.sentence.to_owned(), outcome });
         };
         let is_broken =
             |after: Mishap| failed.iter().any(|(mishap, symptom)| *mishap == after && *symptom != HANG);
@@ -106,7 +125,7 @@ impl Found {
             // Its causes count only the states from which they were traced.
             let outcome =
                 RuleOutcome::Broken { anomalies: Vec::new(), count: self.failed, cause: String::new() };
-            rules.push(RuleResult { rule: self.rule(Mishap::Crash, false).0.to_owned(), outcome });
+            rules.push(RuleResult { rule: self.rule(Mishap::Crash, false).sentence.to_owned(), outcome });
         }
         rules
     }

@@ -21,7 +21,7 @@ use super::effects::OWN_RESPONSE;
 use super::{all_answered, not_asked_for};
 use crate::batch::Batch;
 use crate::real_time::{Step, in_real_time};
-use crate::report::{Report, anomaly_of, answered, ended_ns, parsed, which};
+use crate::report::{Report, anomaly_of, answered, ended_ns, left_out, parsed, which};
 
 const NAME: &str = "partitions";
 
@@ -141,7 +141,12 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     if joined > 0 {
         finding.tested(&FEW_MOVES, joined).with(LEFT_OUT, ["performance as the cluster grows"])
     } else {
-        finding.not_tested(&FEW_MOVES, "no node joined; `--faults join` tests it")
+        left_out(
+            finding,
+            &FEW_MOVES,
+            "moves of partitions (no node joined)",
+            Some("`--faults join` tests them"),
+        )
     }
 }
 

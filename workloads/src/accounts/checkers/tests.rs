@@ -327,7 +327,10 @@ fn the_finding_says_what_was_not_tested() {
     let finding = |line| moves_checker(2).check(&with_final_reads(&[line], Vec::new()));
     assert!(finding(map(910, FIRST, 2, 1).ended("fail")).summary.contains("pattern=false"));
     let results = rule_results(&finding(map(910, FIRST, 2, 1)), Some(&partition_moves::RULES));
-    assert!(json!(results).to_string().contains("no node joined; `--faults join` tests it"), "{results:?}");
+    assert!(
+        json!(results).to_string().contains("(no node joined); `--faults join` tests them"),
+        "{results:?}"
+    );
 }
 
 /// A correct bank: each operation takes effect at one moment between invocation and completion. Some transfers have an

@@ -16,7 +16,7 @@ use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, 
 
 use crate::batch::Batch;
 use crate::inventory::op::with_quantity;
-use crate::report::{Report, anomaly, ended_ns, node};
+use crate::report::{Report, anomaly, ended_ns, left_out, node};
 
 const NAME: &str = "availability";
 /// Shorter times without an accepted update are ignored.
@@ -111,7 +111,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     if checked > 0 {
         finding.tested(&AVAILABLE, accepted)
     } else {
-        finding.not_tested(&AVAILABLE, "no partition lasted a second; `--faults partition` tests it")
+        left_out(finding, &AVAILABLE, "updates during partitions (`--faults partition` tests them)", None)
     }
 }
 

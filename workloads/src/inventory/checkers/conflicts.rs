@@ -15,7 +15,7 @@ use super::updates::{AllUpdates, Update, Updates};
 use crate::batch::Batch;
 use crate::inventory::answers::{Done, Dot, contains};
 use crate::inventory::op::with_quantity;
-use crate::report::{Report, anomaly, answered, node};
+use crate::report::{Report, anomaly, answered, left_out, node};
 
 const NAME: &str = "conflicts";
 
@@ -100,7 +100,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     if due > 0 {
         finding.tested(&REPORTED, due)
     } else {
-        finding.not_tested(&REPORTED, "no stock-takes were concurrent; `--faults partition` causes that")
+        let phrase = "conflicts (no stock-takes were concurrent; `--faults partition` causes that)";
+        left_out(finding, &REPORTED, phrase, None)
     }
 }
 

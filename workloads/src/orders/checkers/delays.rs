@@ -18,7 +18,7 @@ use super::marks::Marks;
 use super::observed::{NO_WINDOW, Observed, with_advice};
 use crate::batch::Batch;
 use crate::http::ended_with_status;
-use crate::report::{Report, anomaly_of, answered, ended_ns, node};
+use crate::report::{Report, anomaly_of, answered, ended_ns, left_out, node};
 
 const NAME: &str = "delays";
 
@@ -63,7 +63,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
         end.is_some_and(|end| ended_with_status(end, 429))
     });
     let full = full.count();
-    let left_out: &[&str] =
+    let unfilled: &[&str] =
         if full == 0 { &["a full buffer (raise `--rate`, or lower its capacity)"] } else { &[] };
     let fullest = observed.statuses.iter().map(|(status, ..)| status.buffered).max().unwrap_or(0);
     let at = |percent: usize| delays_ms.get(delays_ms.len() * percent / 100).copied();
@@ -79,13 +79,13 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize, planned_
         .with("delay_ms", json!({ "p50": at(50), "p99": at(99), "max": delays_ms.last() }))
         .with("buffered_max", fullest)
         .with("refused_as_full", full)
-        .with(LEFT_OUT, left_out)
+        .with(LEFT_OUT, unfilled)
         .tested(&IN_TIME, observed.orders.len())
         .tested(&BOUNDED, observed.statuses.len());
     match unplanned_ms {
         Some(window_ms) => {
-            let reason = format!("the run ended too early; `--promise window-ms={window_ms}` waits for it");
-            finding.not_tested(&DRAINED, &reason)
+            let phrase = format!("draining the buffer (`--promise window-ms={window_ms}` waits for it)");
+            left_out(finding, &DRAINED, &phrase, None)
         }
         None => finding.tested(&DRAINED, drained),
     }

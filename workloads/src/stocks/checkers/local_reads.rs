@@ -6,6 +6,7 @@ use ordeal_core::{Checker, Finding, History};
 use serde_json::Value;
 
 use super::{prices, register_names};
+use crate::report::left_out;
 
 const WRITTEN: Rule = Rule {
     sentence: "A local read shows only what was sent and not refused",
@@ -42,8 +43,7 @@ impl Checker for LocalReads {
         let reads = finding.measurements.get("reads").and_then(Value::as_u64).unwrap_or(0) as usize;
         finding = finding.tested(&WRITTEN, reads);
         let Some(staleness_ms) = self.staleness_ms else {
-            return finding
-                .not_tested(&FRESH, "no bound is promised; state it with `--promise staleness-ms=N`");
+            return left_out(finding, &FRESH, "the age of local reads (no `--promise staleness-ms=N`)", None);
         };
         let promise = format!(" That breaks the promise `staleness-ms={staleness_ms}`.");
         for anomaly in &mut finding.anomalies {

@@ -19,7 +19,7 @@ use ordeal_core::{
     judge_operations,
 };
 
-use crate::report::{Report, anomaly, answered, ended_ns, node};
+use crate::report::{Report, anomaly, answered, ended_ns, left_out, node};
 use crate::stocks::coordinators::Undeclared;
 use crate::stocks::op::two_numbers;
 use crate::stocks::terms::{overdue_ms, takeover_ms};
@@ -143,7 +143,7 @@ impl Takeover {
                 }
             }
         }
-        self.conclude(outages, report)
+        self.conclude(&outages, report)
     }
 }
 
@@ -208,7 +208,7 @@ impl Takeover {
     }
 
     /// What the run has not tested, each with the reason.
-    fn left_out(&self, outages: &Outages) -> Vec<String> {
+    fn untested(&self, outages: &Outages) -> Vec<String> {
         if outages.took_ms.is_empty() {
             let why = match (outages.down_ms_max, self.lease_ms) {
                 _ if self.price_nodes < 2 => "one price node".to_owned(),
@@ -227,37 +227,39 @@ impl Takeover {
     }
 
     /// Records how many takeovers had a time limit, or why none had.
-    fn with_limit(&self, finding: Finding, timed: usize) -> Finding {
-        let reason = match self.lease_ms {
-            _ if timed > 0 => return finding.tested(&IN_TIME, timed),
-            _ if self.price_nodes < 2 => "there is only one price node; use more `--nodes`".to_owned(),
-            None => "no lease is promised; state its length with `--promise lease-ms=N`".to_owned(),
-            Some(lease_ms) => format!(
-                "no takeover was seen while a holder was down for over {} ms without other faults; a longer \
-                 `kill` or `pause` of one price node would test it",
-                overdue_ms(lease_ms)
-            ),
+    fn with_limit(&self, finding: Finding, outages: &Outages) -> Finding {
+        const REMEDY: &str = "a longer `kill` or `pause` of one of several price nodes would test it";
+        let why = match self.lease_ms {
+            _ if outages.timed > 0 => return finding.tested(&IN_TIME, outages.timed),
+            Some(lease_ms) => {
+                format!("no holder was down for {} ms without other faults", overdue_ms(lease_ms))
+            }
+            None => "no `--promise lease-ms=N`".to_owned(),
         };
-        finding.not_tested(&IN_TIME, &reason)
+        let phrase = format!("the time limit of a takeover ({why})");
+        if outages.took_ms.is_empty() || !finding.anomalies.is_empty() {
+            // The whole takeover is left out, or has failed.
+            finding.not_tested(&IN_TIME, &format!("{phrase}; {REMEDY}"))
+        } else {
+            left_out(finding, &IN_TIME, &phrase, Some(REMEDY))
+        }
     }
 
-    fn conclude(&self, outages: Outages, report: Report) -> Finding {
-        let left_out = self.left_out(&outages);
-        let mut took_ms = outages.took_ms;
+    fn conclude(&self, outages: &Outages, report: Report) -> Finding {
+        let untested = self.untested(outages);
+        let mut took_ms = outages.took_ms.clone();
         sort_by(&mut took_ms, f64::total_cmp);
         let checked = match took_ms.len() {
             0 => "not tested: no lease was taken over from a holder that was down".to_owned(),
             n => format!("{} taken over from a holder that was down", count(n, "lease")),
         };
         let mut finding = report.finding(NAME, checked, false).with("takeovers", took_ms.len());
-        finding = self.with_limit(finding, outages.timed);
         if let (Some(median), Some(most)) = (took_ms.get(took_ms.len() / 2), took_ms.last()) {
             finding = finding.with("takeover_ms_p50", *median).with("takeover_ms_max", *most);
         }
-        if left_out.is_empty() || !finding.anomalies.is_empty() {
-            finding
-        } else {
-            finding.with(LEFT_OUT, left_out)
+        if !untested.is_empty() && finding.anomalies.is_empty() {
+            finding = finding.with(LEFT_OUT, untested);
         }
+        self.with_limit(finding, outages)
     }
 }

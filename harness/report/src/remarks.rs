@@ -1,0 +1,48 @@
+//! What stands below the list of rules: the limits of the verdict.
+
+use ordeal_core::Verdict;
+use ordeal_core::internal::suite::{NOTES, WORKLOAD};
+
+use crate::sentence::{UNTRIED, caveats, left_out, not_counted, phrases};
+use crate::{Judged, format, rule_list};
+
+/// What a run has left out, unless a rule says so, and for a valid run also the faults that it lacked.
+pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
+    let judgement = judged.judgement;
+    let mut lacking = Vec::new();
+    if judgement.verdict == Verdict::Valid && judged.plan.is_some() {
+        let faults = format::faults(judged);
+        let groups = phrases(judgement, UNTRIED);
+        if faults.is_empty() {
+            lacking.push("any fault".to_owned());
+        } else if !groups.is_empty() {
+            lacking.push(format!("--faults {}", groups.join(",")));
+        }
+        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
+        lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
+    }
+    let rules = rule_list::results(judgement);
+    lacking.extend(left_out(judgement).into_iter().filter(|phrase| !rule_list::states(rules.iter(), phrase)));
+    lacking
+}
+
+/// What a page says below the list of rules.
+pub(crate) fn all(judged: &Judged<'_>) -> Vec<String> {
+    let judgement = judged.judgement;
+    let of_suite =
+        judgement.findings.iter().filter(|it| it.checker == WORKLOAD && it.verdict != Verdict::Unknown);
+    let labelled = [
+        ("Tried", of_suite.map(|finding| finding.summary.clone()).collect()),
+        ("Not tested", not_tested(judged)),
+        ("Not counted", not_counted(judgement)),
+        ("Note", phrases(judgement, NOTES)),
+    ];
+    let mut remarks = Vec::new();
+    if judgement.verdict == Verdict::Valid {
+        remarks.extend(caveats(judgement));
+    }
+    for (label, phrases) in labelled {
+        remarks.extend(phrases.iter().map(|phrase| format!("{label}: {phrase}.")));
+    }
+    remarks
+}
