@@ -41,7 +41,7 @@ pub(crate) const ABOUT: About = About {
 const ONE_MESSAGE: Rule = Rule {
     sentence: "An offset always holds the same message",
     anomalies: &["inconsistent-offsets"],
-    cause: "two nodes assign offsets, or a new leader lacks the log's end",
+    cause: "a restart or a failover changes the log, or two nodes assign offsets",
     evidence: "polled message(s)",
 };
 const ONE_OFFSET: Rule = Rule {

@@ -33,7 +33,7 @@ const DISORDERED: &str = "poll-disordered";
 const ONE_ENTRY: Rule = Rule {
     sentence: "An offset always holds the same entry",
     anomalies: &[REUSED],
-    cause: "two nodes assign offsets, or a new leader lacks the log's end",
+    cause: "a restart or a failover changes the log, or two nodes assign offsets",
     evidence: "offset(s)",
 };
 const COMPLETE: Rule = Rule {

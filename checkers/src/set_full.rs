@@ -49,7 +49,7 @@ pub(crate) const ABOUT: About =
 const STALE: Rule = Rule {
     sentence: "A read shows every element that was added before it began",
     anomalies: &["stale-element"],
-    cause: "a node answers from a copy that lacks an acknowledged write",
+    cause: "a restart loses a write, or a node answers from an old copy",
     evidence: "read(s)",
 };
 pub(crate) const RULES: CheckerRules =

@@ -40,8 +40,11 @@ fn explains(case: &Case<'_>, failed: &Failed, shown: u32) -> bool {
         Timed { call: source, start: failed.start.min(start), end: Operation::OPEN },
         Timed { call: Source::Recorded(shown), start, end },
     ];
-    let mut is_shown = false;
-    case.variants.with(&pair, &mut |pair| is_shown = shows_effect(pair));
+    // Its effect may only show in the state of that time, as that of a transfer does.
+    let is_legal_after = |&state: &u32| case.variants.is_legal_after(state, source, shown);
+    let mut is_shown =
+        case.violation.failing == Some(shown) && case.violation.states.iter().any(is_legal_after);
+    case.variants.with(&pair, &mut |pair| is_shown |= shows_effect(pair));
     if !is_shown || !is_collection(object) {
         return is_shown;
     }

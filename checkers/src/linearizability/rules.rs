@@ -19,7 +19,7 @@ pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(register)",
     &[Rule {
         sentence: "A read sees the latest write",
-        cause: "a node answers from a copy that lacks the latest write",
+        cause: "a restart loses a write, or a node answers from an old copy",
         ..ONE_ORDER
     }],
 );
@@ -28,7 +28,7 @@ pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(versioned-register)",
     &[Rule {
         sentence: "A read sees the latest write, and versions count the writes",
-        cause: "a node answers from an old copy, or two nodes accept writes",
+        cause: "a restart loses a write, a copy is old, or two nodes accept writes",
         ..ONE_ORDER
     }],
 );
@@ -46,7 +46,7 @@ pub(crate) const KV: CheckerRules = CheckerRules::new(
     "linearizable(kv)",
     &[Rule {
         sentence: "A get sees the effect of every earlier write",
-        cause: "a node answers from a copy that lacks the latest write",
+        cause: "a restart loses a write, or a node answers from an old copy",
         ..ONE_ORDER
     }],
 );
@@ -55,7 +55,7 @@ pub(crate) const GROW_SET: CheckerRules = CheckerRules::new(
     "linearizable(grow-set)",
     &[Rule {
         sentence: "A read shows exactly the elements added so far",
-        cause: "a node answers from a copy that lacks an acknowledged write",
+        cause: "a restart loses a write, or a node answers from an old copy",
         ..ONE_ORDER
     }],
 );
@@ -64,7 +64,7 @@ pub(crate) const SET: CheckerRules = CheckerRules::new(
     "linearizable(set)",
     &[Rule {
         sentence: "Each answer reflects all earlier additions and removals",
-        cause: "a node answers from a copy that lacks an acknowledged write",
+        cause: "a restart loses a write, or a node answers from an old copy",
         ..ONE_ORDER
     }],
 );
@@ -73,7 +73,7 @@ pub(crate) const LIST: CheckerRules = CheckerRules::new(
     "linearizable(list)",
     &[Rule {
         sentence: "A read shows all earlier appends, in one order",
-        cause: "a node answers from an old copy, or two nodes accept appends",
+        cause: "a restart loses an append, a copy is old, or two nodes accept appends",
         ..ONE_ORDER
     }],
 );
@@ -82,7 +82,7 @@ pub(crate) const QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(queue)",
     &[Rule {
         sentence: "Each value leaves the queue once, in the order of arrival",
-        cause: "two nodes serve the queue, or a new leader lacks a write",
+        cause: "a restart or a failover loses a write, or two nodes serve the queue",
         ..ONE_ORDER
     }],
 );
@@ -91,7 +91,7 @@ pub(crate) const UNORDERED_QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(unordered-queue)",
     &[Rule {
         sentence: "A dequeue removes one of the waiting values, if there is any",
-        cause: "two nodes serve the queue, or a new leader lacks a write",
+        cause: "a restart or a failover loses a write, or two nodes serve the queue",
         ..ONE_ORDER
     }],
 );
@@ -100,7 +100,7 @@ pub(crate) const STACK: CheckerRules = CheckerRules::new(
     "linearizable(stack)",
     &[Rule {
         sentence: "A pop removes the newest value that is on the stack",
-        cause: "two nodes serve the stack, or a new leader lacks a write",
+        cause: "a restart or a failover loses a write, or two nodes serve the stack",
         ..ONE_ORDER
     }],
 );
@@ -109,7 +109,7 @@ pub(crate) const PRIORITY_QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(priority-queue)",
     &[Rule {
         sentence: "A poll or a peek finds the greatest waiting value",
-        cause: "two nodes serve the queue, or a new leader lacks a write",
+        cause: "a restart or a failover loses a write, or two nodes serve the queue",
         ..ONE_ORDER
     }],
 );

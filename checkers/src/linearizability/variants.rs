@@ -63,6 +63,8 @@ pub(super) trait Variants {
     fn describe(&self, source: Source<'_>) -> String;
     /// The results that a call may have in a state that the object has [kept](Object::kept).
     fn results(&self, state: u32, at: u32) -> Vec<String>;
+    /// Whether a call is legal after this write, from a state that the object has kept.
+    fn is_legal_after(&self, state: u32, write: Source<'_>, at: u32) -> bool;
     /// Lets all variants begin in a state after these calls, in this order. Returns whether there is one.
     fn begin_after(&self, order: &[u32]) -> bool;
     /// Shows `visit` the object with these calls, which are sorted by start.
@@ -128,6 +130,13 @@ impl<M: Model> Variants for TypedVariants<'_, M> {
         let model = self.object.model;
         let step = |state: M::State, &at: &u32| model.step(&state, self.object.call(at)).into_iter().next();
         order.iter().try_fold(model.init(), step).is_some_and(|state| self.first.set(state).is_ok())
+    }
+
+    fn is_legal_after(&self, state: u32, write: Source<'_>, at: u32) -> bool {
+        let model = self.object.model;
+        let Some(write) = self.call(write) else { return false };
+        let mut written = model.step(&self.object.kept_state(state), &write).into_iter();
+        written.any(|state| model.step(&state, self.object.call(at)).into_iter().next().is_some())
     }
 
     fn results(&self, state: u32, at: u32) -> Vec<String> {

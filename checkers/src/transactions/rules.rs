@@ -26,7 +26,7 @@ pub(super) const COMMITTED: Rule = Rule {
 pub(super) const WRITE_ORDER: Rule = Rule {
     sentence: "Writes take effect in one order",
     anomalies: &["incompatible-order", "G0", "out-of-order-appends", "lost-append"],
-    cause: "two nodes accept writes, or a new leader lacks a committed one",
+    cause: "a restart or a failover loses a write, or two nodes accept writes",
     evidence: "read(s)",
 };
 const ACYCLIC: Rule = Rule {

@@ -212,6 +212,12 @@ fn the_story_that_makes_a_history_legal_is_told() {
 }
 
 #[test]
+fn a_failed_write_that_explains_an_answer_is_cited_beside_other_violations() {
+    let anomaly = explained("counter", "add 1; failed add 20; read 21; read 1000");
+    assert!(anomaly.events.contains(&2) && anomaly.sentence().contains("failed `add 20`"), "{anomaly:?}");
+}
+
+#[test]
 fn a_story_that_explains_only_the_beginning_is_not_told() {
     let anomaly = explained("counter", "add 1; add 6; read 8; read 1000");
     assert_eq!(anomaly.blamed(), Some(4));

@@ -160,7 +160,7 @@ mod tests {
             ..Judged::of_file(&history, &judgement)
         };
         let short = brief(&judged, Length::Short, Style::default());
-        let long = crate::text(&judged, Style::default());
+        let long = text(&judged, Style::default());
         assert_eq!((short.lines().next(), short.lines().last()), (long.lines().next(), long.lines().last()));
         brief(&judged, Length::Short, Style { colours: false, width: Some(100) })
     }

@@ -33,7 +33,7 @@ pub struct Example {
     pub more_requests: usize,
     /// What is wrong, unless a request has a mark that says so.
     pub explanation: Vec<String>,
-    /// The faults of that time: "during kill n1", "before any fault".
+    /// The faults of that time: "during kill n1", "no fault was needed".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults: Option<String>,
     /// What the user can type next, each with its purpose.
@@ -137,7 +137,7 @@ impl<'j> Examples<'j> {
             return sentence::faults(anomaly);
         }
         match self.disturbance(anomaly) {
-            Disturbance::None => Some("it took no fault".to_owned()),
+            Disturbance::None => Some("no fault was needed".to_owned()),
             Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
             Disturbance::Meanwhile => sentence::few_faults(anomaly),
         }
@@ -146,13 +146,19 @@ impl<'j> Examples<'j> {
     fn request(&self, anomaly: &Anomaly, op: &Operation<'_>) -> CitedRequest {
         let names = format::names(self.judged.history);
         let is_blamed = blamed(anomaly) == Some(op.index());
+        let end = op.complete.unwrap_or(op.invoke);
+        let mut place = match end.node.as_deref().or(op.node()) {
+            Some(node) => names.get(node).to_owned(),
+            None => format!("client {}", op.process()),
+        };
+        let own_end = |known: &Operation<'_>| known.complete.map(|end| end.index);
+        if self.known.iter().any(|known| known.index() == op.index() && own_end(known) != own_end(op)) {
+            place += ", retried";
+        }
         CitedRequest {
             event: op.index(),
             span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
-            place: match op.node() {
-                Some(node) => names.get(node).to_owned(),
-                None => format!("client {}", op.process()),
-            },
+            place,
             exchange: noted_exchange(anomaly, op).unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
             wrong: is_blamed.then(|| names.in_message(anomaly.mark().unwrap_or_default())),
         }
@@ -163,6 +169,11 @@ impl<'j> Examples<'j> {
 fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
     let mut operations = pairs::cited(known, anomaly, history);
     operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
+    // Of many values with the same flaw, each has its operations, which end with the one to blame.
+    if anomaly.details["total"].as_u64().is_some_and(|total| total > 1) && blamed(anomaly).is_some() {
+        let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
+        operations.retain(|op| place(Some(op.index())) <= place(blamed(anomaly)));
+    }
     operations
 }
 
@@ -173,11 +184,6 @@ fn shown<'h>(operations: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'
         Some(place) if blamed(anomaly) != Some(op.index()) => 1 + place as u64,
         _ => 0,
     });
-    // Of many values with the same flaw, each has its operations, which end with the one to blame.
-    if anomaly.details["total"].as_u64().is_some_and(|total| total > 1) {
-        let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
-        shown.retain(|op| blamed(anomaly).is_none() || place(Some(op.index())) <= place(blamed(anomaly)));
-    }
     shown.truncate(REQUESTS_MAX);
     sort_by_number(&mut shown, |op| op.call);
     shown

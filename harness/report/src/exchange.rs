@@ -13,8 +13,6 @@ use crate::request::Request;
 const ITEMS_MAX: usize = 4;
 /// An object with more fields than this is a map, and is treated like a list.
 const RECORD_FIELDS_MAX: usize = 12;
-/// An inner object with more fields than this stays whole.
-const LIFTED_MAX: usize = 6;
 /// The most characters of a field, and those that it keeps even in a narrow line.
 const FIELD_CHARS_MAX: usize = 160;
 const FIELD_CHARS_MIN: usize = 28;
@@ -34,7 +32,7 @@ pub struct Focus<'a> {
 /// A request and its result, without what is only repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exchange {
-    /// Method and URL, or function and key.
+    /// Method and URL, or key and function.
     request: String,
     input: Gist,
     result: Gist,
@@ -52,7 +50,7 @@ impl Exchange {
     pub fn of(op: &Operation<'_>, request: Option<&Request>, focus: Focus<'_>) -> Self {
         let (line, input, output) = match (request, op.key()) {
             (Some(request), _) => (request.line.clone(), &request.body, Some(&request.response)),
-            (None, Some(key)) => (format!("{} {key}", op.f()), op.input(), op.output()),
+            (None, Some(key)) => (format!("key {key}: {}", op.f()), op.input(), op.output()),
             (None, None) => (op.f().to_owned(), op.input(), op.output()),
         };
         let node = op.node().unwrap_or_default();
@@ -101,6 +99,12 @@ impl Exchange {
         }
     }
 
+    /// Whether a line of this width has the whole result, or as much of it as one with `more` room.
+    pub(crate) fn keeps_result(&self, room: usize, more: usize) -> bool {
+        let result = |room| self.text(room).rsplit_once(" → ").map(|(_, result)| result.to_owned());
+        result(room) == result(more)
+    }
+
     fn joined(&self, input: &str, result: &str) -> String {
         let space = if input.is_empty() { "" } else { " " };
         format!("{}{space}{input} → {result}", self.request)
@@ -115,8 +119,8 @@ impl Gist {
     fn of(value: &Value, focus: Focus<'_>) -> Gist {
         match value {
             Value::Null => Gist::default(),
-            Value::Object(fields) if fields.len() <= RECORD_FIELDS_MAX => {
-                let fields = ranked(fields, focus).into_iter().map(|field| cut(&field, FIELD_CHARS_MAX));
+            _ if has_fields(value, focus) => {
+                let fields = ranked(value, focus).into_iter().map(|field| cut(&field, FIELD_CHARS_MAX));
                 Gist { fields: fields.collect(), is_object: true }
             }
             other => Gist::text(&written(other, focus)),
@@ -162,33 +166,56 @@ fn reason(error: &str) -> String {
     }
 }
 
-/// The fields of a record. Those of small inner records are among them, so that each can be left out by itself.
-fn lifted(record: &Map<String, Value>) -> Vec<(&String, &Value)> {
-    let mut fields: Vec<(&String, &Value)> = Vec::new();
-    for (name, value) in record {
-        let is_free =
-            |name: &String| !record.contains_key(name) && fields.iter().all(|(other, _)| *other != name);
-        // The names in a map are data, such as nodes or accounts, and mean nothing alone.
-        let is_field = |name: &String| !name.contains(|c: char| c.is_ascii_digit());
-        match value {
-            Value::Object(inner)
-                if (1..=LIFTED_MAX).contains(&inner.len())
-                    && inner.keys().all(|it| is_free(it) && is_field(it)) =>
-            {
-                fields.extend(inner);
-            }
-            _ => fields.push((name, value)),
-        }
-    }
-    fields
+/// A simple value inside a record, with the way to it: `copies[t7].details.price`.
+struct Field<'v> {
+    path: String,
+    value: &'v Value,
+    /// The place among the ids of the focus of the first one that it belongs to.
+    id: Option<usize>,
 }
 
-/// How much a field tells the reader, in descending order.
+/// Adds the fields of a value. Of a list or a map, these are the fields of the element that the focus names.
+fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) {
+    let place = |is_named: &dyn Fn(&str) -> bool| focus.ids.iter().position(|id| is_named(id));
+    let first = |own: Option<usize>| field.id.into_iter().chain(own).min();
+    match field.value {
+        Value::Object(record) if (1..=RECORD_FIELDS_MAX).contains(&record.len()) => {
+            let is_inner = !field.path.is_empty();
+            let of_record = place(&|id| is_inner && record.values().any(|value| value == id));
+            for (name, value) in record {
+                // The path of an element already has its id.
+                if value.as_str().is_some_and(|id| field.path.ends_with(&format!("[{id}]")))
+                    && record.len() > 1
+                {
+                    continue;
+                }
+                let path = if is_inner { format!("{}.{name}", field.path) } else { name.clone() };
+                let own = place(&|id| id == name || value == id).into_iter().chain(of_record).min();
+                flatten(Field { path, value, id: first(own) }, focus, fields);
+            }
+        }
+        container => match element(container, focus) {
+            Some((at, value)) if value.is_object() || container.is_object() => {
+                let path = format!("{}[{}]", field.path, focus.ids[at]);
+                flatten(Field { path, value, id: first(Some(at)) }, focus, fields);
+            }
+            found => fields.push(Field { id: first(found.map(|(at, _)| at)), ..field }),
+        },
+    }
+}
+
+/// The element of a list or a map that the focus names, with the place of its id.
+fn element<'v>(container: &'v Value, focus: Focus<'_>) -> Option<(usize, &'v Value)> {
+    focus.ids.iter().enumerate().find_map(|(at, id)| match container {
+        Value::Array(items) => Some((at, items.iter().find(|item| mentions(item, id))?)),
+        Value::Object(map) => Some((at, map.get(*id)?)),
+        _ => None,
+    })
+}
+
+/// How much a value tells by itself, in descending order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Relevance {
-    NameInFocus,
-    WordInFocus,
-    HasId,
     /// It is where an id would be.
     LongList,
     /// Such as a status.
@@ -198,12 +225,9 @@ enum Relevance {
     Null,
 }
 
-fn relevance(name: &str, value: &Value, focus: Focus<'_>) -> Relevance {
+fn relevance(value: &Value, focus: Focus<'_>) -> Relevance {
     match value {
-        _ if shows(focus.text, name) => Relevance::NameInFocus,
-        Value::String(word) if !word.is_empty() && shows(focus.text, word) => Relevance::WordInFocus,
-        _ if focus.ids.iter().any(|id| mentions(value, id)) => Relevance::HasId,
-        Value::Array(items) if items.len() > ITEMS_MAX => Relevance::LongList,
+        Value::Array(items) if !is_shown_whole(items) => Relevance::LongList,
         Value::String(word) if !word.contains(|c: char| c.is_ascii_digit()) => Relevance::Word,
         Value::Number(number) if shows(focus.text, &number.to_string()) => Relevance::NumberInFocus,
         Value::Null => Relevance::Null,
@@ -211,12 +235,17 @@ fn relevance(name: &str, value: &Value, focus: Focus<'_>) -> Relevance {
     }
 }
 
-/// The fields as text, the most relevant one first, and then the short ones.
-fn ranked(record: &Map<String, Value>, focus: Focus<'_>) -> Vec<String> {
+/// The fields as text: those that the focus names, those of its ids, and then the relevant and the short ones.
+fn ranked(value: &Value, focus: Focus<'_>) -> Vec<String> {
+    let mut fields = Vec::new();
+    flatten(Field { path: String::new(), value, id: None }, focus, &mut fields);
     let mut ranked = Vec::new();
-    for (name, value) in lifted(record) {
-        let text = format!("{name}: {}", written(value, focus));
-        ranked.push((relevance(name, value, focus), text.len(), text));
+    for Field { path, value, id } in fields {
+        let name = path.rsplit('.').next().unwrap_or_default();
+        let word = value.as_str().filter(|word| !word.is_empty() && !focus.ids.contains(word));
+        let is_named = shows(focus.text, name) || word.is_some_and(|word| shows(focus.text, word));
+        let text = format!("{path}: {}", written(value, focus));
+        ranked.push((!is_named, id.unwrap_or(usize::MAX), relevance(value, focus), text.len(), text));
     }
     ranked.sort_unstable();
     ranked.into_iter().map(|(.., text)| text).collect()
@@ -227,21 +256,20 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
         Value::Array(items) if is_shown_whole(items) => {
             format!("[{}]", Vec::from_iter(items.iter().map(|item| written(item, focus))).join(", "))
         }
-        Value::Array(items) => {
-            match focus.ids.iter().find_map(|id| items.iter().find(|item| mentions(item, id))) {
-                Some(item) => format!("[{} and {} more]", written(item, focus), items.len() - 1),
-                None => format!("[{} items]", items.len()),
-            }
-        }
-        Value::Object(fields) if fields.len() <= RECORD_FIELDS_MAX => {
-            format!("{{{}}}", ranked(fields, focus).join(", "))
-        }
-        Value::Object(fields) => match focus.ids.iter().find_map(|id| fields.get_key_value(*id)) {
-            Some((id, item)) => format!("{{{id}: {} and {} more}}", written(item, focus), fields.len() - 1),
-            None => format!("{{{} items}}", fields.len()),
+        Value::Array(items) => match element(value, focus) {
+            Some((_, item)) => format!("[{} among {} items]", written(item, focus), items.len()),
+            None => format!("[{} items]", items.len()),
         },
+        _ if has_fields(value, focus) => format!("{{{}}}", ranked(value, focus).join(", ")),
+        Value::Object(map) if !map.is_empty() => format!("{{{} items}}", map.len()),
         other => other.to_string(),
     }
+}
+
+/// Whether it is a record, or a map with an element that the focus names.
+fn has_fields(value: &Value, focus: Focus<'_>) -> bool {
+    let is_record = |fields: &Map<String, Value>| (1..=RECORD_FIELDS_MAX).contains(&fields.len());
+    value.as_object().is_some_and(|fields| is_record(fields) || element(value, focus).is_some())
 }
 
 /// A few simple values, one record, or the steps of a transaction, which are all needed.
@@ -279,7 +307,12 @@ mod tests {
     fn the_field_that_a_mark_names_comes_first() {
         let response = json!({ "shard": 1, "state": { "version": 3, "owner": null } });
         let focus = Focus { ids: &[], text: "version 3, not 1" };
-        assert_eq!(text(Value::Null, response, focus, 36), "POST /trades/t1 → {version: 3, …}");
+        assert_eq!(text(Value::Null, response, focus, 42), "POST /trades/t1 → {state.version: 3, …}");
+        let receipt = json!({ "from": { "id": "a1", "version": 9 }, "to": { "id": "a2", "version": 3 } });
+        let focus = Focus { ids: &["a2"], text: "version 3 of a2 again" };
+        assert_eq!(text(Value::Null, receipt, focus, 40), "POST /trades/t1 → {to.version: 3, …}");
+        let balances = json!({ "balances": { "a1": { "balance": 5 }, "a2": { "balance": 7 } } });
+        assert_eq!(text(Value::Null, balances, focus, 48), "POST /trades/t1 → {balances.a2.balance: 7, …}");
     }
 
     #[test]
@@ -290,10 +323,9 @@ mod tests {
 
     #[test]
     fn a_long_list_never_shows_an_unrelated_element() {
-        let response =
-            json!({ "copies": Vec::from_iter((0..100).map(|n| json!({ "id": format!("t{n}") }))) });
+        let response = json!({ "copies": Vec::from_iter((0..100).map(|n| json!({ "id": format!("t{n}"), "price": n }))) });
         let shown = |id| text(Value::Null, response.clone(), Focus { ids: &[id], text: "" }, 100);
-        assert_eq!(shown("t7"), r#"POST /trades/t1 → {copies: [{id: "t7"} and 99 more]}"#);
+        assert_eq!(shown("t7"), "POST /trades/t1 → {copies[t7].price: 7}");
         assert_eq!(shown("t109"), "POST /trades/t1 → {copies: [100 items]}");
     }
 }

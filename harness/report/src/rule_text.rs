@@ -197,13 +197,22 @@ impl Lines {
         let indent = DETAIL_INDENT + columns(start);
         let room = self.style.room(indent);
         let mark = line(&mark(request));
-        let beside = line(&request.exchange.text(room.saturating_sub(columns(&mark) + 2)));
-        if !beside.ends_with('…') && columns(&beside) + columns(&mark) + 2 <= room {
+        let narrower = room.saturating_sub(columns(&mark) + 2);
+        let beside = line(&request.exchange.text(narrower));
+        if !beside.ends_with('…')
+            && columns(&beside) <= narrower
+            && request.exchange.keeps_result(narrower, room)
+        {
             let painted = if mark.is_empty() { mark } else { self.style.paint(Verdict::Invalid, &mark) };
             return self.push(DETAIL_INDENT, &format!("{start}{beside}  {painted}"));
         }
         let mut before = start.to_owned();
-        for part in self.style.lines(&line(&request.exchange.text(room)), indent) {
+        let mut text = request.exchange.text(room);
+        if text.ends_with('…') {
+            // A second line is better than half a value.
+            text = request.exchange.text(room * 3 / 2);
+        }
+        for part in self.style.lines(&line(&text), indent) {
             self.push(DETAIL_INDENT, &format!("{before}{part}"));
             before = " ".repeat(columns(start));
         }
@@ -293,7 +302,7 @@ mod tests {
         let expected = "  ✗ A read is fresh                                          wrong × 2
       0.001–0.002 s  n1  write 100 → 101
       0.003–0.004 s  n1  read 102 → 103  ← not 100
-      It took no fault. Usual cause: a cache.
+      No fault was needed. Usual cause: a cache.
 
     1 other rule held.
 ";

@@ -150,8 +150,8 @@ impl<'a> Transcript<'a> {
         if is_only_listed {
             ids.extend(self.key);
         }
-        // Unless the mark names other fields, a status tells most.
-        let telling = format!("{} status", mark.unwrap_or_default());
+        // Beside the fields that the mark names, these tell most: the state of an object, and which requests are retries.
+        let telling = format!("{} status request_id", mark.unwrap_or_default());
         let focus = Focus { ids: &ids, text: &telling };
         let read = narrow::read(op, request.as_ref());
         Row {

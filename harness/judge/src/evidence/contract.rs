@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use ordeal_core::internal::rules::Marked;
 use ordeal_core::{Anomaly, Event, EventKind, History, Judgement, Operation};
 use ordeal_report::internal::{Terms, Wording, abridged};
 use serde_json::Value;
@@ -88,6 +89,7 @@ fn cited<'h>(anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
 
 /// The state of a register is the input of a write. If that is a tuple, it gets the fields of its request.
 fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
+    let mut mark = anomaly.mark().map(str::to_owned);
     let Anomaly { key, message, details, .. } = anomaly;
     let restated = |state: &Value| {
         let state = state.as_str().filter(|state| state.starts_with('['))?;
@@ -101,6 +103,7 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
     let mut restate = |state: &mut Value| {
         if let Some((old, new)) = restated(state) {
             *message = message.replace(&old, &new);
+            mark = mark.take().map(|mark| mark.replace(&old, &new));
             *state = new.into();
         }
     };
@@ -108,4 +111,7 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
         items(details, pointer).iter_mut().for_each(&mut restate);
     }
     items(details, ORDER).iter_mut().filter_map(|op| op.get_mut("state")).for_each(restate);
+    if let Some(mark) = mark {
+        *anomaly = anomaly.clone().marking(mark);
+    }
 }

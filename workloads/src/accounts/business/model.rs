@@ -12,7 +12,7 @@ use crate::projected::{Part, Projected};
 const BALANCE: Rule = Rule {
     sentence: "A balance reflects every earlier transfer, once",
     anomalies: &["nonlinearizable"],
-    cause: "a balance is changed without a lock, or a transfer is lost or repeated",
+    cause: "a transfer races, is lost or repeated, or takes effect although refused",
     evidence: "operation(s)",
 };
 

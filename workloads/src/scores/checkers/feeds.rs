@@ -18,7 +18,7 @@ const NAME: &str = "feeds";
 const DURABLE: Rule = Rule {
     sentence: "An acknowledged goal stays in the stream",
     anomalies: &["lost-goal"],
-    cause: "the goal is acknowledged before the database has it on disk",
+    cause: "paging skips an event, or a goal is acknowledged before it is on disk",
     evidence: "acknowledged goal(s)",
 };
 const ONE_EVENT: Rule = Rule {

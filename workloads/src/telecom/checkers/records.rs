@@ -17,13 +17,13 @@ const NAME: &str = "records";
 pub(super) const DURABLE: Rule = Rule {
     sentence: "A customer keeps all acknowledged calls, in one order",
     anomalies: &["lost-call"],
-    cause: "a call is acknowledged before it is on disk, or is left behind in a move",
+    cause: "a restart or a move loses a call, or a retry changes the order",
     evidence: "read(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "A call is recorded once, also if it is retried",
     anomalies: &["call-recorded-twice", "retry-done-again"],
-    cause: "request ids are not stored with the calls, or do not move with them",
+    cause: "a retry gets a new id, or ids are not stored and moved with the calls",
     evidence: "acknowledged call(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
@@ -35,7 +35,7 @@ const ONLY_ACCEPTED: Rule = Rule {
 const TOTALS: Rule = Rule {
     sentence: "Balance, plan and version follow from the calls",
     anomalies: &["wrong-record"],
-    cause: "the totals are not changed in one step with the list of calls",
+    cause: "a call is billed twice, or the totals change apart from the list of calls",
     evidence: "read(s)",
 };
 

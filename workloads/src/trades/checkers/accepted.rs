@@ -6,7 +6,7 @@ use ordeal_core::internal::rules::{Evidence, Rule};
 pub(super) const COMPLETED: Rule = Rule {
     sentence: "A request that was answered with 202 is completed in the end",
     anomalies: &["accepted-then-forgotten"],
-    cause: "a pending request is not stored, or not resumed after a restart or timeout",
+    cause: "the work on pending requests has stopped, or is not resumed after a restart",
     evidence: "accepted request(s)",
 };
 
