@@ -29,6 +29,13 @@ const AVAILABLE: Rule = Rule {
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(AVAILABILITY.name, &[AVAILABLE]);
+/// The measurement with the share of operations that succeeded.
+const OK_FRACTION: &str = "ok_fraction";
+
+/// Whether this checker has made the finding. `inventory` has another one of the same name.
+pub(crate) fn is_own(finding: &Finding) -> bool {
+    finding.checker == AVAILABILITY.name && finding.measurements.contains_key(OK_FRACTION)
+}
 
 /// The effects under which a node need not answer.
 const DISABLING: [Effect; 7] = [
@@ -144,7 +151,7 @@ impl Intake for Outcomes {
         let required = (self.promised * 1e8).round() / 1e6;
         let counts = format!("{succeeded} of {all} operations succeeded, and {required} % must");
         let mut finding = Finding::new(AVAILABILITY.name, Verdict::Valid, &counts)
-            .with("ok_fraction", share)
+            .with(OK_FRACTION, share)
             .tested(&AVAILABLE, all);
         if excused > 0 {
             finding.summary += &format!("; {excused} more failed at nodes that a fault kept from answering");

@@ -42,7 +42,11 @@ pub static RULES: &[CheckerRules] = &[
 /// The rules of the findings with this name; `None` for a check of the user.
 pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {
     let of_workload = ordeal_workloads::internal::rules_of(workload, has_pattern, checker);
-    CheckerRules::find(RULES, checker).or(of_workload)
+    // A use case may have a checker of its own with the name of one of these.
+    let is_of_use_case = workload.and_then(find_pattern).is_some_and(|pattern| {
+        has_pattern && CheckerRules::find(pattern.use_case.rules(), checker).is_some()
+    });
+    if is_of_use_case { of_workload } else { CheckerRules::find(RULES, checker).or(of_workload) }
 }
 
 /// Adds the results of its rules to each finding of a run. `history` has the cited events.
@@ -52,6 +56,8 @@ pub fn note_rules_of_run(judgement: &mut Judgement, history: &History, plan: &Pl
     for finding in &mut judgement.findings {
         if is_users(&finding.checker) {
             note(finding, None);
+        } else if availability::is_own(finding) {
+            note(finding, Some(&availability::RULES));
         } else {
             note(finding, rules_of(Some(&plan.workload), has_pattern(plan), &finding.checker));
         }

@@ -45,6 +45,33 @@ info:
     Only the load of the core has concurrent transfers that a balance covers singly, but not together.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - An acknowledged transfer is never lost: `lost-transfer`
+    - A transfer changes both accounts or neither: `half-transfer`
+    - A retried transfer has one effect and one receipt: `repeated-transfer`
+    - A version of an account has one balance and one transfer: `two-balances`, `version-made-twice`
+    - Only a successful transfer changes an account, by its amount: `unexplained-balance`, `version-skipped`
+    - An open account never disappears: `missing-account`
+    - A response is about what was asked for: `other-account`, `other-receipt`
+    - Every snapshot has the same total: `wrong-total`
+    - No account is overdrawn: `negative-value`
+    - A snapshot has a balance for each account, and no others: `missing-account`, `no-number`, `unexpected-account`
+    - All transfers and reads fit into one order: `not-serializable`
+    - The map has each partition once, with a member as owner: `partition-missing`, `unknown-owner`
+    - A node stays a member until it leaves: `member-lost`
+    - An account stays in its partition: `partition-changed`
+    - A partition has one owner in an epoch: `two-owners`
+    - The epoch of a partition never goes back: `epoch-went-back`
+    - No more partitions move than balance needs: `moved-needlessly`
+    - In the end, the partitions are spread evenly: `unbalanced`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
+    The business core has those that need nothing of the pattern, and these:
+
+    - A balance reflects every earlier transfer, once: `nonlinearizable`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

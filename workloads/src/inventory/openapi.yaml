@@ -46,6 +46,32 @@ info:
     then be ignored, except that a sibling repeats it.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - Every acknowledged update reaches every warehouse: `lost-update`
+    - A retried update is applied once: `applied-twice`
+    - A warehouse gives each update its own number: `number-used-twice`
+    - The level follows from the updates in the vector: `wrong-level`
+    - Equal vectors mean equal levels and siblings: `one-vector-two-states`
+    - A SKU has the `rule` that its name prescribes: `wrong-rule`
+    - A vector only counts updates that may have succeeded: `unasked-update`
+    - A sibling is a stock-take as it was accepted: `invented-sibling`
+    - A stock-take stays a sibling until another has seen it: `sibling-missing`
+    - A stock-take replaces those that it has seen: `sibling-outlived`
+    - Concurrent stock-takes are reported as a conflict: `conflict-missed`
+    - Only concurrent stock-takes are reported as a conflict: `false-conflict`, `invented-conflict`
+    - A warehouse never forgets an update that it has seen: `monotonic-reads`, `monotonic-writes`, `read-your-writes`,
+      `vector-went-back`, `writes-follow-reads`
+    - In the end, all warehouses agree: `divergence`
+    - A warehouse accepts updates during a partition: `stopped-accepting`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
+    The business core has those that need nothing of the pattern, and these:
+
+    - In the end, the level is the sum of the movements: `wrong-total`
+    - A warehouse knows its own updates: `nonlinearizable`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

@@ -40,6 +40,31 @@ info:
     is linearizable and follows the rules above, and a retry has no further effect and returns the same `state`.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - All nodes have the same transition at each index: `log-fork`
+    - An acknowledged request is never lost from the log: `lost-transition`
+    - A request is in the log only once: `applied-twice`
+    - The log has only what was sent and not refused: `invented-transition`
+    - The log has a request as its response described it: `contradicted-answer`
+    - A transition follows from the last state and the thresholds: `wrong-transition`
+    - A page of the log has increasing indices within its range: `log-disorder`
+    - A node's log never shrinks, even across restarts: `log-shrunk`
+    - A strong read of the log sees every earlier transition: `stale-log`
+    - All nodes end with the same log: `unequal-end`
+    - All responses agree on the state after a transition: `conflicting-action`
+    - A retry returns the transition of the first attempt: `retry-answered-differently`
+    - A response about a machine is never older than an earlier one: `stale-answer`
+    - A machine stays shut down until a reset that is not refused: `shutdown-forgotten`
+    - The stream has every change of state, without gaps: `event-gap`
+    - A consumer gets each event only once: `event-repeated`
+    - Events are in the order of the log: `event-disorder`
+    - A number means the same event at every node and time: `event-fork`
+    - Every event is a change of state in the log: `event-invented`
+    - A machine's state follows from all earlier readings and resets: `nonlinearizable`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

@@ -43,6 +43,17 @@ info:
     may then ignore `request_id`.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - A read sees every entry that was acknowledged or read before: `nonlinearizable`
+    - A read sees the latest summary: `nonlinearizable`
+    - An acknowledged entry is never lost: `lost-element`
+    - A record has only entries that were sent and not refused: `resurrected-element`, `unexpected-element`
+    - An entry is in its record only once: `duplicate-element`
+    - In the end, a read gets the same answer at every clinic: `divergence`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

@@ -37,6 +37,18 @@ info:
     match has no goal.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - An acknowledged goal stays in the stream: `lost-goal`
+    - A goal becomes one event, also if it is retried: `repeated-goal`
+    - An event keeps its place and its score: `event-changed`, `misplaced-goal`, `score-not-in-stream`
+    - The stream only has goals that were sent and not refused: `refused-goal`, `unknown-goal`
+    - Events are numbered without gaps: `event-gap`
+    - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
+    - In the end, all nodes show the same scores and events: `divergence`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

@@ -51,6 +51,22 @@ info:
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
     <!-- rules: begin -->
+    **Rules.** A verdict lists these rules, and names the anomalies that break them:
+
+    - A customer keeps all acknowledged calls, in one order: `lost-call`, `nonlinearizable`
+    - A call is recorded once, also if it is retried: `call-recorded-twice`, `retry-done-again`
+    - A customer only has calls that were sent and not refused: `unasked-call`
+    - Balance, plan and version follow from the calls: `wrong-record`
+    - A shard has one owner in an epoch: `two-owners`
+    - A customer is never served at an older epoch: `old-epoch-served`
+    - The routing table has each customer in exactly one shard: `customers-with-two-owners`, `customers-without-owner`
+    - The routing table never goes back to an older epoch: `routing-went-back`
+    - In the end, the load is balanced: `uneven-load`
+    - In the end, every customer is served: `customer-unreachable`
+    - In the end, the nodes' shards match the routing table: `leftover-copy`, `orphan-shard`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
     <!-- rules: end -->
 servers:
   - url: http://{node}:8080

@@ -90,11 +90,11 @@ fn the_page_of_checks_has_every_rule() {
         ("runs", ordeal_judge::internal::RULES),
         ("crash tests", ordeal_engine::crash_test::RULES),
     ] {
-        let mut text = String::from("| checker | rule | anomalies | usual cause |\n|---|---|---|---|\n");
-        for entry in table {
-            text.extend(
-                rows(entry.all()).iter().map(|row| table_row(&format!("| `{}` ", entry.checker), row)),
-            );
+        let mut text = String::from("| checkers | rule | anomalies | usual cause |\n|---|---|---|---|\n");
+        for row in rows(table.iter().flat_map(CheckerRules::all)) {
+            let checkers = table.iter().filter(|entry| entry.all().any(|rule| rule.sentence == row.sentence));
+            let checkers = Vec::from_iter(checkers.map(|entry| format!("`{}`", entry.checker)));
+            text += &table_row(&format!("| {} ", checkers.join(", ")), &row);
         }
         assert_generated(&page, name, &text);
     }
