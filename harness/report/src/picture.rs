@@ -213,7 +213,8 @@ fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
 
 /// The text above an operation. `lacks`: the values that it should have read.
 fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
-    let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.text(EventKind::Invoke));
+    let sent = Wording::of(anomaly, op.invoke)
+        .map(|sent| format!("{} {}", sent.request, sent.body).trim_end().to_owned());
     if let Some(lacks) = lacks {
         return format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()));
     }

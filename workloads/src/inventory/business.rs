@@ -34,7 +34,7 @@ use crate::typed_op::{client_with, perform};
 const OWN_UPDATES: Rule = Rule {
     sentence: "A warehouse knows its own updates",
     anomalies: &["nonlinearizable"],
-    cause: "an update is acknowledged before it is stored, or a merge overwrites it",
+    cause: "an update is lost, applied twice, or applied although it was refused",
     evidence: "operation(s)",
 };
 

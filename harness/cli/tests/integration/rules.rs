@@ -134,12 +134,11 @@ fn every_rule_of_a_workload_has_an_example() {
 
 #[test]
 fn the_rules_of_a_use_case_are_not_hidden_by_a_general_checker_of_the_same_name() {
-    for pattern in ordeal_workloads::internal::PATTERNS {
+    for pattern in PATTERNS {
         for (has_pattern, table) in [(true, pattern.use_case.rules()), (false, pattern.use_case.core_rules())]
         {
             for own in table {
-                let found =
-                    ordeal_judge::internal::rules_of(Some(pattern.workload), has_pattern, own.checker);
+                let found = rules_of(Some(pattern.workload), has_pattern, own.checker);
                 let sentences = |of: &CheckerRules| Vec::from_iter(of.all().map(|rule| rule.sentence));
                 assert_eq!(found.map(sentences), Some(sentences(own)), "{}", own.checker);
             }

@@ -25,7 +25,7 @@ pub(in crate::claims) const PREMIUMS: Batch = Batch::new(NAME, check);
 const KEPT: Rule = Rule {
     sentence: "An acknowledged adjustment is never lost",
     anomalies: &["lost-adjustment"],
-    cause: "it is acknowledged before it is durable, or two adjustments race",
+    cause: "it is not durable, races with another, or reaches only some policies",
     evidence: "acknowledged adjustment(s)",
 };
 const ONCE: Rule = Rule {

@@ -19,7 +19,7 @@ const SUMS_MAX: usize = 100_000;
 const SUM: Rule = Rule {
     sentence: "In the end, the level is the sum of the movements",
     anomalies: &["wrong-total"],
-    cause: "a movement is lost or applied twice when warehouses exchange them",
+    cause: "a movement is lost, applied twice, or applied although it was refused",
     evidence: "movement(s)",
 };
 

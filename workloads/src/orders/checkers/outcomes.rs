@@ -51,7 +51,7 @@ pub(in crate::orders) const ORDER_READ: Rule = Rule {
 pub(in crate::orders) const FORWARDS: Rule = Rule {
     sentence: "A read shows at least what earlier responses showed",
     anomalies: &["went-back"],
-    cause: "a node answers from its own state, which is behind or lost in a crash",
+    cause: "an accepted event is not processed, or a node is behind or has lost it",
     evidence: "read(s)",
 };
 const OWN_RESPONSE: Rule = Rule {
