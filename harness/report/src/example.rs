@@ -196,7 +196,10 @@ fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange
     let own_key = op.key().map(ToString::to_string);
     let key = anomaly.key.as_ref().map(ToString::to_string);
     ids.extend(key.as_deref());
-    ids.extend(ids_in(anomaly.sentence()));
+    // The ids in a quoted response are all its ids.
+    if !anomaly.sentence().contains('→') {
+        ids.extend(ids_in(anomaly.sentence()));
+    }
     ids.retain(|id| Some(*id) != own_key.as_deref());
     if op.output().is_some_and(|output| output[0].is_number()) {
         ids.extend(text.split([' ', ',', ':']).find(|word| word.parse::<i64>().is_ok()));

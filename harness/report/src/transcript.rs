@@ -147,7 +147,8 @@ impl<'a> Transcript<'a> {
             narrow::to_key(request, key);
         }
         let mut ids = ids_in(mark.unwrap_or_default());
-        if is_only_listed {
+        // With a contract, only the records about the key are left.
+        if is_only_listed && request.is_none() {
             ids.extend(self.key);
         }
         // Beside the fields that the mark names, these tell most: the state of an object, and which requests are retries.

@@ -33,7 +33,8 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
             Answer::No(text) => ("no", text),
             Answer::Unknown(text) => ("?", text),
         };
-        grid.row(&[mark, name], &text);
+        // Scripts look for `yes NAME`.
+        grid.row(&[&format!("{mark:<3} {name}")], &text);
     }
     print(&grid.text(style()));
     if needs_profile {

@@ -106,7 +106,8 @@ fn what_was_left_out_stands_beside_the_verdict_in_every_form() {
     let files = ["j.xml", "m.md", "run/report.html"].map(|file| dir.read(file));
     for form in files.into_iter().chain([quiet.begins("VALID  ").stdout, dir.call("check run").stdout]) {
         for what in ["the results of the operations", "partition (", "reading back what"] {
-            assert!(form.contains(&format!("eft out: {what}")), "{what}: {form}");
+            let has = |label: &str| form.contains(&format!("{label}: {what}"));
+            assert!(has("left out") || has("Left out") || has("Not tested"), "{what}: {form}");
         }
     }
 }

@@ -30,7 +30,7 @@ pub(in crate::claims) const DECISIONS: Batch = Batch::new(NAME, check);
 const BY_TWO: Rule = Rule {
     sentence: "A claim is decided only by two departments that agree",
     anomalies: &["approved-without-two", "rejected-without-two"],
-    cause: "one verdict suffices, is counted twice, or counts although it was refused",
+    cause: "one verdict suffices, or a repeated, refused or opposite one is counted",
     evidence: "decided claim(s)",
 };
 const STAYS_DECIDED: Rule = Rule {
@@ -185,7 +185,7 @@ fn without_two(claim: &str, facts: &ClaimFacts<'_>, verdict: &str, decision: &st
         "{} that the claim is {decision}, though two departments must say `{verdict}`, and by then {voters} can have.",
         answered(op)
     );
-    let mut mark = format!("{voters} had said {verdict}");
+    let mut mark = format!("status {decision}, but {voters} had said {verdict}");
     let mut shown_by = Vec::from_iter(possible.values().copied());
     let mut refused = facts.refused(verdict, op);
     refused.retain(|department, _| !possible.contains_key(department));
@@ -194,6 +194,14 @@ fn without_two(claim: &str, facts: &ClaimFacts<'_>, verdict: &str, decision: &st
         message += &format!(" The `{verdict}` of {departments} was refused.");
         mark = format!("the verdict of `{departments}` was refused");
         shown_by.extend(refused.into_values());
+    }
+    // Another department's opposite verdict may have been counted.
+    let opposite = if verdict == "approve" { "reject" } else { "approve" };
+    let mut opposed = facts.possible(opposite, op);
+    opposed.retain(|department, _| !possible.contains_key(department));
+    if let Some((department, vote)) = opposed.pop_first() {
+        mark += &format!("; {department} had said {opposite}");
+        shown_by.push(vote);
     }
     shown_by.push(op);
     let found = anomaly_of(&format!("{decision}-without-two"), Some(claim), message, &shown_by);

@@ -34,8 +34,10 @@ fn show_accepts_the_nodes_and_keys_of_a_verdict() {
     assert_eq!(operations("--node api"), operations("--history"));
     dir.call("show run --node db").exits(0).logs("no operation matches").logs("run/nodes/n3");
 
-    // The order is sent and acknowledged, and both nodes list it late among their events.
-    let of_order = operations("--key o2");
+    // The order is sent and acknowledged, and both nodes list it late among their events. The violation also cites the
+    // promotion that sets its price.
+    let mut of_order = operations("--key o2");
+    assert!(of_order.remove(2).ends_with("{id: \"m1\", status: \"accepted\", watermark: 0}  (key o2)"));
     assert!(of_order.len() == 4 && of_order.iter().all(|line| line.contains("\"o2\"")), "{of_order:#?}");
 
     dir.call("show run --node api2")

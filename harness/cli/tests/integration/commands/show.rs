@@ -107,7 +107,7 @@ fn a_terminal_has_a_line_for_each_operation_and_a_pipe_for_each_event() {
     let piped = call(&dir, "show results --key o2").stdout;
     assert_eq!(on_terminal(&dir, "show results --key o2 --verbose"), piped);
     let shown = on_terminal(&dir, "show results --key o2");
-    assert!(shown.contains("✗ #") && shown.contains("POST /orders") && !shown.contains("invoke"), "{shown}");
+    assert!(shown.contains("✗ #") && shown.contains("POST /events") && !shown.contains("invoke"), "{shown}");
     assert!(shown.lines().all(|line| line.chars().count() <= 100), "{shown}");
 }
 
