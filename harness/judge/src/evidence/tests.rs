@@ -37,6 +37,7 @@ fn history(operations: &[(&str, Value)]) -> History {
 fn restated(checker: &dyn Checker, history: &History) -> Judgement {
     let mut judgement = Judgement::of(vec![checker.check(history)]);
     restate(&mut judgement, history, Path::new(""), &terms);
+    ordeal_report::internal::note_exchanges(&mut judgement, history, &terms);
     judgement
 }
 
