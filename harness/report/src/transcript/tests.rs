@@ -133,7 +133,7 @@ fn a_list_is_narrowed_to_the_key_and_marked_only_for_its_violations() {
         run.read(node * 10, node, json!({ "copies": copies }));
     }
     run.anomalies.push(Anomaly { key: Some(Key::Text("t1".to_owned())), ..anomaly("", &[0], json!({})) });
-    assert_eq!(run.shown(), ["#0 0.010–0.021 s GET /copies [t9] → {price: 128} × 2 on n1 n2"]);
+    assert_eq!(run.shown(), ["#0 0.010–0.021 s GET /copies [t9] → {details.price: 128} × 2 on n1 n2"]);
 }
 
 #[test]
