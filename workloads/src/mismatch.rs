@@ -61,7 +61,8 @@ impl Fields {
         if actual == expected {
             return self;
         }
-        let [actual, expected] = contrast(&actual.to_string(), &expected.to_string(), VALUE_CHARS);
+        let [actual, expected] = [actual, expected].map(|value| value.to_string());
+        let [actual, expected] = contrast(&actual, &expected, VALUE_CHARS);
         self.require(false, field, actual, quoted(expected))
     }
 

@@ -133,7 +133,7 @@ impl<M: Model> Variants for TypedVariants<'_, M> {
     }
 
     fn is_legal_after(&self, state: u32, write: Source<'_>, at: u32) -> bool {
-        let model = self.object.model;
+        let model = self.model();
         let Some(write) = self.call(write) else { return false };
         let mut written = model.step(&self.object.kept_state(state), &write).into_iter();
         written.any(|state| model.step(&state, self.object.call(at)).into_iter().next().is_some())

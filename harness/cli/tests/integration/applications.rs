@@ -57,7 +57,8 @@ fn a_use_case_accepts_a_client_program() {
         "port = 8080",
         "port = 8080\nclient = [\"../client.py\", \"{ip}\"]",
     );
-    let run = |more| format!("run inventory --target ./mine --keys 2 {SHORT} {more}");
+    // On a busy machine, a dozen interpreters are still starting when the load ends.
+    let run = |more| format!("run inventory --target ./mine --keys 2 --concurrency 3 {SHORT} {more}");
     system.expect(&run("--out correct"), 0, &["totals"]);
     system.expect(&run("--out flawed -o flaw=retry"), 1, &["contradictory-responses"]);
     system.expect(&run("--out whole --promise pattern=true"), 4, &["missing field"]);

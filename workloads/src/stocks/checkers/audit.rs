@@ -172,12 +172,12 @@ fn check_feed(
         match update {
             None => match asked.iter().find(|((_, sent), _)| *sent == price) {
                 Some(((sent, _), update)) => {
-                    note("invented-price", Some(update), &format!("was sent with token {sent}"))
+                    note("invented-price", Some(update), &format!("was sent with token {sent}"));
                 }
                 None => note("invented-price", None, "was never sent"),
             },
             Some(refused) if refused.kind() == EventKind::Fail => {
-                note("refused-yet-audited", update, "was refused")
+                note("refused-yet-audited", update, "was refused");
             }
             Some(_) => {}
         }
