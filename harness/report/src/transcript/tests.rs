@@ -25,9 +25,8 @@ impl Run {
 
     /// An event of the client on this node.
     fn event(&mut self, ms: u64, node: u64, kind: &str, f: &str, value: Value) -> u64 {
-        let event = json!({
-            "index": 0, "time": ms * MS, "process": node, "type": kind, "f": f, "value": value, "node": format!("n{node}"),
-        });
+        let mut event = json!({ "index": 0, "time": ms * MS, "process": node, "type": kind, "f": f, "node": format!("n{node}") });
+        event["value"] = value;
         self.push(serde_json::from_value(event).unwrap())
     }
 

@@ -154,7 +154,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
 
 /// The details of a copy that is confirmed or settled.
 fn confirmed_details(copy: &Copy) -> Option<&Details> {
-    copy.details.as_ref().filter(|_| copy.status >= Status::Confirmed)
+    if copy.status >= Status::Confirmed { copy.details.as_ref() } else { None }
 }
 
 /// `pending`, or `confirmed as 10 pieces at 5 with p1`.
