@@ -23,11 +23,11 @@ pub(crate) fn finding(history: &History, others: &[Finding]) -> Option<Finding> 
             RunEvent::FinalWrite { operation, after_ms, error: Some(error) } => {
                 // Like a node that does not come back: the system may be waiting for an operator.
                 finding.verdict = Verdict::Unknown;
-                let standstill = format!("the healed system accepted no write within {}", seconds(after_ms));
+                let refusal = format!("accepted no write within {}", seconds(after_ms));
                 if !others.iter().any(says_since_when_writes_fail) {
-                    finding = finding.with(STANDSTILLS, [standstill.as_str()]);
+                    finding = finding.with(STANDSTILLS, [format!("in the end, the system {refusal}")]);
                 }
-                format!("{standstill} (`--ready-timeout`); {operation}: {error}")
+                format!("the healed system {refusal} (`--ready-timeout`); {operation}: {error}")
             }
             _ => continue,
         });

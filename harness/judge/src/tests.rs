@@ -144,7 +144,7 @@ fn writes_that_fail_long_after_the_faults_are_one_standstill() {
     );
     assert_eq!(failing().list().standstills, ["no write succeeded in the last 14 s"]);
     let without_faults = Run::new().end(5, 20, Some("no leader")).list();
-    assert_eq!(without_faults.standstills, ["the healed system accepted no write within 20.0 s"]);
+    assert_eq!(without_faults.standstills, ["in the end, the system accepted no write within 20.0 s"]);
 }
 
 #[test]

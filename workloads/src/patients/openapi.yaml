@@ -45,7 +45,7 @@ info:
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
-    - A read sees every entry that was acknowledged or read before: `nonlinearizable`
+    - A read sees every earlier entry, and none that was refused: `nonlinearizable`
     - A read sees the latest summary: `nonlinearizable`
     - An acknowledged entry is never lost: `lost-element`
     - A record has only entries that were sent and not refused: `resurrected-element`, `unexpected-element`

@@ -3,7 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 const ENTRIES: Rule = Rule {
-    sentence: "A read sees every entry that was acknowledged or read before",
+    sentence: "A read sees every earlier entry, and none that was refused",
     anomalies: &["nonlinearizable"],
     cause: "read and write quorums do not overlap, or a read does not write back",
     evidence: "operation(s)",
