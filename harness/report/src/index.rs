@@ -11,7 +11,7 @@ use crate::page::document;
 use crate::{format, sentence};
 
 /// A run in the table.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct Listed {
     /// The run's path relative to the page, with `/`.
     pub place: String,
@@ -33,10 +33,26 @@ pub struct Listed {
     pub has_logs: bool,
 }
 
+/// How the index's cache stores one. That is no part of the public API.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Listed")]
+struct Cached {
+    place: String,
+    began: String,
+    target: String,
+    bug: Option<String>,
+    workload: String,
+    seed: u64,
+    verdict: Option<Verdict>,
+    found: String,
+    has_logs: bool,
+}
+
 /// A run in the table, with its settings.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct IndexRow {
     /// The run.
+    #[serde(with = "Cached")]
     pub run: Listed,
     /// What follows its target on a command line, each with a space before it: ` --bug w-1 -o r=1`.
     pub options: String,
