@@ -171,7 +171,9 @@ impl<'a> Trial<'a> {
                 continue;
             }
             for ((at, sent), (link, burst)) in next.iter_mut().zip(links) {
-                if *sent < burst.count && *at <= now {
+                // All that are due at once: where receiving is slow, as with faster time, single ones would not
+                // reach the burst's rate.
+                while *sent < burst.count && *at <= now {
                     self.send(*link, burst.bytes);
                     *sent += 1;
                     // After a long delay, the burst doesn't catch up: too many datagrams at once would overflow
