@@ -48,8 +48,8 @@ struct Attempt {
 struct Request {
     refused: Vec<Attempt>,
     merged: Option<Attempt>,
-    /// The index and start of every attempt, if the request has an id.
-    sent: Vec<(u64, u64)>,
+    /// The indices of the events, and the start, of every attempt that was not refused.
+    sent: Vec<((u64, Option<u64>), u64)>,
 }
 
 struct Attempts {
@@ -73,8 +73,8 @@ impl Attempts {
             return emit(&op);
         }
         let request = self.requests.entry(format!("{} {:?} {}", op.f(), op.key(), op.input())).or_default();
-        if matches!(self.merged, Requests::WithId) {
-            request.sent.push((op.index(), op.call));
+        if op.kind() != EventKind::Fail {
+            request.sent.push(((op.index(), op.complete.map(|end| end.index)), op.call));
         }
         let ret = if matches!(op.kind(), EventKind::Ok | EventKind::Fail) { op.ret } else { Operation::OPEN };
         let attempt =
@@ -100,9 +100,9 @@ impl Attempts {
         let mut events = Vec::new();
         for Request { merged, sent, .. } in self.requests.values() {
             let Some(Attempt { invoke, .. }) = merged else { continue };
-            let others = sent.iter().filter(|(index, _)| *index != invoke.index);
+            let others = sent.iter().filter(|((index, _), _)| *index != invoke.index);
             events.extend(
-                others.map(|&(index, start)| resent(invoke, &invoke.value[REQUEST_ID], index, start)),
+                others.map(|&(events, start)| resent(invoke, &invoke.value[REQUEST_ID], events, start)),
             );
         }
         events.sort_unstable_by_key(|event| event.index);

@@ -108,7 +108,7 @@ pub(super) fn find<'s>(
 }
 
 /// These calls, and all that can influence their results.
-fn related(object: &dyn Object, calls: &[u32]) -> Vec<u32> {
+pub(super) fn related(object: &dyn Object, calls: &[u32]) -> Vec<u32> {
     let mut is_kept = vec![false; object.len()];
     calls.iter().for_each(|&at| is_kept[at as usize] = true);
     Problem::of(object, (0..).zip(is_kept)).members()

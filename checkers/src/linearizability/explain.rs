@@ -5,11 +5,13 @@ use ordeal_core::internal::rules::Marked;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};
+use super::cause::related;
 use super::headline::{headline, shown, story};
 use super::mark::mark;
 use super::object::States;
 use super::refused::refused_write;
 use super::rules::NAME;
+use super::suspects::Resent;
 use super::trial::Change;
 use super::verify::{Gone, gone};
 use crate::format::{listed, of_key};
@@ -22,6 +24,8 @@ const IN_MESSAGE: usize = 6;
 const IN_DETAILS: usize = 50;
 /// The number of operations shown from the end of the longest order.
 const LAST: usize = 10;
+/// The most writes that are cited as the origin of a wrong answer.
+const ORIGINS_MAX: usize = 2;
 /// The number of states kept while an order is replayed.
 const STATES: usize = 1_000;
 
@@ -174,12 +178,40 @@ impl Case<'_> {
         if let Some(change) = change {
             events.extend(self.citations.events(self.changed(change).0));
             if let Change::Twice(_, Some(resent)) = change {
-                events.push(resent.index);
+                events.extend([resent.index].into_iter().chain(resent.completed));
             }
         }
         distinct(
             events.into_iter().chain(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at)))),
         )
+    }
+
+    /// The requests that show where the answer of this call came from, each as the indices of its events: the writes
+    /// of what it found, if they are few, and a retry of one of these after its end.
+    fn origins(&self, blamed: u32) -> Vec<Vec<u64>> {
+        let object = self.subject.object;
+        let end = object.time(blamed).end;
+        let mut writes = related(object, &[blamed]);
+        writes.retain(|&at| at != blamed && object.time(at).start <= end);
+        if writes.len() > ORIGINS_MAX {
+            return Vec::new();
+        }
+        let mut origins = Vec::new();
+        for at in writes {
+            origins.push(Vec::from_iter(self.citations.events(self.cite(at))));
+            let is_late_retry = |it: &&Resent| {
+                it.first == self.cite(at).index() && (object.time(at).end..end).contains(&it.start)
+            };
+            let retry = self.suspects.resent.iter().filter(is_late_retry).max_by_key(|it| it.start);
+            origins.extend(retry.map(|it| Vec::from_iter([it.index].into_iter().chain(it.completed))));
+        }
+        origins
+    }
+
+    /// Whether a change is only a guess: a write that nobody has sent again, while the proof has other ones.
+    fn is_far_fetched(&self, change: &Change<'_>) -> bool {
+        let Change::Twice(at, None) = change else { return false };
+        self.core().is_some_and(|core| core.len() > 1 && !core.contains(at))
     }
 
     /// The anomaly.
@@ -202,7 +234,7 @@ impl Case<'_> {
             [] => shown.and_then(|shown| refused_write(self, shown)).map(Change::Despite),
             _ => None,
         };
-        let change = self.cause.story.first().or(refused.as_ref());
+        let change = self.cause.story.first().filter(|it| !self.is_far_fetched(it)).or(refused.as_ref());
         let lead = headline(self, shown, change, gone);
         let mut anomaly = Anomaly {
             name: NAME.to_owned(),
@@ -224,6 +256,12 @@ impl Case<'_> {
             anomaly.details["failed_write"] = self.change(refused);
         }
         let Some(blamed) = blamed else { return anomaly };
+        let origins = self.origins(blamed);
+        if !origins.is_empty() {
+            anomaly.details["origins"] =
+                origins.iter().map(|events| json!({ "invoked": events[0] })).collect();
+            anomaly.events = distinct(anomaly.events.iter().chain(origins.iter().flatten()).copied());
+        }
         let anomaly = anomaly.blaming(self.cite(blamed).index());
         // A change explains the answer that shows the violation, and no other.
         let change = if shown == Some(blamed) { change } else { None };

@@ -3,6 +3,7 @@
 use ordeal_core::sorting::sort_by_key;
 
 use super::case::Case;
+use super::suspects::Resent;
 use super::trial::Change;
 use super::verify::Gone;
 use crate::format::{count, cut, listed, quoted};
@@ -135,10 +136,13 @@ impl Sentence<'_> {
             Change::WrongAnswer(_) => format!("{named} had been a wrong answer"),
             Change::Never(_) => format!("the acknowledged {named} had never taken effect"),
             Change::Twice(_, None) => format!("{named} had taken effect twice"),
-            Change::Twice(_, Some(resent)) => {
+            Change::Twice(_, Some(Resent { id: None, .. })) => {
+                format!("the repeated {named} had taken effect twice")
+            }
+            Change::Twice(_, Some(Resent { id: Some(id), .. })) => {
                 format!(
                     "the repeated request {} ({named}) had taken effect twice",
-                    quoted(cut(&resent.id, self.chars))
+                    quoted(cut(id, self.chars))
                 )
             }
             Change::Despite(_) => format!("the failed {named} had taken effect"),

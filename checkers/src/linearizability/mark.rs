@@ -79,7 +79,7 @@ impl Marker<'_> {
     }
 
     fn as_if(&self, change: &Change<'_>) -> Option<String> {
-        let operation = quoted(cut(&self.case.changed(change).1, CHARS));
+        let operation = quoted(cut(&self.case.changed(change).1, 2 * CHARS));
         match change {
             Change::Never(_) => Some(format!("as if {operation} was lost")),
             Change::Twice(..) => Some(format!("as if {operation} took effect twice")),

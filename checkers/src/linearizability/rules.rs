@@ -19,7 +19,7 @@ pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(register)",
     &[Rule {
         sentence: "A read sees the latest write",
-        cause: "a restart loses a write, or a node answers from an old copy",
+        cause: "a write is lost or overwritten by an older one, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -28,7 +28,7 @@ pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(versioned-register)",
     &[Rule {
         sentence: "A read sees the latest write, and versions count the writes",
-        cause: "a restart loses a write, a copy is old, or two nodes accept writes",
+        cause: "a write is lost, a `cas` is not atomic, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -46,7 +46,7 @@ pub(crate) const KV: CheckerRules = CheckerRules::new(
     "linearizable(kv)",
     &[Rule {
         sentence: "A get sees the effect of every earlier write",
-        cause: "a restart loses a write, or a node answers from an old copy",
+        cause: "a write is lost or overwritten by an older one, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -55,7 +55,7 @@ pub(crate) const GROW_SET: CheckerRules = CheckerRules::new(
     "linearizable(grow-set)",
     &[Rule {
         sentence: "A read shows exactly the elements added so far",
-        cause: "a restart loses a write, or a node answers from an old copy",
+        cause: "a write is lost or overwritten by an older one, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -64,7 +64,7 @@ pub(crate) const SET: CheckerRules = CheckerRules::new(
     "linearizable(set)",
     &[Rule {
         sentence: "Each answer reflects all earlier additions and removals",
-        cause: "a restart loses a write, or a node answers from an old copy",
+        cause: "a write is lost or overwritten by an older one, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -73,7 +73,7 @@ pub(crate) const LIST: CheckerRules = CheckerRules::new(
     "linearizable(list)",
     &[Rule {
         sentence: "A read shows all earlier appends, in one order",
-        cause: "a restart loses an append, a copy is old, or two nodes accept appends",
+        cause: "an append is lost, two appends race, or an old copy answers",
         ..ONE_ORDER
     }],
 );
@@ -82,7 +82,7 @@ pub(crate) const QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(queue)",
     &[Rule {
         sentence: "Each value leaves the queue once, in the order of arrival",
-        cause: "a restart or a failover loses a write, or two nodes serve the queue",
+        cause: "a write is lost, or two requests change the queue at once",
         ..ONE_ORDER
     }],
 );
@@ -91,7 +91,7 @@ pub(crate) const UNORDERED_QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(unordered-queue)",
     &[Rule {
         sentence: "A dequeue removes one of the waiting values, if there is any",
-        cause: "a restart or a failover loses a write, or two nodes serve the queue",
+        cause: "a write is lost, or two requests change the queue at once",
         ..ONE_ORDER
     }],
 );
@@ -100,7 +100,7 @@ pub(crate) const STACK: CheckerRules = CheckerRules::new(
     "linearizable(stack)",
     &[Rule {
         sentence: "A pop removes the newest value that is on the stack",
-        cause: "a restart or a failover loses a write, or two nodes serve the stack",
+        cause: "a write is lost, or two requests change the stack at once",
         ..ONE_ORDER
     }],
 );
@@ -109,7 +109,7 @@ pub(crate) const PRIORITY_QUEUE: CheckerRules = CheckerRules::new(
     "linearizable(priority-queue)",
     &[Rule {
         sentence: "A poll or a peek finds the greatest waiting value",
-        cause: "a restart or a failover loses a write, or two nodes serve the queue",
+        cause: "a write is lost, or two requests change the queue at once",
         ..ONE_ORDER
     }],
 );
@@ -127,7 +127,7 @@ pub(crate) const LOCK: CheckerRules = CheckerRules::new(
     "linearizable(lock)",
     &[Rule {
         sentence: "A lock is acquired only if free, and released only if held",
-        cause: "two nodes grant the lock, or a restart forgets its holder",
+        cause: "the test and the grant are not atomic, or the holder is forgotten",
         ..ONE_ORDER
     }],
 );
@@ -136,7 +136,7 @@ pub(crate) const FENCED_LOCK: CheckerRules = CheckerRules::new(
     "linearizable(fenced-lock)",
     &[Rule {
         sentence: "A lock has one holder at a time, and its tokens grow",
-        cause: "two nodes grant the lock, or a restart forgets its last token",
+        cause: "the test and the grant are not atomic, or the last token is forgotten",
         ..ONE_ORDER
     }],
 );

@@ -28,15 +28,22 @@ pub(super) struct Resent {
     pub(super) first: u64,
     /// The index of this attempt's invocation.
     pub(super) index: u64,
+    /// That of its completion.
+    pub(super) completed: Option<u64>,
     pub(super) start: u64,
-    pub(super) id: String,
+    /// `None` if the input has no field for it.
+    pub(super) id: Option<String>,
 }
 
-/// The event that tells a linearizability check of a further attempt, with this index and start, of the request that it
-/// knows by the invocation `first`.
-pub fn resent(first: &Event, id: &Value, index: u64, start: u64) -> Event {
-    let id = id.as_str().map_or_else(|| id.to_string(), str::to_owned);
-    let value = json!([first.index, start, id]);
+/// The event that tells a linearizability check of a further attempt, of the request that it knows by the
+/// invocation `first`. The attempt has the indices of these two events, and this start.
+pub fn resent(first: &Event, id: &Value, (index, completed): (u64, Option<u64>), start: u64) -> Event {
+    let id = match id {
+        Value::Null => None,
+        Value::String(id) => Some(id.clone()),
+        other => Some(other.to_string()),
+    };
+    let value = json!([first.index, completed, start, id]);
     Event {
         index,
         process: Process::Named(RESENT.into()),
@@ -69,9 +76,9 @@ impl Suspects {
 
     pub(super) fn mark(&mut self, event: &Event) {
         if event.f == RESENT
-            && let Ok((first, start, id)) = serde_json::from_value(event.value.clone())
+            && let Ok((first, completed, start, id)) = serde_json::from_value(event.value.clone())
         {
-            self.resent.push(Resent { first, index: event.index, start, id });
+            self.resent.push(Resent { first, index: event.index, completed, start, id });
         }
     }
 }
