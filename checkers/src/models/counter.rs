@@ -54,6 +54,8 @@ impl Model for Counter {
     fn call(&self, op: &Operation<'_>) -> Result<Option<CounterCall>, String> {
         let (value, make): (_, fn(i64) -> CounterCall) = match (op.f(), op.output()) {
             ("add", _) => (op.input(), CounterCall::Add),
+            // Many stores have no value before the first addition.
+            ("read", Some(Value::Null)) => return Ok(Some(CounterCall::Read(self.initial))),
             ("read", Some(answer)) => (answer, CounterCall::Read),
             _ => return Ok(None),
         };

@@ -148,6 +148,11 @@ fn the_earliest_contradiction_is_shown() {
 }
 
 #[test]
+fn nil_is_the_initial_value_of_a_counter() {
+    assert_eq!(explained("counter", "read null; add 1; read 1; read null").blamed(), Some(6));
+}
+
+#[test]
 fn a_lost_write_is_shown_by_the_read_that_misses_it() {
     let anomaly = explained("versioned-register", "write [1,17]; write [2,18]; read [1,17]; read [1,17]");
     assert_eq!(anomaly.blamed(), Some(4), "{}", anomaly.message);
