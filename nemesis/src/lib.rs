@@ -96,7 +96,7 @@ pub mod internal {
     pub use crate::kinds::{Feature, Spec, Targets};
     pub use crate::machine::{misses_other_users, no_other_users};
     pub use crate::registry::{Entry, Registry};
-    pub use crate::schedule::confine_minorities;
+    pub use crate::schedule::{Leeway, Schedule, confine_minorities, schedule_framed};
     pub use crate::selection::Selection;
     pub use crate::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 }

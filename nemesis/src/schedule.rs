@@ -8,6 +8,7 @@
 
 mod drawing;
 mod exclusion;
+mod frame;
 pub(crate) mod meaning;
 mod minorities;
 mod pacing;
@@ -25,6 +26,7 @@ use ordeal_core::{Effect, FaultStep, Rng, Topology};
 pub use self::drawing::usual_duration_ms;
 pub use self::exclusion::once_at_a_time;
 use self::exclusion::{conflict, exclude, find_alive};
+pub use self::frame::{Leeway, Schedule, schedule_framed};
 pub use self::meaning::check_action_names;
 pub use self::minorities::confine_minorities;
 pub use self::request::{Asked, Setting, arguments};
@@ -67,7 +69,8 @@ pub fn schedule_paced(
     setting: Setting,
     topology: &Topology,
 ) -> Result<Vec<FaultStep>, String> {
-    plan(asked, setting, topology, asked.iter().all(|asked| asked.clause.when == When::Drawn))
+    let leeway = Leeway { is_paced: true, ..Leeway::default() };
+    Ok(schedule_framed(asked, setting, topology, leeway)?.steps)
 }
 
 fn plan(

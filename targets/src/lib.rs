@@ -43,6 +43,7 @@ pub mod internal {
     pub use crate::manifest::promises::{disk_of, option_default};
     pub use crate::manifest::publish::{is_job, published};
     pub use crate::manifest::tables::Publish;
+    pub use crate::record_stated_options;
     pub use crate::starter::write_use_case;
     pub use crate::systems::etcd::promised_by;
 }
@@ -92,6 +93,16 @@ pub const BUILD_HINT: &str = match cfg!(feature = "reference-systems") {
 /// The target with this name.
 pub fn find(name: &str) -> Option<&'static Entry> {
     TARGETS.iter().find(|t| t.name == name)
+}
+
+/// Records the defaults of a reference target's options that state a promise, as is done for a manifest. Checkers only
+/// see the plan.
+#[doc(hidden)]
+pub fn record_stated_options(plan: &mut ordeal_core::Plan) {
+    let Some(Entry { kind: Kind::Reference(reference), .. }) = find(&plan.target) else { return };
+    for (name, default) in (reference.stated)(plan.nodes) {
+        plan.options.entry(name.to_owned()).or_insert_with(|| default.to_string());
+    }
 }
 
 /// The default target of a workload.

@@ -12,8 +12,14 @@ use serde_json::{Value, json};
 use crate::rules::rules_of;
 
 /// The modules whose checkers several workloads use, each with the one that keeps their examples.
-const SHARED: [(&str, &str); 3] =
-    [("dumps", "register"), ("transactions", "append"), ("responses", "inventory")];
+const SHARED: [(&str, &str); 6] = [
+    ("refusals", "inventory"),
+    ("absences", "accounts"),
+    ("consumers", "jobs"),
+    ("dumps", "register"),
+    ("transactions", "append"),
+    ("responses", "inventory"),
+];
 
 /// An operation in a hand-written history.
 #[derive(Clone, Debug)]
@@ -29,6 +35,7 @@ pub(crate) struct Line {
     pub(crate) kind: EventKind,
     /// The output if it ends `ok`; otherwise the completion repeats the input.
     pub(crate) output: Value,
+    pub(crate) error: Option<String>,
 }
 
 impl Line {
@@ -44,6 +51,7 @@ impl Line {
             to_ms: from_ms + 5,
             kind: EventKind::Ok,
             output,
+            error: None,
         }
     }
 
@@ -61,6 +69,11 @@ impl Line {
 
     pub(crate) fn until(self, to_ms: u64) -> Line {
         Line { to_ms, ..self }
+    }
+
+    /// With a definite error of this HTTP status.
+    pub(crate) fn refused(self, status: u16) -> Line {
+        Line { kind: EventKind::Fail, error: Some(format!("HTTP {status} refused")), ..self }
     }
 
     /// With the outcome `ok`, `fail` or `info`.
@@ -110,7 +123,7 @@ pub(crate) fn history(lines: &[Line], mut events: Vec<Event>) -> History {
         };
         let result = if line.kind == EventKind::Ok { &line.output } else { &line.input };
         events.push(event(line.from_ms, EventKind::Invoke, &line.input));
-        events.push(event(line.to_ms, line.kind, result));
+        events.push(Event { error: line.error.clone(), ..event(line.to_ms, line.kind, result) });
     }
     events.sort_by_key(|event| event.time);
     (0..).zip(&mut events).for_each(|(index, event)| event.index = index);

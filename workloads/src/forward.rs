@@ -84,7 +84,7 @@ fn reply(route: &Route, outcome: Outcome) -> Result<Reply, HttpError> {
             let mut error = error.unwrap_or_else(|| json!({ "error": why }));
             error["definite"] = true.into();
             let status = error["status"].as_u64().filter(|status| (300..600).contains(status));
-            (status.map_or(if route.is_read() { 503 } else { 409 }, |status| status as u16), error)
+            (status.map_or(if route.is_read() { 503 } else { 422 }, |status| status as u16), error)
         }
     };
     Ok(Reply { status, body: body.to_string().into() })

@@ -15,6 +15,10 @@ macro_rules! named_by_constants {
         fn about(&self) -> &'static str {
             ABOUT
         }
+
+        fn is_answered_at_once(&self, f: &str) -> bool {
+            !crate::objects::DEPEND_ON_HOLDERS.contains(&f)
+        }
     };
 }
 
@@ -31,6 +35,7 @@ macro_rules! configured_by {
     };
 }
 
+mod absences;
 pub mod accounts;
 mod adapter;
 mod amount;
@@ -53,6 +58,7 @@ mod http_exchange;
 pub mod internal;
 pub mod inventory;
 pub mod iot;
+mod kept;
 mod mismatch;
 pub mod model;
 pub mod objects;
@@ -64,6 +70,7 @@ mod projected;
 mod promises;
 mod read_back;
 mod real_time;
+mod refusals;
 mod report;
 mod responses;
 mod retries;

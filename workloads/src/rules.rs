@@ -2,20 +2,24 @@
 
 use ordeal_core::internal::rules::CheckerRules;
 
-use crate::objects::{dumps, echo, jobs, lease, set, transactions, watch};
+use crate::objects::{consumers, dumps, echo, jobs, lease, lock, set, transactions, watch};
 use crate::patterns::find_pattern;
-use crate::{custom, model, promises, responses};
+use crate::{absences, custom, model, promises, refusals, responses};
 
 /// Those of the standard objects, and those that all use cases share.
 pub static RULES: &[CheckerRules] = &[
     responses::RULES,
+    refusals::RULES,
+    absences::RULES,
     CheckerRules::new(promises::SCOPE, &[]),
     model::RULES,
     CheckerRules::new(custom::NO_MODEL, &[]),
+    consumers::RULES,
     dumps::compare::RULES,
     echo::RULES,
     jobs::completion::RULES,
     lease::lifetimes::RULES,
+    lock::expiry::RULES,
     set::latest::RULES,
     transactions::durability::RULES,
     watch::deliveries::RULES,

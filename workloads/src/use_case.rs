@@ -22,7 +22,7 @@ pub trait UseCase: Sync {
     /// operation that succeeded.
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange>;
 
-    /// The faults that test the promises of this plan; `None`: [`Workload::usual_faults`].
+    /// The faults that test the whole contract under the promises of this plan; `None`: [`Workload::usual_faults`].
     fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
         None
     }

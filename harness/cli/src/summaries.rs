@@ -19,6 +19,7 @@ const ERROR_CHARS: usize = 8_000;
 pub(crate) fn json(judged: &Judged<'_>) -> Value {
     let mut judgement = json!(judged.judgement);
     judgement["rules"] = json!(RuleList::of(judged).rules);
+    judgement["not_tested"] = json!(ordeal_report::internal::not_tested(judged));
     if let Some(cut) = &judged.history.truncated {
         judgement["cut_off"] = json!(cut);
     }

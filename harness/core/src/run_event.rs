@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::assertions::Assertion;
+use crate::internal::{ConsumerTrial, CopyComparison, OperatorStatus};
 use crate::{Condition, Event, EventKind, Process, Topology};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
@@ -97,6 +98,30 @@ pub enum RunEvent {
         after_ms: u64,
         /// Why the last attempt failed; `None` if it succeeded.
         error: Option<String>,
+    },
+    /// A write of the load was sent again after the final write, and was neither made nor refused for a reason.
+    #[doc(hidden)]
+    WriteStuck {
+        /// The last attempt and its node, in words.
+        operation: String,
+        /// The time since the first attempt.
+        after_ms: u64,
+        /// The error of the last attempt.
+        error: String,
+    },
+    /// A consumer that had taken nothing since the last fault was offered new jobs.
+    #[doc(hidden)]
+    ConsumerAsked(ConsumerTrial),
+    /// The nodes' own copies were compared after the healing.
+    #[doc(hidden)]
+    CopiesCompared(CopyComparison),
+    /// A node whose files were damaged was asked for its status after the healing.
+    #[doc(hidden)]
+    OperatorTold {
+        /// Its name.
+        node: String,
+        /// Its answer.
+        status: OperatorStatus,
     },
 }
 

@@ -5,7 +5,7 @@ mod service;
 
 use std::collections::VecDeque;
 
-pub use self::paced::{PacedPlan, StepFacts, scheduler_for, scheduler_with};
+pub use self::paced::{LONG_FAULT_MS, PacedPlan, StepFacts, scheduler_for, scheduler_with};
 pub use self::service::{Outage, outage_ms_min};
 use crate::internal::Step;
 use crate::{Condition, Event, FaultStep};

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use serde_json::Value;
 
+use crate::internal::Consumer;
 use crate::{Checker, Client, Event, Generator, Op, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
@@ -41,6 +42,18 @@ pub trait EndState: Send {
     #[doc(hidden)]
     fn are_divergent(&self, _copies: &[Value]) -> bool {
         false
+    }
+
+    /// Whether a correct system may refuse an operation of a round, which then is not repeated before the next round.
+    #[doc(hidden)]
+    fn may_be_refused(&self) -> bool {
+        false
+    }
+
+    /// For a queue, the nodes that have delivered a job.
+    #[doc(hidden)]
+    fn consumers(&self) -> Vec<Consumer> {
+        Vec::new()
     }
 }
 
@@ -85,6 +98,19 @@ pub trait Workload: Send + Sync {
         None
     }
 
+    /// The operation that returns a node's own copy, as an object with an entry for each key. The runner compares the
+    /// copies before the final reads, outside the history.
+    #[doc(hidden)]
+    fn own_copy(&self) -> Option<Op> {
+        None
+    }
+
+    /// The operation that returns a node's `OperatorStatus`. The runner asks damaged nodes, outside the history.
+    #[doc(hidden)]
+    fn operator_status(&self) -> Option<Op> {
+        None
+    }
+
     /// A write that shows that the healed system works, to a fresh key if possible. It is tried after the final reads
     /// on one node after another, and the workload's checkers do not see it. `attempt` counts from 0.
     fn final_write(&self, _plan: &Plan, _attempt: u64) -> Option<Op> {
@@ -119,6 +145,12 @@ pub trait Workload: Send + Sync {
     /// transactions.
     fn is_write(&self, f: &str, _input: &Value) -> bool {
         self.mutates(f)
+    }
+
+    /// Whether a healthy system answers writes with this function at once. Others may wait, as for a lock or a job.
+    #[doc(hidden)]
+    fn is_answered_at_once(&self, _f: &str) -> bool {
+        false
     }
 
     /// The default faults, in the syntax of `--faults`; `None` if the workload has no preference.

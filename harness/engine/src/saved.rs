@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{History, VerdictFile};
+use ordeal_core::{Anomaly, History, Judgement, Plan, VerdictFile};
 use ordeal_formats::{ReadOptions, Reader};
 use ordeal_os::beneath;
 use ordeal_runner::RunDir;
@@ -84,6 +84,19 @@ pub fn read_events(dir: &RunDir, mut take: impl FnMut(&ordeal_core::Event)) -> O
     let history = beneath::open(dir.path(), &dir.history()).ok()?;
     let reader = Reader::open(Box::new(history), &ReadOptions::default()).ok()?;
     reader.events(&mut take).ok().map(drop)
+}
+
+/// The events that a stored verdict needs: those of the harness, and the cited ones. Adds to the verdict what earlier
+/// releases have not noted in it.
+pub fn history_of_verdict(dir: &RunDir, plan: &Plan, judgement: &mut Judgement) -> History {
+    let mut history = harness_events(dir);
+    ordeal_judge::add_cited(&dir.history(), &ordeal_judge::OPTIONS, judgement, &mut history, false);
+    let has_faults = |it: &Anomaly| it.details.get("during").or(it.details.get("between")).is_some();
+    if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
+        ordeal_report::note_faults(judgement, &history);
+    }
+    ordeal_judge::internal::note_rules_of_run(judgement, &history, plan);
+    history
 }
 
 /// The events of the harness in a run's history. Those of clients are not parsed, so a long history takes little time.

@@ -5,9 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{CheckTime, Phase};
+use ordeal_core::internal::TimeBound;
+use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::{Anomaly, CheckTime, Phase, Plan};
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
+use ordeal_workloads::internal::find_pattern;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -73,7 +76,21 @@ async fn needless_wait(config: &Arc<RunConfig>, wanted: &[String]) -> String {
 
 /// Checks the whole history. An error is reported when that is done again at the end.
 async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
+    let own = own_anomalies(&config.plan);
     let found = threads::blocking(move || violations_so_far(&config).unwrap_or_default());
-    let names = found.await.unwrap_or_default().into_iter().map(|anomaly| anomaly.name);
-    names.filter(|name| IRREVOCABLE.iter().any(|start| name.starts_with(start))).collect()
+    let is_irrevocable = |anomaly: &Anomaly| {
+        let is_own = own.contains(&&*anomaly.name) && !anomaly.is_time_bound();
+        is_own || IRREVOCABLE.iter().any(|start| anomaly.name.starts_with(start))
+    };
+    found.await.unwrap_or_default().into_iter().filter(is_irrevocable).map(|anomaly| anomaly.name).collect()
+}
+
+/// The anomalies of a use case's own checkers. These judge what a node still lacks only in the final reads, so what they
+/// find before is a contradiction between responses.
+fn own_anomalies(plan: &Plan) -> Vec<&'static str> {
+    let Some(pattern) = find_pattern(&plan.workload) else { return Vec::new() };
+    let is_own =
+        |entry: &&CheckerRules| CheckerRules::find(ordeal_checkers::internal::RULES, entry.checker).is_none();
+    let entries = pattern.use_case.rules().iter().chain(pattern.use_case.core_rules()).filter(is_own);
+    entries.flat_map(CheckerRules::all).flat_map(|rule| rule.anomalies).copied().collect()
 }

@@ -11,7 +11,9 @@ use ordeal_core::{
     Plan, RunEvent, Timeline, Topology, Verdict, Workload,
 };
 use ordeal_report::CAVEATS;
-use ordeal_report::internal::UNTRIED;
+use ordeal_report::internal::{UNTRIED, UNTRIED_LONG_FAULTS};
+
+use crate::untried;
 
 /// A run with less time in service says so beside its verdict.
 const IN_SERVICE_MIN: f64 = 0.2;
@@ -23,12 +25,16 @@ pub(crate) struct Coverage<'a> {
     workload: &'a dyn Workload,
     /// The shortest time without writes that counts; `None` if the load itself rests.
     gap_ns: Option<u64>,
+    /// The number of nodes; `None` for scenarios, each of which tries one thing only.
+    nodes: Option<usize>,
 }
 
 impl<'a> Coverage<'a> {
     pub(crate) fn new(plan: &Plan, workload: &'a dyn Workload) -> Self {
         let is_steady = Settings::of(plan).bursts != Some(true);
-        Coverage { workload, gap_ns: is_steady.then(|| outage_ms_min(plan).saturating_mul(1_000_000)) }
+        let gap_ns = is_steady.then(|| outage_ms_min(plan).saturating_mul(1_000_000));
+        let nodes = if plan.has_scenarios() { None } else { Some(plan.all_nodes()) };
+        Coverage { workload, gap_ns, nodes }
     }
 }
 
@@ -115,6 +121,9 @@ impl Intake for Observed<'_> {
         if let Some(lasted_ns) = self.standstill_ns() {
             let phrase = format!("no write succeeded in the last {} s", lasted_ns / 1_000_000_000);
             finding = finding.with(STANDSTILLS, [phrase]);
+        }
+        if let Some(nodes) = self.of.nodes {
+            finding = finding.with(UNTRIED_LONG_FAULTS, untried::long_faults(&self.events, nodes));
         }
         finding.summary = parts.join("; ");
         finding.with("restarts", restarts).with(CAVEATS, caveats)

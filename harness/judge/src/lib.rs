@@ -33,6 +33,7 @@ mod surplus;
 #[cfg(test)]
 mod tests;
 mod timing;
+mod untried;
 
 pub use assertions::assertion_coverage;
 pub use availability::AVAILABILITY;

@@ -108,6 +108,15 @@ impl Intake for Observed<'_> {
             0 => readiness.finish().not_tested(&RECOVERS, "no fault took effect; `--faults` chooses some"),
             faults => readiness.finish().tested(&RECOVERS, faults),
         };
+        for event in &events {
+            if let Some(RunEvent::OperatorTold { node, status }) = RunEvent::of(event)
+                && status.reports_damage()
+            {
+                let why =
+                    format!("{node} waits for an operator, as it may after damage; leave the damage out");
+                finding = finding.not_tested(&RECOVERS, &why);
+            }
+        }
         let mut symptoms = service.symptoms(&run.plan, &events);
         let is_interrupted =
             events.iter().any(|event| HarnessEvent::of(event) == Some(HarnessEvent::Interrupted));

@@ -79,6 +79,9 @@ mod tests {
     fn a_faster_run_only_suspects_reads_of_being_stale_for_too_long() {
         let mut plan = Plan::nothing("stocks", "lease-coordination");
         plan.set_speed(5);
+        for (option, ms) in [("lease-ms", "1500"), ("staleness-ms", "1000")] {
+            plan.options.insert(option.to_owned(), ms.to_owned());
+        }
         let checkers = (ordeal_workloads::find("stocks").unwrap().build)().checkers(&plan);
         for name in ["stale-too-long", "not-in-time"] {
             let file = format!("{}/../../workloads/golden/stocks/{name}.jsonl", env!("CARGO_MANIFEST_DIR"));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Effect, Plan, Regions, Target, Workload};
-use ordeal_nemesis::internal::{Registry, no_other_users};
+use ordeal_nemesis::internal::{Leeway, Registry, no_other_users, schedule_framed};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
@@ -57,11 +57,14 @@ fn in_faults(request: &RunRequest) -> impl Fn(String) -> PlanError {
     move |why| PlanError::Invalid(format!("{source}: {why}"))
 }
 
+/// The faults that the system is meant to survive, if its target says so.
+pub(crate) fn survived_faults(target: &dyn Target) -> Option<Vec<Clause>> {
+    ordeal_nemesis::parse_with(target.survives()?, &action_names(target)).ok()
+}
+
 /// Whether the plan damages files, and only with faults that the system is meant to survive.
 pub(crate) fn survives_its_damage(Resolved { plan, target, .. }: &Resolved) -> bool {
-    let survived =
-        target.survives().map(|faults| ordeal_nemesis::parse_with(faults, &action_names(&**target)));
-    let survived = survived.and_then(Result::ok).unwrap_or_default();
+    let survived = survived_faults(&**target).unwrap_or_default();
     let mut damaging = plan
         .faults
         .iter()
@@ -196,11 +199,17 @@ pub(crate) fn choose_faults(
     let workload = &resolved.workload;
     // The conditions are about writes.
     let has_writes = workload.functions().iter().any(|f| workload.mutates(f));
-    let schedule = match has_writes && plan.duration_ms >= PACED_MS_MIN {
-        true => ordeal_nemesis::schedule_paced,
-        false => ordeal_nemesis::schedule_with_roles,
+    let survived = survived_faults(&*resolved.target);
+    let leeway = Leeway {
+        is_paced: has_writes && plan.duration_ms >= PACED_MS_MIN,
+        are_defaults: are_optional && request.plan.is_none(),
+        may_prolong: request.duration.is_none() && request.plan.is_none(),
+        survived: survived.as_deref(),
+        jobs: &resolved.stack.jobs,
     };
-    plan.faults = schedule(&asked, setting, &topology).map_err(in_faults(request))?;
+    let schedule = schedule_framed(&asked, setting, &topology, leeway).map_err(in_faults(request))?;
+    plan.faults = schedule.steps;
+    plan.duration_ms = schedule.duration_ms;
     let is_paced = plan.is_paced();
     if is_paced && request.duration.is_none() {
         let extra_ms = (2 * plan.duration_ms + EXTRA_MS).min(TIME_MS_MAX);

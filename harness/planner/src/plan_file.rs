@@ -43,8 +43,10 @@ pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
         return Err(wrong(format!("a plan must be smaller than {} MiB", PLAN_BYTES_MAX >> 20)));
     }
     let text = decode(&bytes).map_err(|e| wrong(e.to_string()))?;
-    let plan = Plan::from_json(&text).map_err(|why| wrong(explained(why, &text)))?;
+    let mut plan = Plan::from_json(&text).map_err(|why| wrong(explained(why, &text)))?;
     check_ranges(&plan).map_err(wrong)?;
+    // Plans of earlier releases lack them.
+    ordeal_targets::internal::record_stated_options(&mut plan);
     Ok(plan)
 }
 

@@ -211,8 +211,9 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
     settings::apply(&mut plan, request)?;
     // The promises may have selected a business core.
     let asks = ordeal_workloads::business::core_of(&plan).unwrap_or(asks);
-    if let Some(manifest) = system.manifest() {
-        use_cases::record_options(&mut plan, &*asks, manifest);
+    match system.manifest() {
+        Some(manifest) => use_cases::record_options(&mut plan, &*asks, manifest),
+        None => ordeal_targets::internal::record_stated_options(&mut plan),
     }
     if request.is_session {
         if workload == Plan::COMMAND {

@@ -1,16 +1,17 @@
 //! Applies settings to a plan, a new one or one read from a file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ordeal_core::internal::{Availability, SettingError, Settings};
-use ordeal_core::{CheckTime, Plan, Topology, Workload, names};
+use ordeal_core::{CheckTime, Plan, Topology, Workload};
 use ordeal_nemesis::Clause;
 use ordeal_nemesis::internal::{Need, Registry};
 
 use crate::RunRequest;
 use crate::checks::add_check;
 use crate::error::{PlanError, invalid};
+use crate::faults::survived_faults;
 use crate::resolved::Resolved;
 use crate::systems::action_names;
 
@@ -145,7 +146,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
 pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, asked: Option<&[Clause]>) {
     let Resolved { plan, target, faults, on_request, .. } = resolved;
     let (actions, topology) = (action_names(&**target), target.topology());
-    let claims = target.survives().and_then(|faults| ordeal_nemesis::parse_with(faults, &actions).ok());
+    let claims = survived_faults(&**target);
     let used = plan.faults.iter().filter_map(|step| match Registry::BUILT_IN.need(step) {
         Some(Need::Action(action)) => Some(action),
         _ => None,
@@ -159,7 +160,7 @@ pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, ask
             named.peek().is_none() || named.any(|word| word == action)
         };
         let has_nodes = match asked {
-            _ if claims.iter().any(|claim| node_words(claim, &topology).is_empty()) => true,
+            _ if claims.iter().any(|claim| claim.node_words(&topology).is_empty()) => true,
             _ if on_request.is_some() => false,
             Some(asked) => {
                 asked.iter().filter(|it| it.kind.name == kind).all(|it| has_nodes_of(it, &claims, &topology))
@@ -178,23 +179,7 @@ pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, ask
 
 /// Whether a clause restricts its nodes in the words of one of the claims.
 fn has_nodes_of(clause: &Clause, claims: &[&Clause], topology: &Topology) -> bool {
-    claims.iter().any(|claim| node_words(claim, topology) == node_words(clause, topology))
-}
-
-/// The arguments that restrict the nodes of a fault.
-fn node_words<'a>(clause: &'a Clause, topology: &Topology) -> BTreeSet<&'a str> {
-    const CHOICES: [&str; 7] =
-        ["one", "minority", "minority-third", "majority", "primary", "last-acknowledged", "that-node"];
-    let is_node = |name: &str| {
-        names::index(name).is_some() || topology.role(name).is_some() || topology.node(name).is_some()
-    };
-    let restricts = |word: &&str| {
-        CHOICES.contains(word)
-            || word.parse::<usize>().is_ok()
-            || is_node(word)
-            || word.split(['+', '|', '>', '-']).map(str::trim).any(is_node)
-    };
-    clause.words.iter().filter(restricts).collect()
+    claims.iter().any(|claim| claim.node_words(topology) == clause.node_words(topology))
 }
 
 /// Parses texts of the form `NAME=VALUE`.

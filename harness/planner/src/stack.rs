@@ -18,6 +18,8 @@ pub struct Stack {
     pub published: Vec<Published>,
     /// The nodes that are no jobs, each with those of the ports that lead to it.
     pub services: Vec<(usize, Vec<u16>)>,
+    /// The nodes that are jobs.
+    pub jobs: Vec<usize>,
     /// The node in which a test suite runs.
     pub home: Option<usize>,
 }
@@ -26,7 +28,8 @@ impl Stack {
     pub(crate) fn of(manifest: &Manifest, topology: &Topology, nodes: usize) -> Self {
         let mut ports = BTreeMap::new();
         let mut services = Vec::new();
-        for node in (0..nodes).filter(|node| !is_job(manifest, topology, *node)) {
+        let (jobs, others): (Vec<_>, Vec<_>) = (0..nodes).partition(|node| is_job(manifest, topology, *node));
+        for node in others {
             let own = published(manifest, topology, node);
             for it in own {
                 let first = Published { port: it.local, to: Vec::new(), node };
@@ -34,6 +37,6 @@ impl Stack {
             }
             services.push((node, own.iter().map(|it| it.local).collect()));
         }
-        Stack { published: ports.into_values().take(PORTS_MAX).collect(), home: None, services }
+        Stack { published: ports.into_values().take(PORTS_MAX).collect(), home: None, services, jobs }
     }
 }

@@ -3,7 +3,10 @@
 use ordeal_core::{Plan, Topology, Workload};
 use ordeal_targets::internal::option_default;
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::internal::{DefaultFaults, find_pattern};
+use ordeal_workloads::internal::{DefaultFaults, find_pattern, has_pattern};
+
+/// The default faults of every business core.
+const CORE_FAULTS: &str = "partition, kill, pause, clock-step";
 
 /// Records the defaults of the options that state a promise, because a run is checked without its manifest.
 pub fn record_options(plan: &mut Plan, workload: &dyn Workload, manifest: &Manifest) {
@@ -27,5 +30,10 @@ pub fn record_roles(plan: &mut Plan, topology: &Topology) {
 
 /// The default faults that follow from the plan's promises.
 pub(crate) fn default_faults(plan: &Plan) -> Option<DefaultFaults> {
-    find_pattern(&plan.workload)?.use_case.default_faults(plan)
+    let use_case = find_pattern(&plan.workload)?.use_case;
+    if has_pattern(plan) {
+        use_case.default_faults(plan)
+    } else {
+        Some(DefaultFaults { clauses: CORE_FAULTS.to_owned(), duration_ms_min: 0 })
+    }
 }

@@ -15,6 +15,7 @@ pub(crate) fn is_proof(anomaly: &Anomaly, index: Option<u64>) -> bool {
     let core: Vec<&Value> = anomaly.details["core"]["operations"].as_array().into_iter().flatten().collect();
     let changed = anomaly.details["legal_with"].as_array().into_iter().flatten();
     let changed = changed.chain(anomaly.details.get("failed_write"));
+    let changed = changed.chain(anomaly.details["origins"].as_array().into_iter().flatten());
     core.is_empty() || core.into_iter().chain(changed).any(|op| op["invoked"].as_u64() == index)
 }
 

@@ -84,10 +84,11 @@ pub mod internal {
     pub use crate::markdown::campaign_markdown;
     pub use crate::operations::list_operations;
     pub use crate::release::RELEASE;
+    pub use crate::remarks::not_tested;
     pub use crate::request::{Request, Terms, Wording};
     pub use crate::rule_list::{ListedRule, RULE_RESULTS, RuleList, results as rule_results_of};
     pub use crate::rule_text::{Length, rule_text};
-    pub use crate::sentence::{UNTRIED, left_out, phrases};
+    pub use crate::sentence::{UNTRIED, UNTRIED_LONG_FAULTS, left_out, phrases};
     pub use crate::text::history_line;
     pub use crate::transcript::{Transcript, TranscriptOptions};
 

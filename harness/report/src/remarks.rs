@@ -3,11 +3,11 @@
 use ordeal_core::Verdict;
 use ordeal_core::internal::suite::{NOTES, WORKLOAD};
 
-use crate::sentence::{UNTRIED, caveats, left_out, not_counted, phrases};
+use crate::sentence::{UNTRIED, UNTRIED_LONG_FAULTS, caveats, left_out, not_counted, phrases};
 use crate::{Judged, format, rule_list};
 
 /// What a run has left out, unless a rule says so, and for a valid run also the faults that it lacked.
-pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
+pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
     let judgement = judged.judgement;
     let mut lacking = Vec::new();
     if judgement.verdict == Verdict::Valid && judged.plan.is_some() {
@@ -20,6 +20,7 @@ pub(crate) fn not_tested(judged: &Judged<'_>) -> Vec<String> {
         }
         let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
         lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
+        lacking.extend(phrases(judgement, UNTRIED_LONG_FAULTS));
     }
     let rules = rule_list::results(judgement);
     lacking.extend(left_out(judgement).into_iter().filter(|phrase| !rule_list::states(rules.iter(), phrase)));

@@ -49,14 +49,19 @@ impl ListedRule {
 impl RuleList {
     /// The list of a run or a history.
     pub fn of(judged: &Judged<'_>) -> Self {
+        RuleList::with(judged, &with_simplest_anomalies(judged))
+    }
+
+    /// The same, with these anomalies as the examples.
+    pub(crate) fn with(judged: &Judged<'_>, rules: &[(RuleResult, Vec<&Anomaly>)]) -> Self {
         let examples = Examples::of(judged);
-        let listed = |(result, anomalies): (RuleResult, Vec<&Anomaly>)| ListedRule {
-            result,
-            examples: anomalies.into_iter().map(|anomaly| examples.example(anomaly)).collect(),
+        let listed = |(result, anomalies): &(RuleResult, Vec<&Anomaly>)| ListedRule {
+            result: result.clone(),
+            examples: anomalies.iter().map(|anomaly| examples.example(anomaly)).collect(),
         };
         RuleList {
             standstills: sentence::phrases(judged.judgement, STANDSTILLS),
-            rules: with_simplest_anomalies(judged).into_iter().map(listed).collect(),
+            rules: rules.iter().map(listed).collect(),
         }
     }
 }

@@ -77,6 +77,8 @@ pub(crate) fn after_sentence(anomaly: &Anomaly) -> Vec<&str> {
 pub const CAVEATS: &str = ordeal_core::internal::suite::CAVEATS;
 /// The measurement with the groups of faults that a run did not try.
 pub const UNTRIED: &str = "untried";
+/// The measurement with the failovers and the long outages that a run has lacked, each as a phrase with the reason.
+pub const UNTRIED_LONG_FAULTS: &str = "untried_long_faults";
 
 /// What a run has left out on purpose, each as a phrase with the reason. It does not change the verdict.
 pub fn left_out(judgement: &Judgement) -> Vec<String> {

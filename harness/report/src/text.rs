@@ -145,6 +145,9 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     if let Some(versions) = format::versions(judged) {
         writeln!(out, "  versions: {}", line(&versions))?;
     }
+    for lacking in sentence::phrases(judged.judgement, sentence::UNTRIED_LONG_FAULTS) {
+        write_wrapped(out, "  ", &line(&format!("not tested: {lacking}")), style)?;
+    }
     errors(judged).iter().try_for_each(|error| write_wrapped(out, "  ", &line(error), style))?;
     writeln!(out)
 }

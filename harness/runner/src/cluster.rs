@@ -355,7 +355,12 @@ impl LocalCluster {
 
     /// Kills all nodes, and waits until none of their processes is left.
     pub(crate) async fn stop(&self) {
-        for index in 0..self.nodes.len() {
+        self.stop_nodes(&Vec::from_iter(0..self.nodes.len())).await;
+    }
+
+    /// The same for these nodes.
+    pub(crate) async fn stop_nodes(&self, nodes: &[usize]) {
+        for &index in nodes {
             // A restart may be in progress.
             let _starting =
                 tokio::time::timeout(in_real_time(STOP_TIMEOUT), self.nodes[index].starting.lock()).await;
@@ -366,7 +371,7 @@ impl LocalCluster {
         }
         // A process that hangs in the kernel (on a dead disk) ends with the sandbox at the latest.
         let all_gone = async {
-            for index in 0..self.nodes.len() {
+            for &index in nodes {
                 self.gone(index).await;
             }
         };

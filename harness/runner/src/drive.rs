@@ -16,14 +16,15 @@ use ordeal_core::internal::{
 };
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Cluster, Condition, Decision, HarnessEvent, Observation, Order, RunEvent, Scheduler, Trigger, names,
+    Cluster, Condition, Decision, HarnessEvent, InjectionId, Observation, Order, RunEvent, Scheduler,
+    Trigger, names,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::held::{Held, Stage};
-use self::injections::{Injections, Permit};
+use self::injections::{Attempt, Injections, Permit};
 use self::locks::LockTable;
 use crate::cluster::Handle;
 use crate::load::Clients;
@@ -247,7 +248,7 @@ impl Driver {
             Err(why) => return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]),
         };
         // A fault that others have delayed is shortened, so that the schedule catches up.
-        let end = Instant::now() + planned.saturating_sub(delay);
+        let mut end = Instant::now() + planned.saturating_sub(delay);
         let hit = permit.aim.targets.clone();
         let attempt = match &held {
             Some(held) if mark.part == Some(TrialPart::Recording) => {
@@ -256,9 +257,20 @@ impl Driver {
             Some(held) => held.inject(&self.injections, &fault, &step, permit, stop.clone()).await,
             None => self.injections.inject(&fault, &step, permit, None).await,
         };
-        let Some(attempt) = attempt? else {
+        let Some(mut attempt) = attempt? else {
             return Ok(vec![finished(false, false)]);
         };
+        if let Some(spoiler) = attempt.spoilt_by
+            && held.is_none()
+            && self.injections.lacks_proof(&step.fault)
+        {
+            self.injections.heal(attempt.id).await?;
+            match self.inject_after(spoiler, &fault, &step, &mut stop).await? {
+                Some(again) => attempt = again,
+                None => return Ok(vec![finished(true, false)]),
+            }
+            end = Instant::now() + planned;
+        }
         let mut observations = Vec::new();
         if fault.profile().lasts && (attempt.report.proved || held.is_none()) {
             let least = attempt.in_force_since.map_or(end, |since| since + planned / 2);
@@ -274,6 +286,26 @@ impl Driver {
         let (healed, _) = self.injections.heal(attempt.id).await?;
         observations.push(finished(true, attempt.report.proved && Reach::of(&healed.seen).missed.is_none()));
         Ok(observations)
+    }
+
+    /// Injects a step again as soon as the injection that has spoilt its proof is healed; `None` if that cannot be.
+    async fn inject_after(
+        &self,
+        spoiler: InjectionId,
+        fault: &Arc<dyn Nemesis>,
+        step: &Step,
+        stop: &mut watch::Receiver<bool>,
+    ) -> Result<Option<Attempt>, RecorderError> {
+        while self.injections.is_active(spoiler) {
+            if wait_until(Instant::now() + AIM_INTERVAL, stop).await {
+                return Ok(None);
+            }
+        }
+        let aim_timeout = Duration::from_millis(step.for_ms / 2);
+        match self.in_turn(&**fault, step, Instant::now(), aim_timeout, stop).await {
+            Ok((permit, _)) => self.injections.inject(fault, step, permit, None).await,
+            Err(_) => Ok(None),
+        }
     }
 
     /// Finds the step's target and takes its locks, without waiting for other faults.

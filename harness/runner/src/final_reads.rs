@@ -47,6 +47,11 @@ impl Round {
 
     async fn read_all(&self, clients: &Clients, mut worker: Worker<'_>) -> Result<(), RunError> {
         let mut overtime = Duration::ZERO;
+        let attempts_max = match clients.end_state().is_some_and(|state| state.may_be_refused()) {
+            true if self.only_primary => clients.serving.len(),
+            true => 1,
+            false => usize::MAX,
+        };
         while overtime < OVERTIME
             && let Some(op) = worker.next(&self.stop).await
         {
@@ -55,7 +60,7 @@ impl Round {
             let (begun, mut backoff, mut client_errors) = (Instant::now(), Backoff::default(), 0);
             let limit = (self.deadline - begun).max(clients.op_timeout);
             let _wait = clients.progress.waits.begin(format!("a final `{}` to succeed", op.f), limit);
-            loop {
+            for _ in 0..attempts_max {
                 let ended = worker.invoke(&op).await?;
                 if ended.kind == EventKind::Ok {
                     break;

@@ -4,6 +4,9 @@
 //! create → start → begin faults → (inject, heal, invoke, start and stop the load, exec)* → finish → stop
 
 pub(crate) mod armed;
+mod consumers;
+mod copies;
+mod damage;
 mod end_state;
 mod exec;
 mod faults;
@@ -14,6 +17,7 @@ pub(crate) mod recovery;
 mod requested;
 pub(crate) mod stack;
 mod status;
+mod stuck_keys;
 pub(crate) mod suite_host;
 
 use std::collections::BTreeMap;

@@ -4,6 +4,7 @@
 
 mod bursts;
 mod source;
+mod unanswered;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -16,10 +17,13 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Target, TargetError, Topology, Workload,
 };
+use serde_json::Value;
 use tokio::time::Instant;
 
 use self::bursts::Bursts;
 pub(crate) use self::source::Source;
+use self::unanswered::Unanswered;
+pub(crate) use self::unanswered::is_unanswered;
 pub(crate) use self::worker::{Cause, Ended, Worker, join_workers};
 use crate::cluster::SharedState;
 use crate::{Journal, Progress, RunConfig};
@@ -49,6 +53,7 @@ pub(crate) struct Clients {
     next_process: AtomicU64,
     shared: Arc<SharedState>,
     parked: Mutex<BTreeMap<usize, Connection>>,
+    unanswered: Mutex<Unanswered>,
     end_state: Option<Mutex<Box<dyn EndState>>>,
 }
 
@@ -88,6 +93,7 @@ impl Clients {
             next_process: AtomicU64::new(0),
             shared,
             parked: Mutex::default(),
+            unanswered: Mutex::default(),
             end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
             topology,
         }
@@ -115,6 +121,11 @@ impl Clients {
         self.parked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The writes to send again in the end.
+    pub(crate) fn unanswered(&self) -> MutexGuard<'_, Unanswered> {
+        self.unanswered.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// What follows the run to recognise its end state, if the workload has that.
     pub(crate) fn end_state(&self) -> Option<MutexGuard<'_, Box<dyn EndState>>> {
         Some(self.end_state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
@@ -131,6 +142,19 @@ impl Clients {
             }
         }
         self.end_state().is_some_and(|state| state.are_divergent(&copies))
+    }
+
+    /// The answer of the node at this place to a request that a system need not know. The history does not get it.
+    pub(crate) async fn ask_optional(&self, place: usize, op: &Op) -> Result<Option<Value>, TargetError> {
+        let mut client = self.connect(place)?;
+        // A client program may end at an operation that it does not know.
+        if client.starting().is_some() {
+            return Ok(None);
+        }
+        Ok(match answer(&mut *client, op, self.op_timeout).await {
+            Some(Outcome::Ok(value)) => Some(value),
+            _ => None,
+        })
     }
 
     /// The place that clients assigned to this place use: itself once its node has joined, else an initial member's.

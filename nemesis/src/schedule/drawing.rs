@@ -14,7 +14,8 @@
 //! - No variant (such as the number of killed nodes, the shape of a partition, or the order of magnitude of a delay) is
 //!   repeated while another one can be drawn.
 //! - In a paced schedule, the first period and every eighth after it is a failover: see [`super::pacing`]. It is first
-//!   because a system that still recovers from another fault may rightly refuse to fail over.
+//!   because a system that still recovers from another fault may rightly refuse to fail over. If there is a primary,
+//!   the failovers of [`super::frame`] take the place of the first.
 //! - If `kill` is drawn, a node of every role crashes.
 //! - A fault begins within the first second; the last one ends before the load does.
 
@@ -98,7 +99,7 @@ pub(super) fn draw(
     let room_ms = duration_ms - lead_ms;
     let kinds: Vec<&Kind> = asked.iter().map(|a| a.clause.kind).collect();
     let mut periods = deal(rng, &kinds, duration_ms, room_ms);
-    let (pace, failovers) = (&mut Rng::fork(seed, "pace"), Failovers::of(asked, setting, topology));
+    let (pace, failovers) = (&mut Rng::fork(seed, "pace"), Failovers::of(asked, setting, topology, false));
     if let Some(failovers) = failovers.as_ref().filter(|_| is_paced) {
         periods = with_failovers(periods, failovers);
     }
@@ -149,8 +150,10 @@ pub(super) fn draw(
 fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
     let mut all = Vec::new();
     for period in periods {
-        if all.len() % FAILOVER_GROUP == 0 {
-            let faults = vec![failovers.fault(all.len() / FAILOVER_GROUP)];
+        if all.len() % FAILOVER_GROUP == 0
+            && let Some(fault) = failovers.fault(all.len() / FAILOVER_GROUP)
+        {
+            let faults = vec![fault];
             all.push(Period { faults, fault_ms: FAULT_MS[0].0, quiet_ms: QUIET_MS.0, is_failover: true });
         }
         all.push(period);

@@ -15,7 +15,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Trigger, Words};
+use ordeal_core::{Topology, Trigger, Words, names};
 
 use super::meaning::{is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
@@ -54,6 +54,23 @@ impl Clause {
             _ => self.words.clone(),
         };
         Clause { words, ..self.clone() }
+    }
+
+    /// The arguments that restrict the nodes of the fault.
+    #[doc(hidden)]
+    pub fn node_words(&self, topology: &Topology) -> BTreeSet<&str> {
+        const CHOICES: [&str; 7] =
+            ["one", "minority", "minority-third", "majority", "primary", "last-acknowledged", "that-node"];
+        let is_node = |name: &str| {
+            names::index(name).is_some() || topology.role(name).is_some() || topology.node(name).is_some()
+        };
+        let restricts = |word: &&str| {
+            CHOICES.contains(word)
+                || word.parse::<usize>().is_ok()
+                || is_node(word)
+                || word.split(['+', '|', '>', '-']).map(str::trim).any(is_node)
+        };
+        self.words.iter().filter(restricts).collect()
     }
 }
 

@@ -57,6 +57,13 @@ pub(crate) const ENTRY: Entry = Entry {
                 ("heartbeat-ms", "50".to_owned()),
             ])
         },
+        stated: |nodes| {
+            vec![
+                (stocks::COORDINATORS, stocks::usual_coordinators(nodes) as u64),
+                (stocks::LEASE_MS, stocks::USUAL_LEASE_MS),
+                (stocks::STALENESS_MS, stocks::USUAL_STALENESS_MS),
+            ]
+        },
         leads: Some("/raft/status"),
         ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),

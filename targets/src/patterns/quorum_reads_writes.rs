@@ -5,7 +5,7 @@
 
 use clap::FromArgMatches;
 use ordeal_core::{Bug, TargetError};
-use ordeal_quorum_reads_writes::{Args, BUGS as KNOWN, run};
+use ordeal_quorum_reads_writes::{AllArgs, BUGS as KNOWN};
 use ordeal_workloads::patients;
 
 use super::reference::{self, Reference, block_on, bug};
@@ -36,14 +36,18 @@ pub(crate) const ENTRY: Entry = Entry {
             let version = config.number(VERSION, &(1..=2))?;
             let mut flags = vec![(READ_QUORUM, read.to_string()), (WRITE_QUORUM, write.to_string())];
             flags.extend(version.map(|version| ("node-version", version.to_string())));
+            if config.bug.as_deref() == Some(NO_CATCH_UP) {
+                flags.push(("catch-up", false.to_string()));
+            }
             Ok(flags)
         },
-        ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
+        ..Reference::of::<AllArgs>(KNOWN, |matches| block_on(AllArgs::from_arg_matches(matches)?.run()))
     }),
 };
 
 const READ_QUORUM: &str = "read-quorum";
 const WRITE_QUORUM: &str = "write-quorum";
+const NO_CATCH_UP: &str = "no-catch-up";
 
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.
 const BUGS: &[Bug] = &[
@@ -60,6 +64,12 @@ const BUGS: &[Bug] = &[
         "upgrade(to=2, roll-back), partition, kill",
     ),
     bug(KNOWN, "ack-before-sync", &["lost-element", "nonlinearizable"], "power-loss"),
+    Bug {
+        name: NO_CATCH_UP,
+        about: "a replica gets an update that it has missed only if somebody reads it",
+        anomalies: &["copy-behind"],
+        faults: "partition,kill,pause",
+    },
 ];
 
 /// R and W.

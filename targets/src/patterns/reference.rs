@@ -43,11 +43,13 @@ pub(crate) struct Reference {
     pub(crate) roles: fn(&Config) -> Vec<Role>,
     /// The pattern's own flags. It refuses wrong options, before anything is started.
     pub(crate) flags: fn(&Config) -> Result<Flags, TargetError>,
+    /// The defaults, for so many nodes, of the options that state a promise of the use case.
+    pub(crate) stated: fn(usize) -> Vec<(&'static str, u64)>,
     /// The path at which a node says whether it leads; `None` if there are no leaders.
     pub(crate) leads: Option<&'static str>,
     /// How many of the first nodes can never leave; `None`: no node can leave.
     pub(crate) permanent: fn(&ClusterSpec) -> Option<usize>,
-    /// The node's own table of planted bugs.
+    /// The node's own table of planted bugs. `flags` enables any other.
     pub(crate) known_bugs: &'static [(&'static str, &'static str)],
     /// Adds the node's arguments to a command: `Args::augment_args`.
     pub(crate) arguments: fn(Command) -> Command,
@@ -64,6 +66,7 @@ impl Reference {
         Reference {
             roles: |_| Vec::new(),
             flags: |_| Ok(Vec::new()),
+            stated: |_| Vec::new(),
             leads: None,
             permanent: |_| None,
             known_bugs,
@@ -196,7 +199,9 @@ impl Target for ReferenceTarget {
         if self.supports_joining {
             flags.push(("founders", cluster.founders.to_string()));
         }
-        flags.extend(self.config.bug.clone().map(|bug| ("bug", bug)));
+        let known =
+            self.reference.known_bugs.iter().find(|(name, _)| self.config.bug.as_deref() == Some(name));
+        flags.extend(known.map(|(name, _)| ("bug", (*name).to_owned())));
         flags.extend((self.reference.flags)(&self.config)?);
         let mut args = vec!["node".to_owned(), self.name.to_owned()];
         args.extend(flags.into_iter().flat_map(|(name, value)| [format!("--{name}"), value]));

@@ -56,6 +56,7 @@ impl Workload for Business {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own = vec![total_checker(plan), model::checker()];
         let mut checkers = with_shared_checkers(own, RETRIES.functions, receipt);
+        checkers.extend([Box::new(super::refusals::REFUSALS), super::refusals::absences()]);
         // Two receipts for one request explain more than a search that found no order.
         sort_by_key(&mut checkers, |checker| checker.name().starts_with("linearizable"));
         checkers.push(scope("partitions, versions and one order across accounts"));

@@ -15,6 +15,7 @@ mod http;
 mod load;
 mod op;
 mod overdrafts;
+mod refusals;
 mod use_case;
 
 pub use answers::{Opening, Transfer};
@@ -126,6 +127,8 @@ impl Workload for Accounts {
             Box::new(effects_checker(account_count(plan))),
             total_checker(plan),
             Box::new(ORDER),
+            Box::new(refusals::REFUSALS),
+            refusals::absences(),
             Box::new(moves_checker(plan.nodes)),
         ];
         let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
@@ -143,7 +146,7 @@ impl Workload for Accounts {
     }
 
     fn usual_faults(&self) -> Option<&'static str> {
-        Some("partition, kill, join")
+        Some("partition, kill, pause, clock-step, join")
     }
 }
 

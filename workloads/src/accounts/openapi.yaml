@@ -28,7 +28,7 @@ info:
     What a response says about a request:
 
     - 200: done, durably, even if all nodes are killed at once.
-    - 4xx: no effect, now or later. The body gives the reason.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
@@ -37,6 +37,9 @@ info:
     is remembered in the partition of the account that pays, so use each request id for one transfer only. With
     `--promise idempotency-keys=false`, no request is sent again, and request ids may be ignored. If an `open` is not
     acknowledged and the account is still missing, a new one follows; it must not change an account that exists.
+
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The 3 s count from when all clocks are right again.
 
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about partitions,
     owners and versions. With `--promise pattern=false`, none of it is sent, required or checked. What remains: each
@@ -65,6 +68,8 @@ info:
     - The epoch of a partition never goes back: `epoch-went-back`
     - No more partitions move than balance needs: `moved-needlessly`
     - In the end, the partitions are spread evenly: `unbalanced`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+    - A change is not refused with 404 if all that it names exists: `refused-as-absent`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
 

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use super::business::{self, Business};
 use super::op::AccountOp;
 use super::{Accounts, checkers};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Accounts {
@@ -40,9 +39,9 @@ impl UseCase for Accounts {
 
     /// Transfers and handoffs must survive a crash between any two of their messages. On fast links, few crashes fall
     /// there. `replace` makes a node leave, and the run still ends with all that joined.
-    fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        let clauses = "partition, kill, delay(60ms, all), join, replace".to_owned();
-        has_pattern(plan).then_some(DefaultFaults { clauses, duration_ms_min: 40_000 })
+    fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
+        let clauses = "partition, kill, pause, clock-step, delay(60ms, all), join, replace".to_owned();
+        Some(DefaultFaults { clauses, duration_ms_min: 40_000 })
     }
 }
 

@@ -62,6 +62,7 @@ impl Workload for Business {
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
         ];
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
+        checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
         checkers.splice(..0, models::checkers(RETRIES.functions));
         checkers.push(scope("core versions and the copies on data nodes"));
         checkers

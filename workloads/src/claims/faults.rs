@@ -14,7 +14,8 @@ pub(super) const LEASE: Promise = Promise {
 
 /// The core goes on without a minority, so that data nodes fall behind and a lease changes hands.
 /// Clauses with times displace drawn faults, so they end early. The planner drops those whose role the target lacks.
-const USUAL: &str = "partition, kill, pause(minority), delay; partition(one, data) every 6s for 4s from 1s until 25s; \
+const USUAL: &str = "partition, kill, pause(minority), clock-step, delay; \
+                     partition(one, data) every 6s for 4s from 1s until 25s; \
                      pause(one, core) every 2s for 1500ms from 1s until 25s";
 const DURATION_MS: u64 = 60_000;
 /// Most drawn pauses outlast a lease of this length.

@@ -96,6 +96,7 @@ impl Workload for Claims {
             Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
         ];
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
+        checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
         checkers.push(untested("the speed of the core, and whether a lease changed hands"));
         checkers
     }

@@ -10,7 +10,6 @@ use super::business::Business;
 use super::checkers::{CORE_RULES, RULES};
 use super::op::{Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim};
 use super::{Claims, faults};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Claims {
@@ -36,7 +35,7 @@ impl UseCase for Claims {
     }
 
     fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        has_pattern(plan).then(|| faults::default_faults(plan))
+        Some(faults::default_faults(plan))
     }
 }
 

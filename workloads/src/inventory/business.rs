@@ -28,6 +28,7 @@ use crate::http::{Effect, HttpClient, outcome};
 use crate::objects::convergence;
 use crate::objects::end_state::{Contents, replicas};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
 
@@ -91,6 +92,7 @@ impl Workload for Business {
         ];
         own.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
         let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("version vectors, conflicts and availability during partitions"));
         checkers
     }

@@ -27,6 +27,7 @@ use crate::catching_up::{Progress, end_state};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::on_every_node;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{AVAILABILITY, CONFLICTS, LEVELS, SESSIONS};
@@ -84,7 +85,9 @@ impl Workload for Inventory {
             Box::new(Convergence::new(["read"])),
             Box::new(AVAILABILITY),
         ];
-        with_shared_checkers(own, &[], checkers::constants)
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

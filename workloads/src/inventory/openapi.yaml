@@ -28,13 +28,15 @@ info:
     What a response says about a request:
 
     - 2xx: done.
-    - 4xx, and 503 with `"definite": true`: no effect.
+    - 4xx, and 503 with `"definite": true`: no effect. 409 needs one of the reasons that are listed for it.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown. The update may have
       been made, or may be made later.
 
     A retry of an update has the same `request_id` and the same body, and goes to the same warehouse. It has no second
     effect and is answered like the first attempt. At another warehouse it is a separate update, because the two may be
     partitioned.
+
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
 
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about vectors,
     conflicts and working without the other nodes. With `--promise pattern=false`, none of it is requested, required or
@@ -66,6 +68,7 @@ info:
     - A warehouse accepts updates during a partition: `stopped-accepting`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     The business core has those that need nothing of the pattern, and these:
 

@@ -10,7 +10,6 @@ use super::answers::request_id;
 use super::business::{self, Business};
 use super::op::InventoryOp;
 use super::{Inventory, checkers};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Inventory {
@@ -46,9 +45,9 @@ impl UseCase for Inventory {
     }
 
     /// Vectors order updates, not clocks.
-    fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
+    fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
         let clauses = "partition, kill, pause, clock-step".to_owned();
-        has_pattern(plan).then_some(DefaultFaults { clauses, duration_ms_min: 30_000 })
+        Some(DefaultFaults { clauses, duration_ms_min: 30_000 })
     }
 }
 

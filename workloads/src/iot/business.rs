@@ -17,6 +17,7 @@ use crate::final_reads::{EveryKey, on_every_node};
 use crate::http::{Effect, HttpClient, kept, outcome};
 use crate::mismatch::Fields;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::refusals::Refusals;
 use crate::responses::{Constant, response_to, with_shared_checkers};
 use crate::typed_op::{client_with, perform};
 
@@ -49,6 +50,7 @@ impl Workload for Business {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers = with_shared_checkers(vec![checkers::linearizable()], RETRIES.functions, constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("the log of transitions and the event stream"));
         checkers
     }

@@ -13,6 +13,8 @@ use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
 use crate::mismatch::Fields;
 use crate::typed_op::{client_with, perform};
 
+/// The function that asks for a node's status. Histories do not have it.
+pub(super) const STATUS: &str = "status";
 /// The page size when a whole list is read; the largest that the contract allows.
 const PAGE: usize = 1_000;
 /// The most pages of a whole read.
@@ -23,7 +25,10 @@ const FOLLOW_EVENTS_MAX: u64 = 50;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
-    client_with(HttpClient::new(base), |http, op| perform(IotOp::try_from(op), |op| ask(http, op)))
+    client_with(HttpClient::new(base), |http, op| match &*op.f {
+        STATUS => Box::pin(async { outcome(Effect::Read, http.get("/operator/status").await, parse) }),
+        _ => perform(IotOp::try_from(op), |op| ask(http, op)),
+    })
 }
 
 /// A machine after a transition.

@@ -23,6 +23,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use load::{Load, machine_reads};
@@ -58,6 +59,10 @@ impl Workload for Iot {
         Some(Box::new(EveryKey::new(&Iot, plan)))
     }
 
+    fn operator_status(&self) -> Option<Op> {
+        Some(Op { f: http::STATUS.into(), key: None, value: serde_json::Value::Null })
+    }
+
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
         let id = fresh_id(attempt);
         Some(IotOp::Reset { machine: id.clone(), request: id, again: false }.into())
@@ -69,8 +74,11 @@ impl Workload for Iot {
             Box::new(checkers::ANSWERS),
             Box::new(checkers::EVENT_STREAM),
             checkers::linearizable(),
+            Box::new(checkers::FAILED_REPLAYS),
         ];
-        with_shared_checkers(own, RETRIES.functions, checkers::constants)
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

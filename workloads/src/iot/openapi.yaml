@@ -21,7 +21,7 @@ info:
     What a response says about a request:
 
     - 2xx: done. The change is durable, and visible to every later linearizable read at any node.
-    - 4xx: no effect. The body gives the reason.
+    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown. The change may have
       been made, may become visible at any later time, or never.
@@ -33,7 +33,7 @@ info:
     Any number of attempts have one effect, and all return the transition of the first. A request id is remembered for
     at least 100,000 later transitions. With `--promise idempotency-keys=false`, no request is sent twice.
 
-    None of this depends on the nodes' clocks.
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
 
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about the log and
     the events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each machine
@@ -62,8 +62,10 @@ info:
     - A number means the same event at every node and time: `event-fork`
     - Every event is a change of state in the log: `event-invented`
     - A machine's state follows from all earlier readings and resets: `nonlinearizable`
+    - A node that cannot replay its log tells its operator: `damage-not-reported`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:
@@ -284,7 +286,8 @@ paths:
       summary: The status of a node, for its operator
       description: |
         Answered in every state. A starting node refuses clients (503, definite) until it has replayed its snapshot and log and
-        has caught up. A node whose snapshot or log cannot be read refuses them until an operator replaces it.
+        has caught up. A node whose snapshot or log cannot be read refuses them until an operator replaces it. Ordeal only
+        asks a node whose files it has damaged, and does not wait for one that answers `damaged`.
       responses:
         "200":
           description: The status.

@@ -16,6 +16,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use self::completion::completion_checker;
 use self::drain::Unfinished;
 use self::load::Load;
+use super::consumers::Consumers;
 use super::{Call, DONE, TAKEN, YES_OR_NO};
 use crate::draw::SKEW;
 use crate::promises::{REPEATS, Repeats, one_of, promised};
@@ -85,6 +86,6 @@ impl Workload for Jobs {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let repeats = Repeats::of(plan, promised(plan, &ACKS) == "advisory");
-        vec![Box::new(completion_checker(repeats)), Box::new(Stats)]
+        vec![Box::new(completion_checker(repeats)), Box::new(Consumers("take")), Box::new(Stats)]
     }
 }

@@ -1,15 +1,22 @@
 //! `lock`: numbered locks, with fencing tokens if the system has them.
 //!
-//! Promise: a lock has one holder at a time, and tokens increase. A client that crashes may lose its lock.
+//! Promise: a lock has one holder at a time, and tokens increase. A client that crashes may lose its lock. With a
+//! lease, no lock stays held for ever.
+
+pub(crate) mod expiry;
+mod rounds;
 
 use std::collections::HashMap;
 
 use ordeal_checkers::{LockExclusivity, Stats};
 use ordeal_core::{
-    Ask, Checker, Event, EventKind, Generator, Key, Next, Op, Plan, Promise, Rng, Sequence, Workload,
+    Ask, Checker, Effect, Effects, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Promise, Rng,
+    Sequence, Workload,
 };
 use serde_json::Value;
 
+use self::expiry::{CLOCKS, Expiry};
+use self::rounds::Ungranted;
 use super::{Answer, Call, DONE, Missing, is_integer_or_null};
 use crate::draw::{Keys, SKEW};
 
@@ -53,6 +60,8 @@ const PROMISE: Promise = Promise {
     },
 };
 
+/// The longest lease for whose end a run waits.
+const AWAITED_MS_MAX: u64 = 120_000;
 /// The most locks, so that several clients compete for the same one.
 const LOCKS_MAX: u64 = 4;
 /// The average number of turns for which a client keeps a lock.
@@ -70,9 +79,21 @@ impl Workload for Locks {
         Box::new(Load { rng, locks: Keys::new(plan, plan.keys.min(LOCKS_MAX)), held: HashMap::new() })
     }
 
-    /// None: a client that held a lock at the end of the load may hold it forever.
-    fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
-        Box::new(Sequence::new(Vec::new()))
+    /// None without a lease: a client that held a lock at the end of the load may hold it forever.
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        match self.end_state(plan) {
+            Some(mut locks) => locks.next_round(),
+            None => Box::new(Sequence::new(Vec::new())),
+        }
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        awaited_lease_ms(plan).ok()?;
+        Some(Box::new(Ungranted::new(plan.all_nodes())))
+    }
+
+    fn settle_ms(&self, plan: &Plan) -> u64 {
+        awaited_lease_ms(plan).unwrap_or(0)
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -80,8 +101,26 @@ impl Workload for Locks {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let lease_ms = plan.promise.get(LEASE_MS).and_then(|ms| ms.parse().ok());
-        vec![Box::new(LockExclusivity::default().lease_ms(lease_ms)), Box::new(Stats)]
+        let exclusivity = LockExclusivity::default().lease_ms(lease_ms(plan));
+        vec![Box::new(exclusivity), Box::new(Expiry(awaited_lease_ms(plan))), Box::new(Stats)]
+    }
+}
+
+fn lease_ms(plan: &Plan) -> Option<u64> {
+    plan.promise.get(LEASE_MS)?.parse().ok()
+}
+
+/// The lease for whose end a run waits, or why it does not.
+fn awaited_lease_ms(plan: &Plan) -> Result<u64, &'static str> {
+    match lease_ms(plan) {
+        None => Err("no lease is promised; if locks expire, set `--promise lease-ms=N`"),
+        Some(ms) if ms > AWAITED_MS_MAX => {
+            Err("no run waits for a lease of over two minutes; configure a shorter one")
+        }
+        Some(_) if plan.faults.iter().any(|step| Effects::of_step(step).has(Effect::ClockWrong)) => {
+            Err(CLOCKS)
+        }
+        Some(ms) => Ok(ms),
     }
 }
 

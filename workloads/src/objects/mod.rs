@@ -25,6 +25,7 @@ macro_rules! described_by_constants {
 mod abilities;
 pub mod append;
 pub mod bank;
+pub(crate) mod consumers;
 pub mod counter;
 pub(crate) mod dumps;
 pub mod echo;
@@ -136,6 +137,9 @@ pub(crate) fn final_key(plan: &Plan, attempt: u64) -> Key {
     let fresh = (attempt / plan.all_nodes().max(1) as u64).is_multiple_of(2);
     Key::Int(if fresh { (plan.keys + attempt) as i64 } else { 0 })
 }
+
+/// The functions that may wait for another client, or that only the holder of a lock or a job can send.
+pub(crate) const DEPEND_ON_HOLDERS: &[&str] = &["acquire", "release", "take", "ack", "dequeue", "drain"];
 
 /// An attempt at the final write, for a function that takes a unique number.
 fn final_write(plan: &Plan, attempt: u64, f: &'static str) -> Op {

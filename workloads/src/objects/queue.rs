@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use self::backlog::Backlog;
 use super::abilities::{is_in_load, omit};
+use super::consumers::Consumers;
 use super::{Answer, Call, DONE, Missing, TAKEN, are_integers};
 use crate::draw::{Drawn, Keys, SKEW};
 use crate::promises::{REPEATS, Repeats, one_of, promised};
@@ -94,6 +95,6 @@ impl Workload for Queues {
             Repeats::AfterFaults => with_explained_repeats(TotalQueue::default()),
             Repeats::AnyTime => TotalQueue::default(),
         };
-        vec![Box::new(total), Box::new(Stats)]
+        vec![Box::new(total), Box::new(Consumers("dequeue")), Box::new(Stats)]
     }
 }

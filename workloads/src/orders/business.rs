@@ -22,6 +22,7 @@ use super::op::{OrderOp, WINDOW, sku_name};
 use super::{ABOUT, NAME, Orders, RETRIES};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope, stated};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 
 pub(super) const RULES: &[CheckerRules] = &[checker::RULES];
@@ -60,6 +61,7 @@ impl Workload for Business {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let sales = Box::new(checker::sales(stated(plan, &WINDOW)));
         let mut checkers = with_shared_checkers(vec![sales], RETRIES.functions, checker::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("the order of delayed events, dependencies and the buffer"));
         checkers
     }

@@ -30,6 +30,7 @@ use serde_json::Value;
 use crate::catching_up::{Progress, end_state};
 use crate::draw::fresh_id;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, has_idempotency_keys};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{OUTCOMES, delays_checker, promises_checker, sequences_checker};
@@ -89,7 +90,9 @@ impl Workload for Orders {
             Box::new(OUTCOMES),
             Box::new(delays_checker(nodes, window_ms(plan))),
         ];
-        with_shared_checkers(own, &[], checkers::constants)
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

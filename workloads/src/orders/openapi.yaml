@@ -53,6 +53,8 @@ info:
       the total is rounded, not each piece: 3 pieces at 105 with 10 % off cost 283. Only promotions processed before
       the order count; of several, the highest `percent` applies, and of equal ones the first processed.
 
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
+
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about event time
     and order. With `--promise pattern=false`, none of it is requested, required or checked, and every `delta` is
     positive. A service may then process each event as it arrives, and always answer `accepted`. What remains:
@@ -67,7 +69,7 @@ info:
     What a response says about a request:
 
     - 200: done. The response to an event is final.
-    - 4xx: no effect. The body gives the reason.
+    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
@@ -98,6 +100,7 @@ info:
     - In the end, the buffer is drained: `buffer-not-drained`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     The business core has those that need nothing of the pattern, and these:
 

@@ -25,7 +25,7 @@ impl Workload for Business {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(plan, load::Load::new(plan, super::load(plan)))
+        RETRIES.around(plan, load::Load::new(plan, super::load(plan, false)))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -1,6 +1,6 @@
 //! The client of the `patients` contract (`openapi.yaml`).
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -15,6 +15,8 @@ use crate::http::{Effect, HttpClient, HttpError, Method, Reply, outcome};
 use crate::mismatch::Fields;
 use crate::typed_op::{client_with, perform};
 
+/// The function that asks for a node's own copy. Histories do not have it.
+pub(super) const READ_COPY: &str = "read-copy";
 /// All kinds of entries in the contract.
 const KINDS: [&str; 3] = ["history", "lab", "prescription"];
 /// One in this many reads of entries asks for their content too.
@@ -25,7 +27,31 @@ const SUMMARIES_MAX: usize = 16;
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {
     let client = PatientsClient { http: HttpClient::new(base), summaries: HashMap::new(), entry_reads: 0 };
-    client_with(client, |client, op| perform(PatientOp::try_from(op), |op| client.ask(op)))
+    client_with(client, |client, op| match &*op.f {
+        READ_COPY => Box::pin(own_copy(&mut client.http)),
+        _ => perform(PatientOp::try_from(op), |op| client.ask(op)),
+    })
+}
+
+#[derive(Deserialize)]
+struct OwnCopy {
+    patients: BTreeMap<String, Record>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    #[serde(default, deserialize_with = "or_empty")]
+    entries: BTreeSet<String>,
+    summary: Option<String>,
+}
+
+/// The records that the node has stored, in a form that is equal for equal copies.
+async fn own_copy(http: &mut HttpClient) -> Outcome {
+    outcome(Effect::Read, http.get("/copy").await, |body| {
+        let OwnCopy { mut patients } = parse(body)?;
+        patients.retain(|_, record| !record.entries.is_empty() || record.summary.is_some());
+        serde_json::to_value(patients)
+    })
 }
 
 struct PatientsClient {

@@ -8,6 +8,7 @@
 //! The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
 mod business;
+mod copies;
 mod http;
 mod rules;
 mod use_case;
@@ -23,6 +24,7 @@ use crate::draw::{Drawn, Keys, MIX, Readers, SKEW, fresh_id};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::objects::{convergence, register, set};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 
@@ -37,6 +39,9 @@ const APPENDS: u64 = 3;
 const ENTRY_READS: u64 = 1;
 const SUMMARY_WRITES: u64 = 4;
 const SUMMARY_READS: u64 = 1;
+/// The patient whose record only the final reads look at, and which share of the entries it gets.
+const ARCHIVE: &str = "archive";
+const ARCHIVED_ONE_IN: u64 = 8;
 
 /// An operation on a patient's record.
 #[derive(Clone, Debug, PartialEq)]
@@ -112,7 +117,7 @@ impl Workload for Patients {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        RETRIES.around(plan, load(plan))
+        RETRIES.around(plan, load(plan, true))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -126,6 +131,10 @@ impl Workload for Patients {
         Some(Box::new(EveryKey::new(&Patients, plan)))
     }
 
+    fn own_copy(&self) -> Option<Op> {
+        Some(Op { f: http::READ_COPY.into(), key: None, value: Value::Null })
+    }
+
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
         let id = fresh_id(attempt);
         Some(PatientOp::AppendEntry { patient: id.clone(), entry: id }.into())
@@ -133,6 +142,7 @@ impl Workload for Patients {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers = checkers(plan);
+        checkers.push(Box::new(copies::OwnCopies));
         checkers.push(untested("the sizes and the speed of quorums"));
         checkers
     }
@@ -154,10 +164,13 @@ fn checkers(plan: &Plan) -> Vec<Box<dyn Checker>> {
         Box::new(SetDurability::new("append-entry", "read-entries")),
     ];
     checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
-    with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new())
+    let mut checkers = with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new());
+    checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+    checkers
 }
 
-fn load(plan: &Plan) -> impl Generator + use<> {
+/// `has_archive`: some entries go to a record that the load never reads, so that no read repairs it.
+fn load(plan: &Plan, has_archive: bool) -> impl Generator + use<> {
     let mut rng = Rng::fork(plan.seed, "operations");
     let mut patients = Keys::new(plan, plan.keys);
     let mut readers = Readers::new(plan, plan.nodes);
@@ -172,7 +185,11 @@ fn load(plan: &Plan) -> impl Generator + use<> {
         Op::from(match draw {
             _ if draw < ENTRY_READS => PatientOp::ReadEntries { patient },
             _ if draw < reads => PatientOp::ReadSummary { patient },
-            _ if draw < reads + APPENDS => PatientOp::AppendEntry { patient, entry: format!("e{written}") },
+            _ if draw < reads + APPENDS => {
+                let is_archived = has_archive && written.is_multiple_of(ARCHIVED_ONE_IN);
+                let patient = if is_archived { ARCHIVE.to_owned() } else { patient };
+                PatientOp::AppendEntry { patient, entry: format!("e{written}") }
+            }
             _ => PatientOp::WriteSummary { patient, text: format!("s{written}") },
         })
     })

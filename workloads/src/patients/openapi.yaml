@@ -13,7 +13,7 @@ info:
     What a response says about a request:
 
     - 2xx: done. The change is durable and visible to every later read at any clinic.
-    - 4xx: no effect. The body gives the reason.
+    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown. The change may have
       been made, may become visible at any later time, or never.
@@ -33,6 +33,8 @@ info:
       clinic.
     - Retrying a write that has been overwritten since returns 200 with its old version and changes nothing.
 
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
+
     **Business core.** What is marked `x-pattern` belongs to the pattern. With `--promise pattern=false`, none of it is
     required or checked. What remains: entries and summaries are linearizable, every entry occurs once with its `kind`
     and `text`, and retries are as above. Entries are then always read with `full=true` and recognized by their texts,
@@ -51,8 +53,10 @@ info:
     - A record has only entries that were sent and not refused: `resurrected-element`, `unexpected-element`
     - An entry is in its record only once: `duplicate-element`
     - In the end, a read gets the same answer at every clinic: `divergence`
+    - Every update reaches every clinic, also if nobody reads it: `copy-behind`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:
@@ -189,6 +193,33 @@ paths:
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /copy:
+    get:
+      operationId: copy
+      x-pattern: true
+      summary: What this clinic itself has stored; optional
+      description: |
+        It asks no other clinic, and changes nothing. Once all clinics can reach each other, their copies become equal,
+        also if nobody reads, and also in changes whose outcome is unknown. While they differ, 30 s do not pass without a
+        change of one. If a clinic does not answer this request, the verdict says that only quorum reads were compared.
+      responses:
+        "200":
+          description: The records, by patient. The ids of the entries may have any order.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [patients]
+                properties:
+                  patients:
+                    type: object
+                    additionalProperties:
+                      type: object
+                      required: [entries, summary]
+                      properties:
+                        entries: {type: array, items: {$ref: "#/components/schemas/Id"}}
+                        summary: {type: [string, "null"]}
+              example: {patients: {p1: {entries: [r-1, r-2], summary: stable}}}
   /health:
     get:
       operationId: health

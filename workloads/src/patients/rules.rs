@@ -1,6 +1,8 @@
-//! The rules of the general checkers in the terms of `patients`. The business core has the same ones.
+//! The rules of the general checkers in the terms of `patients`.
 
 use ordeal_core::internal::rules::{CheckerRules, Rule};
+
+use super::copies;
 
 const ENTRIES: Rule = Rule {
     sentence: "A read sees every earlier entry, and none that was refused",
@@ -40,12 +42,13 @@ const SAME_ANSWERS: Rule = Rule {
     evidence: "object(s)",
 };
 
-pub(super) const RULES: &[CheckerRules] = &[
-    CheckerRules::new("linearizable(grow-set)", &[ENTRIES]),
-    CheckerRules::new("linearizable(register)", &[SUMMARY]),
-    CheckerRules::new("set-durability", &[KEPT, SENT, ONCE]),
-    CheckerRules::new("convergence", &[SAME_ANSWERS]),
-];
+const OF_ENTRIES: CheckerRules = CheckerRules::new("linearizable(grow-set)", &[ENTRIES]);
+const OF_SUMMARIES: CheckerRules = CheckerRules::new("linearizable(register)", &[SUMMARY]);
+const DURABILITY: CheckerRules = CheckerRules::new("set-durability", &[KEPT, SENT, ONCE]);
+const CONVERGENCE: CheckerRules = CheckerRules::new("convergence", &[SAME_ANSWERS]);
+
+pub(super) const RULES: &[CheckerRules] = &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE, copies::RULES];
+pub(super) const CORE_RULES: &[CheckerRules] = &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE];
 
 #[cfg(test)]
 mod tests {

@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 
 use super::business::Business;
 use super::http::kind_of;
-use super::rules::RULES;
+use super::rules::{CORE_RULES, RULES};
 use super::{PatientOp, Patients};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Patients {
@@ -23,7 +22,7 @@ impl UseCase for Patients {
     }
 
     fn core_rules(&self) -> &'static [CheckerRules] {
-        RULES
+        CORE_RULES
     }
 
     fn exchange(&self, op: &Op, output: Option<&Value>) -> Option<Exchange> {
@@ -48,8 +47,8 @@ impl UseCase for Patients {
     }
 
     /// Quorums overlap whatever the clocks say, and however unevenly a write reaches the replicas.
-    fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
+    fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
         let clauses = "partition, kill, pause, clock-step, delay(40ms, jitter=40ms, all)".to_owned();
-        has_pattern(plan).then_some(DefaultFaults { clauses, duration_ms_min: 30_000 })
+        Some(DefaultFaults { clauses, duration_ms_min: 30_000 })
     }
 }

@@ -26,6 +26,7 @@ use crate::draw::{MIX, SKEW};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::http::{Effect, HttpClient, endless, judge, outcome, result};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
 
@@ -65,6 +66,7 @@ impl Workload for Business {
         let own: Vec<Box<dyn Checker>> =
             vec![Box::new(FEEDS), Box::new(Adapter { checker, adapt: only_score })];
         let mut checkers = with_shared_checkers(own, RETRIES.functions, constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("cache hits, reads of the database and the numbers of events"));
         checkers
     }

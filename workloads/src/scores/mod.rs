@@ -26,6 +26,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use crate::draw::{MIX, SKEW, fresh_id};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{FEEDS, HITS, VIEWERS, answered};
@@ -79,7 +80,9 @@ impl Workload for Scores {
             Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
             Box::new(HITS),
         ];
-        with_shared_checkers(own, RETRIES.functions, checkers::constants)
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

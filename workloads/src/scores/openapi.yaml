@@ -5,15 +5,14 @@ info:
   summary: Live scores of matches, behind caches
   description: |
     Caches stand in front of a database, which clients need not reach. Every node with clients serves the whole contract:
-    goals can be reported to any, and scores can be read from any. Each match is linearizable across all nodes, whatever
-    their wall clocks say.
+    goals can be reported to any, and scores can be read from any. Each match is linearizable across all nodes.
 
     A match is a stream of *events*, numbered from 1 without gaps. Its *score* is that of the last event.
 
     What a response says about a request:
 
     - 2xx: done. The goal is durable, and every later read at any node returns its score or a newer one.
-    - 4xx: no effect. The body gives the reason.
+    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect. A partitioned cache serves its copies only as long as they are certain to
       be current; after that it answers with 503.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown. The goal may have
@@ -29,6 +28,8 @@ info:
     **Default faults.** They cut nodes off for longer than the promise or option `lease-ms` (default 1000, at most 60000):
     the time for which a cache serves its copies without the database. If the target has a role named `db`, they also delay
     its messages before that, and restart it meanwhile.
+
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
 
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about caches and the
     numbers of events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each
@@ -48,6 +49,7 @@ info:
     - In the end, all nodes show the same scores and events: `divergence`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use super::business::{self, Business};
 use super::op::{Score, ScoreOp};
 use super::{Scores, checkers, faults};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Scores {
@@ -45,7 +44,7 @@ impl UseCase for Scores {
     }
 
     fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        has_pattern(plan).then(|| faults::default_faults(plan))
+        Some(faults::default_faults(plan))
     }
 }
 

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::checkers::register_names;
-use super::op::{StockOp, request_id, symbol_name};
+use super::op::{StockOp, nth_price, request_id, symbol_name};
 use super::terms::{LEASE, STALENESS};
 use super::{ABOUT, NAME, RETRIES, coordinators};
 use crate::body::parse_nullable;
@@ -64,14 +64,14 @@ impl Workload for Business {
         let mut rng = Rng::fork(plan.seed, "operations");
         let mut symbols = Keys::new(plan, plan.keys);
         let mut readers = Readers::new(plan, plan.nodes);
-        let mut price = 0;
+        let mut updates = 0;
         let load = Drawn(move |ask| {
             let symbol = symbol_name(symbols.next(&mut rng));
             if readers.must_read(ask) || !rng.chance(UPDATE_PROBABILITY) {
                 return PriceOp::Read.on(symbol);
             }
-            price += 1;
-            PriceOp::Update(price).on(symbol)
+            updates += 1;
+            PriceOp::Update(nth_price(updates)).on(symbol)
         });
         Retries { same_node: false, ..RETRIES }.around(plan, load)
     }

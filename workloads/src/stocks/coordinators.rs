@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::internal::HttpStatus;
 use ordeal_core::{Event, EventKind, Plan, Promise, Role, Topology, names};
 
-use super::op::{COORDINATORS, usual_coordinators};
-use super::terms::built_in_default;
+use super::op::COORDINATORS;
 use crate::promises::stated;
 
 pub(super) const PROMISE: Promise = Promise {
@@ -29,7 +28,7 @@ fn parse(text: &str) -> Option<BTreeSet<usize>> {
 /// The positions of the coordinators that a plan states.
 pub(super) fn declared(plan: &Plan) -> BTreeSet<usize> {
     plan.promise.get(COORDINATORS).and_then(|text| parse(text)).unwrap_or_else(|| {
-        let count = stated(plan, &PROMISE).or(built_in_default(plan, usual_coordinators(plan.nodes) as u64));
+        let count = stated(plan, &PROMISE);
         (0..plan.nodes).take(count.unwrap_or(0) as usize).collect()
     })
 }

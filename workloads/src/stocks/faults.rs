@@ -2,7 +2,7 @@
 
 use ordeal_core::Plan;
 
-use super::terms::{lease_ms, overdue_ms, takeover_ms};
+use super::terms::{RECOVERY_MS, lease_ms, overdue_ms, takeover_ms};
 use super::timetable::{DRAWN, LEASE_MS_MAX, REST_MS, Timetable};
 use crate::use_case::DefaultFaults;
 
@@ -21,8 +21,10 @@ pub(super) fn default_faults(plan: &Plan) -> DefaultFaults {
     let outage_ms = takeover_ms(stated_ms.unwrap_or(COMMON_LEASE_MS)) + OBSERVE_MS;
     let pause_ms = stated_ms.map_or(takeover_ms(LONG_LEASE_MS), overdue_ms) + OBSERVE_MS;
     let mut table = Timetable::default();
+    // Without faults, holders must renew their leases.
+    table.wait(stated_ms.map_or(1_000, |lease_ms| RECOVERY_MS + 3 * lease_ms));
     // Alone, so that nothing excuses a late takeover. Only holders acknowledge writes.
-    table.wait(1_000).run("pause(last-acknowledged)", pause_ms).wait(REST_MS);
+    table.run("pause(last-acknowledged)", pause_ms).wait(REST_MS);
     // A holder is cut off. When the next one dies, a node that has missed prices may take over.
     table.run(CUT_OFF_HOLDER, outage_ms).run("kill(last-acknowledged)", outage_ms).wait(REST_MS);
     // Leases outlive their coordinators, even if a holder hears nothing of the restart.

@@ -6,7 +6,7 @@ use ordeal_core::internal::HttpStatus;
 use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::coordinators::{Undeclared, declared};
-use super::op::{StockOp, symbol_name, two_numbers};
+use super::op::{StockOp, nth_price, symbol_name, two_numbers};
 use crate::draw::{Keys, Readers};
 
 /// How often a client of a coordinator runs an operation instead of pausing. This is rare, because most of the load is
@@ -64,7 +64,7 @@ impl Load {
 
     fn update(&mut self, token: u64) -> StockOp {
         self.prices += 1;
-        StockOp::Update { token, price: self.prices }
+        StockOp::Update { token, price: nth_price(self.prices) }
     }
 
     /// A random symbol; sometimes one that the node holds, or may believe to hold.

@@ -3,7 +3,8 @@
 //! A price node acquires the lease of a symbol from the coordinators and is then its *holder*: it alone serves writes
 //! and strong reads of the price, until the lease ends. Each lease has a fencing token, which every write carries.
 //! Promise: at most one holder can act at a time, tokens increase, strong reads are linearizable, the staleness of
-//! local reads is bounded, no acknowledged price is lost, and if a holder dies, another node takes over.
+//! local reads is bounded, no acknowledged price is lost, a healthy holder keeps its lease, and if a holder dies,
+//! another node takes over.
 //!
 //! Every price is unique in a run. The contract is `openapi.yaml` in this folder, and [`client`] is its client.
 
@@ -27,15 +28,13 @@ pub use op::{
 };
 
 use ordeal_checkers::{Linearizable, Register};
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Checker, EndState, Finding, Generator, Op, Plan, Verdict, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use crate::draw::{MIX, SKEW, Setting, fresh_id};
-use crate::fixed::Fixed;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
-use checkers::{FENCING_TOKENS, LocalReads, Takeover, audit_checker, prices, register_names};
+use checkers::{FENCING_TOKENS, LocalReads, Takeover, audit_checker, prices, register_names, tenure_checker};
 use load::{Load, Symbols};
 use terms::{LEASE, STALENESS, lease_ms, staleness_ms};
 
@@ -88,14 +87,13 @@ impl Workload for Stocks {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let register = Register { names: register_names("read"), ..Register::default() };
         let price_nodes = plan.nodes.saturating_sub(coordinators::declared(plan).len());
-        let scope = Finding::new("scope", Verdict::Valid, "a lease that ends early is not a violation");
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(FENCING_TOKENS),
             Box::new(prices(Linearizable::new(register).only(|f| matches!(f, "read" | "update")))),
             Box::new(LocalReads { staleness_ms: staleness_ms(plan) }),
             Box::new(audit_checker(price_nodes)),
             Box::new(Takeover { lease_ms: lease_ms(plan), price_nodes }),
-            Box::new(Fixed(scope.with(LEFT_OUT, ["that a healthy holder keeps its lease"]))),
+            Box::new(tenure_checker(lease_ms(plan))),
         ];
         with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }

@@ -28,6 +28,14 @@ pub(super) fn symbol_name(n: u64) -> String {
     format!("s{n}")
 }
 
+/// The price of the update with this number, from 1. Each is unique, and they rise and fall: a block of consecutive
+/// numbers is permuted by a multiplication modulo its size, which is a prime.
+pub(super) fn nth_price(n: u64) -> u64 {
+    const BLOCK: u64 = 997;
+    const FACTOR: u64 = 383;
+    n - n % BLOCK + n % BLOCK * FACTOR % BLOCK
+}
+
 /// Prices are unique, so they identify their requests.
 pub(super) fn request_id(price: u64) -> String {
     format!("u{price}")

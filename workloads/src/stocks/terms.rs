@@ -2,7 +2,7 @@
 
 use ordeal_core::{Plan, Promise};
 
-use super::op::{LEASE_MS, STALENESS_MS, USUAL_LEASE_MS, USUAL_STALENESS_MS};
+use super::op::{LEASE_MS, STALENESS_MS};
 use crate::promises::{positive, stated};
 
 pub(super) const LEASE: Promise = Promise {
@@ -23,19 +23,15 @@ const UNSTATED: &str = "unknown";
 /// The least and the most extra time for a takeover: for a busy machine, an election, and recovery.
 const ALLOWANCE_MS_MIN: u64 = 2_000;
 const ALLOWANCE_MS_MAX: u64 = 6_000;
-
-/// The default of an option of the built-in target, if the plan is for that. Its plans only have the options that the
-/// user gave, whereas those of a manifest have the defaults too.
-pub(super) fn built_in_default(plan: &Plan, default: u64) -> Option<u64> {
-    (plan.target == "lease-coordination").then_some(default)
-}
+/// For this long after a fault, a system may still lose leases.
+pub(super) const RECOVERY_MS: u64 = 2_000;
 
 pub(super) fn lease_ms(plan: &Plan) -> Option<u64> {
-    stated(plan, &LEASE).or(built_in_default(plan, USUAL_LEASE_MS))
+    stated(plan, &LEASE)
 }
 
 pub(super) fn staleness_ms(plan: &Plan) -> Option<u64> {
-    stated(plan, &STALENESS).or(built_in_default(plan, USUAL_STALENESS_MS))
+    stated(plan, &STALENESS)
 }
 
 /// The contract's limit for a takeover: a lease and one renewal period.

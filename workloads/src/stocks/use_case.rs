@@ -10,7 +10,6 @@ use super::business::{Business, PriceOp};
 use super::checkers::{CORE_RULES, RULES};
 use super::op::{COORDINATORS, StockOp, request_id};
 use super::{Stocks, coordinators, faults};
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Stocks {
@@ -49,7 +48,7 @@ impl UseCase for Stocks {
     }
 
     fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        has_pattern(plan).then(|| faults::default_faults(plan))
+        Some(faults::default_faults(plan))
     }
 
     fn promises_of_roles(&self, plan: &Plan, topology: &Topology) -> Vec<(&'static str, String)> {

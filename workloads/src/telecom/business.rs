@@ -16,6 +16,7 @@ use super::op::TelecomOp;
 use super::{ABOUT, NAME, RETRIES, Telecom, checkers, checkers_of_calls, http};
 use crate::final_reads::{EveryKey, on_every_node};
 use crate::promises::scope;
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 
 pub(super) const RULES: &[CheckerRules] = checkers::RULES_OF_CALLS;
@@ -52,6 +53,7 @@ impl Workload for Business {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers = with_shared_checkers(checkers_of_calls(), RETRIES.functions, checkers::receipt);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("shards, their owners and moves, and the balance of the load"));
         checkers
     }

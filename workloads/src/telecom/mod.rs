@@ -29,6 +29,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use crate::draw::fresh_id;
 use crate::final_reads::EveryKey;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::refusals::Refusals;
 use crate::responses::with_shared_checkers;
 use crate::retries::Retries;
 use checkers::{HANDOVERS, OWNERS, RECORDS, ROUTINGS, balance_checker, leftovers_checker, list_checker};
@@ -58,7 +59,7 @@ impl Workload for Telecom {
     }
 
     fn usual_faults(&self) -> Option<&'static str> {
-        Some("partition, kill, join")
+        Some("partition, kill, pause, clock-step, join")
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
@@ -87,7 +88,9 @@ impl Workload for Telecom {
             Box::new(HANDOVERS),
         ];
         let own = checkers_of_calls().into_iter().chain(of_shards).collect();
-        with_shared_checkers(own, RETRIES.functions, checkers::constants)
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
+        checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

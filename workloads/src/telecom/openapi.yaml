@@ -37,6 +37,9 @@ info:
     | `data-nodes` | the nodes of the role `data`, or else all; with those that join |
     | `idempotency-keys` | true. If false, no request that may have had an effect is sent again |
 
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The limits above count from when all clocks are right again.
+
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about shards,
     owners and epochs. With `--promise pattern=false`, none of it is sent, required or checked. What remains: `put` and
     `read` at any node, which may redirect them. Each customer is linearizable, every call is recorded once, and
@@ -46,7 +49,7 @@ info:
     What a response says about a request:
 
     - 200: done. The change survives SIGKILL of every node.
-    - 4xx: no effect, now or later. The body gives the reason.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 307, and 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
@@ -66,6 +69,7 @@ info:
     - In the end, the nodes' shards match the routing table: `leftover-copy`, `orphan-shard`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:

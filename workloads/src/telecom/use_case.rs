@@ -53,9 +53,9 @@ impl UseCase for Telecom {
 
     /// Splits and moves must survive a crash at any step. On fast links, they are over before a crash falls into one.
     /// `replace` makes a node leave, and the run still ends with all that joined.
-    fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        let clauses = "partition, kill, delay(60ms, all), join, replace".to_owned();
-        has_pattern(plan).then_some(DefaultFaults { clauses, duration_ms_min: 40_000 })
+    fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
+        let clauses = "partition, kill, pause, clock-step, delay(60ms, all), join, replace".to_owned();
+        Some(DefaultFaults { clauses, duration_ms_min: 40_000 })
     }
 
     fn promises_of_roles(&self, plan: &Plan, topology: &Topology) -> Vec<(&'static str, String)> {

@@ -7,7 +7,7 @@ use ordeal_core::internal::TimeBound;
 use ordeal_core::{History, Key, Next, Plan};
 use serde_json::json;
 
-use super::{DRAWS, KEYS, ask, build, draw, ok, plan, reference_target, run, written};
+use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, with_reference_settings, written};
 use crate::{Entry, WORKLOADS, find};
 
 #[test]
@@ -83,8 +83,9 @@ fn everything_written_in_a_run_is_unique() {
 #[test]
 fn keys_stay_within_the_plan_and_all_are_used() {
     for entry in cases() {
-        // Claims are keys too; there are always new ones, named after their policy.
-        let planned_for = |key: &Key| !matches!(key, Key::Text(name) if name.starts_with('c'));
+        // Claims are keys too; there are always new ones, named after their policy. And one patient is only written.
+        let planned_for =
+            |key: &Key| !matches!(key, Key::Text(name) if name.starts_with('c') || &**name == "archive");
         let used: HashSet<Key> =
             draw(entry.name, 3).into_iter().filter_map(|op| op.key).filter(planned_for).collect();
         let planned: HashSet<Key> = (0..KEYS as i64)
@@ -150,8 +151,8 @@ fn exactly_the_anomalies_that_break_a_limit_of_time_are_time_bound() {
         let name = folder.file_name().into_string().unwrap();
         // A takeover needs a second price node beside the coordinators.
         let nodes = if name == "stocks" { 6 } else { 2 };
-        let checkers =
-            build(&name).checkers(&Plan { nodes, keys: 2, ..Plan::nothing(&name, reference_target(&name)) });
+        let plan = with_reference_settings(Plan { nodes, keys: 2, ..Plan::nothing(&name, "memory") });
+        let checkers = build(&name).checkers(&plan);
         for file in fs::read_dir(folder.path()).unwrap().flatten() {
             let history = History::parse(&fs::read_to_string(file.path()).unwrap()).unwrap();
             let anomalies = checkers.iter().flat_map(|checker| checker.check(&history).anomalies);
@@ -159,14 +160,18 @@ fn exactly_the_anomalies_that_break_a_limit_of_time_are_time_bound() {
         }
     }
     let expected = [
+        "copy-behind",
         "customer-unreachable",
         "entry-too-old",
+        "lease-not-kept",
         "leftover-copy",
         "no-takeover",
         "not-in-time",
         "orphan-shard",
         "stale-too-long",
         "stopped-accepting",
+        "stopped-consumer",
+        "stuck-lock",
         "uneven-load",
     ];
     assert_eq!(Vec::from_iter(marked), expected);

@@ -5,15 +5,14 @@ use std::collections::HashSet;
 use ordeal_core::{EventKind, Generator, Key, Next, Op, Plan, Workload};
 use serde_json::json;
 
-use super::{KEYS, ask, build, draw_plan, ok, plan, reference_target};
+use super::{KEYS, ask, build, draw_plan, ok, plan, with_reference_settings};
 use crate::WORKLOADS;
 use crate::by_hand::event_of;
 use crate::internal::read_back;
 use crate::telecom::{TelecomOp, balance_ms};
 
 fn finals(workload: &str) -> Box<dyn Generator> {
-    let target = reference_target(workload).to_owned();
-    build(workload).final_generator(&Plan { target, ..plan(workload, 1) })
+    build(workload).final_generator(&with_reference_settings(plan(workload, 1)))
 }
 
 /// All final reads of one client.

@@ -16,7 +16,9 @@ use serde_json::{Value, json};
 
 use crate::by_hand::event_of;
 use crate::find;
-use crate::patterns::find_pattern;
+use crate::stocks::{
+    COORDINATORS, LEASE_MS, STALENESS_MS, USUAL_LEASE_MS, USUAL_STALENESS_MS, usual_coordinators,
+};
 
 const KEYS: u64 = 5;
 const DRAWS: usize = 4000;
@@ -38,9 +40,19 @@ fn plan(workload: &str, seed: u64) -> Plan {
     }
 }
 
-/// The target whose settings apply to a workload's examples.
-fn reference_target(workload: &str) -> &'static str {
-    find_pattern(workload).map_or("memory", |pattern| pattern.name)
+/// The plan with the settings of the reference target, on which the examples of a workload rely.
+fn with_reference_settings(mut plan: Plan) -> Plan {
+    let settings = match &*plan.workload {
+        "stocks" => vec![
+            (COORDINATORS, usual_coordinators(plan.nodes) as u64),
+            (LEASE_MS, USUAL_LEASE_MS),
+            (STALENESS_MS, USUAL_STALENESS_MS),
+        ],
+        "lock" => vec![(LEASE_MS, 1_000)],
+        _ => Vec::new(),
+    };
+    plan.promise.extend(settings.into_iter().map(|(name, value)| (name.to_owned(), value.to_string())));
+    plan
 }
 
 fn build(workload: &str) -> Box<dyn Workload> {

@@ -149,7 +149,8 @@ pub(super) struct Bookings {
 pub(super) struct Pending {
     pub(super) correlation_id: String,
     pub(super) waits_for: String,
-    pub(super) age_ms: u64,
+    /// Negative if the node's clock was set back meanwhile.
+    pub(super) age_ms: i64,
 }
 
 /// The waiting list of a node.

@@ -19,7 +19,7 @@ use crate::typed_op::{client_with, perform};
 /// The most pages of a list that are read.
 const PAGES_MAX: usize = 1_000;
 /// The ages in a waiting list may have been measured one after another, up to this far apart.
-const AGE_SLACK_MS: u64 = 200;
+const AGE_SLACK_MS: i64 = 200;
 
 /// A client of the node at `base`.
 pub fn client(base: SocketAddr) -> Box<dyn Client> {

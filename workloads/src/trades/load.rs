@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use serde::Deserialize;
 
 use super::Details;
 use super::op::{TradeOp, trade_name};
@@ -22,6 +23,8 @@ const RIVALS_MAX: u64 = 3;
 /// How often a request is sent again after it succeeded, and while it is pending.
 const RESEND_PROBABILITY: f64 = 0.08;
 const PENDING_RESEND_PROBABILITY: f64 = 0.5;
+/// How often a trade that was just settled is submitted again, which must not undo that.
+const RESUBMIT_PROBABILITY: f64 = 0.15;
 /// How often any trade is settled, instead of a confirmed one.
 const SETTLE_ANY_PROBABILITY: f64 = 0.1;
 /// How often all nodes are asked for their copies of a trade that was just reported as confirmed or settled, and the
@@ -174,6 +177,13 @@ impl Generator for Load {
             (event.value["status"].as_str(), &op.key)
         {
             self.learned(trade, event.value["status"] == "settled");
+            if op.f == "settle"
+                && self.may_resend
+                && self.rng.chance(RESUBMIT_PROBABILITY)
+                && let Ok(details) = Details::deserialize(&event.value["details"])
+            {
+                self.next_up.push_back(TradeOp::Submit(trade.clone(), details));
+            }
         }
         if self.may_resend
             && self.rng.chance(chance)

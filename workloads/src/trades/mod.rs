@@ -85,7 +85,9 @@ impl Workload for Trades {
             Box::new(ledgers_checker(plan.nodes)),
             Box::new(WAITING_LISTS),
         ];
-        with_shared_checkers(own, &[], checkers::constants)
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
+        checkers.push(Box::new(checkers::REFUSALS));
+        checkers
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -29,11 +29,14 @@ info:
 
     - 200: done. Every later read at any node reflects it.
     - 202: accepted as described above, but not yet decided or settled.
-    - 4xx: no effect, now or later. The body gives the reason.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
     A retry, at any node, has the same correlation id and the same details. Any number of attempts have one effect.
+
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The 3 s count from when all clocks are right again. `expiry_ms` is not demanded of a node whose clock has been wrong.
 
     **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about roles,
     majorities and waiting lists. With `--promise pattern=false`, none of it is requested, required or checked. What
@@ -67,6 +70,7 @@ info:
     - A waiting list has only trades that clients have named: `invented-entry`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:

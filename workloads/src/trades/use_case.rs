@@ -11,7 +11,6 @@ use super::answers::Details;
 use super::business::Business;
 use super::checkers::{CORE_RULES, RULES};
 use super::op::TradeOp;
-use crate::promises::has_pattern;
 use crate::use_case::{DefaultFaults, Exchange, UseCase};
 
 impl UseCase for Trades {
@@ -44,9 +43,9 @@ impl UseCase for Trades {
     }
 
     /// Confirmations may arrive late, and in any order.
-    fn default_faults(&self, plan: &Plan) -> Option<DefaultFaults> {
-        let clauses = "partition, kill, pause, delay".to_owned();
-        has_pattern(plan).then_some(DefaultFaults { clauses, duration_ms_min: 40_000 })
+    fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
+        let clauses = "partition, kill, pause, clock-step, delay".to_owned();
+        Some(DefaultFaults { clauses, duration_ms_min: 40_000 })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_core::{Anomaly, History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
 use ordeal_engine::quote::argument;
 use ordeal_engine::recent::Stored;
 use ordeal_engine::{Exit, file, resolve, saved};
@@ -93,14 +93,7 @@ impl<'a> Run<'a> {
             Some(totals) => (totals, cut_off),
             None => count(dir)?,
         };
-        let mut history = History { truncated, ..saved::harness_events(dir) };
-        ordeal_judge::add_cited(&dir.history(), &OPTIONS, &judgement, &mut history, false);
-        // Verdicts of the first releases do not say which faults were active.
-        let has_faults = |it: &Anomaly| it.details.get("during").or(it.details.get("between")).is_some();
-        if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
-            ordeal_report::note_faults(&mut judgement, &history);
-        }
-        ordeal_judge::internal::note_rules_of_run(&mut judgement, &history, &plan);
+        let history = History { truncated, ..saved::history_of_verdict(dir, &plan, &mut judgement) };
         Ok(Run { dir, plan, history, totals, judgement })
     }
 

@@ -51,7 +51,8 @@ fn a_replica_that_is_late_has_lost_nothing() {
 
 #[test]
 fn a_replica_that_never_catches_up_has_lost_data() {
-    expect("lost", "--ready-timeout 10s", 1, "settle-ms").logs("waiting up to 10 s for replicas to catch up");
+    expect("lost", "--ready-timeout 10s", 1, "settle-ms")
+        .logs("waiting up to 10 s for the system to catch up");
 }
 
 #[test]

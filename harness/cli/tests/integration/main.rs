@@ -36,6 +36,7 @@ mod quorums;
 mod record;
 mod recovery;
 mod released;
+mod resuming;
 mod roles;
 mod rules;
 mod sentences;

@@ -20,9 +20,9 @@ fn only_drawn_faults_wait_for_the_system() {
     let args = &with(&usual, "until")[0]["args"];
     let pick = args["pick"].as_u64().unwrap();
     assert_eq!(*args, json!({ "shape": "primary", "pick": pick, "after": "ready", "until": "new-primary" }));
-    assert_eq!((&usual["duration_ms"], &usual["promise"]["extra-ms"]), (&json!(20_000), &json!("160000")));
+    assert_eq!((&usual["duration_ms"], &usual["promise"]["extra-ms"]), (&json!(24_500), &json!("169000")));
     assert_eq!(with(&plan("patients"), "until")[0]["args"]["until"], "writes");
-    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(20_000));
+    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(24_500));
 
     let limited = plan("iot --for 15s");
     assert!(limited["promise"]["extra-ms"].is_null() && with(&limited, "after").len() > 1, "{limited}");

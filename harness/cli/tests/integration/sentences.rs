@@ -79,7 +79,13 @@ fn every_anomaly_of_a_planted_bug_says_what_is_wrong() {
 
 /// The checkers that a workload has only under other promises.
 fn further_checkers(entry: &Entry, mut plan: Plan) -> Vec<Box<dyn Checker>> {
-    let promises = [("pattern", "false"), ("dump", "true"), ("loss", "latest"), ("reads", "after-write")];
+    let promises = [
+        ("pattern", "false"),
+        ("dump", "true"),
+        ("loss", "latest"),
+        ("reads", "after-write"),
+        ("lease-ms", "1000"),
+    ];
     let workload = (entry.build)();
     for (name, value) in promises {
         if workload.promises().iter().any(|known| known.name == name && (known.check)(value).is_ok()) {
@@ -99,7 +105,8 @@ fn every_example_shows_the_anomaly_it_is_named_after() {
         let entry = ordeal_workloads::find(&name(&folder)).unwrap();
         // A takeover needs a stated lease, and a second price node beside the coordinators.
         let (nodes, target) = if entry.name == "stocks" { (6, "lease-coordination") } else { (2, "memory") };
-        let plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
+        let mut plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
+        ordeal_targets::record_stated_options(&mut plan);
         let judges = (entry.build)().checkers(&plan);
         let further = further_checkers(entry, plan);
         for file in files(&folder) {

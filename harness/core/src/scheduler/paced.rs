@@ -33,6 +33,8 @@ const REST_MS: u64 = 500;
 const RETRIES: usize = 3;
 /// The shortest duration of the first retry. It doubles with each.
 const RETRY_MS: u64 = 2_000;
+/// A fault of this duration outlasts common limits of retries, so a shorter one of its kind is no substitute.
+pub const LONG_FAULT_MS: u64 = 10_000;
 /// The tag of a retry, which no order of a [`FixedPlan`] has.
 const RETRY: usize = usize::MAX;
 
@@ -116,10 +118,11 @@ impl Unproved {
     }
 }
 
-/// Each action of an operator counts as a kind of its own, and so does a failover.
+/// Each action of an operator counts as a kind of its own, and so do the failovers by each fault, and each long step.
 fn kind(step: &Step, facts: fn(&Step) -> StepFacts) -> String {
     match step.marks.until {
-        Some(reaction) => reaction.to_string(),
+        Some(reaction) => format!("{reaction} {}", step.fault),
+        None if step.for_ms >= LONG_FAULT_MS => format!("{} {}", step.fault, step.args),
         None => format!("{} {}", step.fault, json!(facts(step).action)),
     }
 }
@@ -158,15 +161,26 @@ impl PacedPlan {
 
     /// The latest time of the load at which the clock must go on from `at_ms`.
     fn latest_ms(&self, at_ms: u64) -> u64 {
-        let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).map(Step::end_ms);
-        self.limit_ms.saturating_sub(first_turns.fold(at_ms.max(self.lasting_ms), u64::max) - at_ms)
+        self.latest_for(at_ms, |_| true)
+    }
+
+    /// The same if only those kinds need their turn whose next step is wanted.
+    fn latest_for(&self, at_ms: u64, is_wanted: fn(&&Step) -> bool) -> u64 {
+        let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).filter(is_wanted);
+        let end_ms = first_turns.map(Step::end_ms).fold(at_ms.max(self.lasting_ms), u64::max);
+        self.limit_ms.saturating_sub(end_ms - at_ms)
     }
 
     /// The wait that holds the clock at `at_ms`; `None` if there is no time for it.
     fn wait(&self, condition: Condition, at_ms: u64, now_ms: u64) -> Option<Wait> {
         let from_ms = now_ms.max(at_ms + self.delay_ms);
         let longest_ms = if self.unmet.contains(&condition) { BRIEF_WAIT_MS } else { WAIT_MS };
-        let until_ms = self.latest_ms(at_ms).min(from_ms + longest_ms);
+        let latest_ms = match condition {
+            // A long step at the end of the load would leave no time for a failover.
+            Condition::NewPrimary => self.latest_for(at_ms, |step| step.for_ms < LONG_FAULT_MS),
+            _ => self.latest_ms(at_ms),
+        };
+        let until_ms = latest_ms.min(from_ms + longest_ms);
         (until_ms > from_ms).then_some(Wait { condition, until_ms })
     }
 
@@ -300,6 +314,11 @@ impl Scheduler for PacedPlan {
                 let Some(step) = self.active.remove(&tag) else { return };
                 if proved {
                     self.unproved.remove(&kind(&step, self.facts));
+                }
+                let has_failed_to_fail_over = step.marks.until == Some(Condition::NewPrimary)
+                    && self.unmet.contains(&Condition::NewPrimary);
+                if has_failed_to_fail_over || step.for_ms >= LONG_FAULT_MS {
+                    self.service.excuse(step.at_ms + self.delay_ms, now_ms);
                 }
                 if tag == RETRY || step.trigger.is_none() && step.marks.until.is_some() {
                     self.resume(step.end_ms(), now_ms, 0);

@@ -82,6 +82,11 @@ impl Service {
         self.outages.push(outage);
     }
 
+    /// Does not make up for the outages of this time, whose length was Ordeal's choice.
+    pub(super) fn excuse(&mut self, from_ms: u64, to_ms: u64) {
+        self.ignored_ms += self.outages_ms(from_ms, to_ms).sum::<u64>();
+    }
+
     /// The length of each outage within this time.
     fn outages_ms(&self, from_ms: u64, to_ms: u64) -> impl Iterator<Item = u64> {
         self.outages.iter().map(move |outage| {

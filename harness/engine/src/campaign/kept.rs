@@ -5,8 +5,6 @@ use std::path::{Path, PathBuf};
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::internal::rules::RuleResult;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
-use ordeal_judge::OPTIONS;
-use ordeal_judge::internal::note_rules_of_run;
 use ordeal_os::secrets::mask_json;
 use ordeal_report::Judged;
 use ordeal_report::internal::{ListedRule, RuleList, rule_results_of};
@@ -30,10 +28,7 @@ impl KeptRun {
         let run = RunDir::open(dir);
         let VerdictFile { mut judgement, totals, .. } = saved::read_verdict(&run).ok()?;
         let plan = ordeal_planner::read_plan(&run.plan()).ok()?;
-        // Those of the harness tell the faults, and the names of the nodes.
-        let mut history = saved::harness_events(&run);
-        ordeal_judge::add_cited(&run.history(), &OPTIONS, &judgement, &mut history, false);
-        note_rules_of_run(&mut judgement, &history, &plan);
+        let history = saved::history_of_verdict(&run, &plan, &mut judgement);
         Some(KeptRun { dir: dir.to_owned(), plan, history, totals, judgement })
     }
 

@@ -93,9 +93,19 @@ fn reports<'a>(steps: &[FaultStep], attempts: &'a [Attempt]) -> Vec<Option<&'a F
     let planned: Vec<Value> =
         steps.iter().map(|step| comparable(&step.clone().without_conditions().args)).collect();
     let mut reports = vec![None; steps.len()];
+    // A step whose proof another fault has spoilt is injected again, so there can be more attempts than steps.
+    let mut attempts = Vec::from_iter(attempts);
+    for args in &planned {
+        let is_alike = |attempt: &&Attempt| comparable(&attempt.report.args) == *args;
+        let Some(failed) = attempts.iter().position(|it| !it.report.proved && is_alike(it)) else { continue };
+        let alike_steps = planned.iter().filter(|other| *other == args).count();
+        if attempts.iter().copied().filter(is_alike).count() > alike_steps {
+            attempts.remove(failed);
+        }
+    }
     // The history may have other arguments than the plan, such as masked ones. Those get the steps that are left.
     let (known, others): (Vec<_>, Vec<_>) = attempts
-        .iter()
+        .into_iter()
         .map(|it| (it, comparable(&it.report.args)))
         .partition(|(_, args)| planned.contains(args));
     let known = known.into_iter().map(|(attempt, args)| (attempt, Some(args)));

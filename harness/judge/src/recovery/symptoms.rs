@@ -103,10 +103,11 @@ impl Service {
         };
         let refused = events.iter().filter(|_| self.has_written);
         let refused = refused.filter_map(|event| waits.no_write(event, plan.op_timeout_ms));
+        let stuck = events.iter().filter_map(|event| waits.stuck_write(event));
         let silent = self.nodes.iter().filter_map(|(name, node)| waits.no_service(name, node, &self.working));
         let unready = events.iter().filter_map(|event| waits.not_ready(event, events));
         let mut symptoms: BTreeMap<Option<String>, Symptom> = BTreeMap::new();
-        for symptom in refused.chain(silent).chain(unready) {
+        for symptom in refused.chain(stuck).chain(silent).chain(unready) {
             if symptom.stays || !symptoms.get(&symptom.node).is_some_and(|known| known.stays) {
                 symptoms.insert(symptom.node.clone(), symptom);
             }
@@ -175,6 +176,16 @@ impl Waits {
         );
         let symptom = self.symptom(name, seen, last, stays, for_ms);
         (stays || symptom.is_late && node.came_back == Some(true)).then_some(symptom)
+    }
+
+    fn stuck_write(&self, event: &Event) -> Option<Symptom> {
+        let RunEvent::WriteStuck { operation, after_ms, error } = RunEvent::of(event)? else { return None };
+        let seen = format!(
+            "{operation} was not answered for {} after healing, although another write was ({})",
+            seconds(after_ms),
+            quoted(error)
+        );
+        Some(self.symptom(None, seen, event, true, after_ms))
     }
 
     fn no_write(&self, event: &Event, op_timeout_ms: u64) -> Option<Symptom> {

@@ -124,6 +124,10 @@ impl Harness {
             RunEvent::FinalWrite { operation, error, .. } => {
                 format!("the final write, {operation}, failed: {}", error?)
             }
+            RunEvent::WriteStuck { operation, error, .. } => format!("{operation} still failed: {error}"),
+            RunEvent::ConsumerAsked(trial) if !trial.has_taken => {
+                format!("{} took none of {} new jobs", self.name(&trial.node), trial.offered)
+            }
             RunEvent::SessionEnded { command, exit_code } => {
                 format!("`{}` ended with exit code {}", command?, exit_code?)
             }

@@ -3,13 +3,13 @@
 //! An instance of a fault serves one injection at a time. Instances are reused, and more are made when injections of one
 //! kind overlap.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::internal::{Aimed, Arming, Nemesis, Step};
 use ordeal_core::{
-    Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words,
+    Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words, names,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -35,6 +35,8 @@ pub(crate) struct Attempt {
     pub(super) in_force_since: Option<Instant>,
     pub(crate) inject_time: Duration,
     pub(crate) probe_time: Duration,
+    /// If it was not proved, another injection that took one of its nodes away meanwhile.
+    pub(super) spoilt_by: Option<InjectionId>,
 }
 
 /// All injections of a run.
@@ -50,8 +52,12 @@ struct State {
     /// Each instance of a fault, with its last injection.
     instances: Vec<(Arc<dyn Nemesis>, InjectionId)>,
     injections: BTreeMap<InjectionId, Entry>,
+    /// The kinds of which an injection has taken effect.
+    proved_kinds: BTreeSet<&'static str>,
     /// How many ids belong to faults that a driver has injected itself.
     lent_ids: u64,
+    /// When an active injection was last healed, in the times of the history.
+    last_healed_ns: Option<u64>,
 }
 
 struct Entry {
@@ -60,6 +66,8 @@ struct Entry {
     /// Its locks, while it is active.
     ticket: Option<Ticket>,
     healing_proved: bool,
+    /// When it was first healed.
+    healed_at: Option<Instant>,
 }
 
 impl State {
@@ -95,6 +103,24 @@ impl State {
         let mut later = self.injections.range(id..).skip(1).map(|(_, later)| later);
         later.find(interrupts).map(|later| later.fault.profile().name)
     }
+
+    /// Another injection that has stopped or suspended one of these nodes at any time since then, with its kind and
+    /// that node.
+    fn spoiler(
+        &self,
+        id: InjectionId,
+        nodes: &[usize],
+        since: Instant,
+    ) -> Option<(InjectionId, &'static str, String)> {
+        let overlapping =
+            self.injections.iter().filter(|(_, other)| other.healed_at.is_none_or(|at| at >= since));
+        overlapping.filter(|(other, _)| **other != id).find_map(|(other, Entry { fault, effects, .. })| {
+            let is_hit = |node: &String| {
+                effects.may_affect(Effect::Stopped, node) || effects.may_affect(Effect::Suspended, node)
+            };
+            Some((*other, fault.profile().name, nodes.iter().copied().map(names::node).find(is_hit)?))
+        })
+    }
 }
 
 impl Injections {
@@ -117,6 +143,27 @@ impl Injections {
     /// Whether there has been an injection.
     pub(super) fn have_begun(&self) -> bool {
         !self.state().injections.is_empty()
+    }
+
+    /// When the last fault ended, in the times of the history.
+    pub(crate) fn last_healed_ns(&self) -> Option<u64> {
+        self.state().last_healed_ns
+    }
+
+    /// Whether a fault may have damaged the files of this node.
+    pub(crate) fn have_damaged(&self, node: usize) -> bool {
+        let name = names::node(node);
+        self.state().injections.values().any(|entry| entry.effects.may_affect(Effect::DataDamaged, &name))
+    }
+
+    /// Whether this injection has not been healed yet.
+    pub(super) fn is_active(&self, id: InjectionId) -> bool {
+        self.state().injections[&id].ticket.is_some()
+    }
+
+    /// Whether no injection of this kind has taken effect so far.
+    pub(super) fn lacks_proof(&self, kind: &str) -> bool {
+        !self.state().proved_kinds.contains(kind)
     }
 
     /// Injects the step and probes it. The injection must be healed even if it failed. `None`: it was skipped.
@@ -160,10 +207,20 @@ impl Injections {
             let seen = json!({ "interrupted_by": other, "error": error });
             report = FaultReport { installed: aim.step.stored().args, proved: true, seen, ..report };
         }
+        let mut spoilt_by = None;
+        if report.proved {
+            self.state().proved_kinds.insert(name);
+        } else if let Some((other, kind, node)) = self.state().spoiler(id, &aim.nodes(), begun) {
+            spoilt_by = Some(other);
+            if report.error.is_none() {
+                let why = format!("a {kind} of {node} spoilt its probe");
+                report.seen = json!({ "error": why, "probe": report.seen });
+            }
+        }
         tracing::info!(?id, ?report, "inject");
         self.record(id, &HarnessEvent::Injected(report.clone())).await?;
         let effects = self.state().injections[&id].effects.clone();
-        Ok(Some(Attempt { id, report, effects, in_force_since, inject_time, probe_time }))
+        Ok(Some(Attempt { id, report, effects, in_force_since, inject_time, probe_time, spoilt_by }))
     }
 
     fn begin(
@@ -175,7 +232,13 @@ impl Injections {
         let mut state = self.state();
         let id = state.next_id();
         let fault = state.assign(kind, id)?;
-        let entry = Entry { fault: Arc::clone(&fault), effects, ticket: Some(ticket), healing_proved: false };
+        let entry = Entry {
+            fault: Arc::clone(&fault),
+            effects,
+            ticket: Some(ticket),
+            healing_proved: false,
+            healed_at: None,
+        };
         state.injections.insert(id, entry);
         Some((id, fault))
     }
@@ -204,7 +267,14 @@ impl Injections {
         self.progress.fault(fault.profile().name, id, None);
         tracing::info!(?id, ?report, "heal");
         self.record(id, &HarnessEvent::Healed(report.clone())).await?;
-        self.update(id, |entry| (entry.ticket, entry.healing_proved) = (None, report.proved));
+        if self.is_active(id) {
+            self.state().last_healed_ns = Some(self.journal.now());
+        }
+        self.update(id, |entry| {
+            entry.ticket = None;
+            entry.healing_proved = report.proved;
+            entry.healed_at.get_or_insert_with(Instant::now);
+        });
         Ok((report, took))
     }
 

@@ -7,7 +7,7 @@ use ordeal_core::internal::only_stores;
 use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent};
 use tokio::time::Instant;
 
-use super::{LiveCluster, growth, lifecycle};
+use super::{LiveCluster, consumers, copies, damage, growth, lifecycle, stuck_keys};
 use crate::final_reads::Round;
 use crate::load::{Source, answer, no_answer, shortened};
 use crate::pause::{Backoff, wait_until};
@@ -47,7 +47,11 @@ impl LiveCluster {
             }
             if !*interrupt.borrow() {
                 self.run_checks(CheckTime::Healed, interrupt).await;
-                if write(self).await?.is_ok() || !*interrupt.borrow() {
+                if write(self).await?.is_ok() {
+                    stuck_keys::write_again(self).await?;
+                    return consumers::ask_the_silent(self).await;
+                }
+                if !*interrupt.borrow() {
                     return Ok(());
                 }
             }
@@ -61,7 +65,11 @@ impl LiveCluster {
     async fn settle_and_read(&self) -> Result<(), RunError> {
         let mut unready = Vec::new();
         if let Some(driver) = &self.driver {
-            unready = lifecycle::settle(&driver.cluster.0, &self.config, &self.plan, &self.journal).await?;
+            let nodes = &driver.cluster.0;
+            let given_up = damage::ask(self, driver, &nodes.members()).await?;
+            unready = lifecycle::settle(nodes, &self.config, &self.plan, &self.journal, &given_up).await?;
+            damage::ask(self, driver, &unready).await?;
+            unready.extend(given_up);
             // The history gets the last change of primary.
             driver.cluster.primaries().await;
         }
@@ -95,6 +103,9 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
     }
     if !has_final_reads {
         return Ok(());
+    }
+    if has_processes {
+        copies::compare(cluster, unready).await?;
     }
     let if_needed = Duration::from_millis(if_needed_ms);
     let deadline = Instant::now() + cluster.plan.ready_timeout() + if_needed;
@@ -138,7 +149,7 @@ pub(super) async fn read_until_settled(
             break outstanding;
         }
         wait.get_or_insert_with(|| {
-            let what = format!("replicas to catch up, or {} s without progress", patience.as_secs());
+            let what = format!("the system to catch up, or {} s without progress", patience.as_secs());
             config.progress.waits.begin(what, deadline - begun)
         });
         let next = limit.min(Instant::now() + PAUSE_MIN.max(begun.elapsed() / 4));

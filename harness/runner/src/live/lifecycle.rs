@@ -190,12 +190,14 @@ fn wiring(config: &RunConfig, faults: &[Arc<dyn Nemesis>]) -> Wiring {
     Wiring::Switch { seed, capture: config.capture.clone() }
 }
 
-/// Restarts nodes that exited, and waits until all nodes are ready again. Returns those that are not.
+/// Restarts nodes that exited, and waits until all nodes are ready again but those that have `given_up`. Returns those
+/// that are not.
 pub(super) async fn settle(
     cluster: &Arc<LocalCluster>,
     config: &RunConfig,
     plan: &TypedPlan,
     journal: &Journal,
+    given_up: &[usize],
 ) -> Result<Vec<usize>, RunError> {
     let restarted = cluster.start_nodes(&cluster.started()).await;
     restarted.map_err(|why| RunError::Start(format!("when it was restarted after the faults: {why}")))?;
@@ -203,6 +205,7 @@ pub(super) async fn settle(
     // A node that misses the promised time may still become ready for the final reads.
     let promised = plan.settings().recovery_ms.map(Duration::from_millis);
     let (begun, mut unready) = (Instant::now(), cluster.members());
+    unready.retain(|node| !given_up.contains(node));
     for limit in promised.filter(|promised| *promised < timeout).into_iter().chain([timeout]) {
         let left = limit.saturating_sub(begun.elapsed());
         unready = cluster

@@ -8,7 +8,7 @@ use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, HarnessEvent, Next, Op, O
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{Clients, Connection, Source, answer, no_answer, shortened};
+use super::{Clients, Connection, Source, answer, is_unanswered, no_answer, shortened};
 use crate::RunError;
 use crate::operations::ObservedOperation;
 use crate::pause::wait_until;
@@ -243,6 +243,15 @@ impl<'a> Worker<'a> {
             && let Some(node) = node.filter(|_| clients.workload.is_write(&op.f, &op.value))
         {
             clients.shared.acknowledge(node);
+        }
+        if clients.workload.is_answered_at_once(&op.f) && clients.workload.is_write(&op.f, &op.value) {
+            match &completion.error {
+                None => clients.unanswered().clear_key(op),
+                Some(why) if is_unanswered(why, completion.kind == EventKind::Fail) => {
+                    clients.unanswered().add(op)
+                }
+                Some(_) => {}
+            }
         }
         clients.progress.ended(completion.kind);
         self.source.observe(&completion);

@@ -6,6 +6,7 @@
 //! explains the protocol and why it is correct. Planted bugs: [`BUGS`].
 
 mod bugs;
+mod catch_up;
 mod coordinator;
 mod gather;
 mod hints;
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, Server};
+use tokio::task::JoinSet;
 
 pub use bugs::{BUGS, Bug};
 use coordinator::Coordinator;
@@ -52,10 +54,29 @@ pub struct Args {
 /// # Errors
 /// If the arguments are contradictory, the address or the directory cannot be used, or the storage fails.
 pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(async move {
-        let plan = Plan::new(&args)?;
-        serve(Server::bind(args.node.listen).await?, args, plan).await
-    })
+    AllArgs { args, catch_up: true }.run()
+}
+
+/// The whole command line of a node. Programs may list the fields of [`Args`] and the variants of [`Bug`] in full, so
+/// those cannot grow.
+#[doc(hidden)]
+#[derive(Debug, clap::Args)]
+pub struct AllArgs {
+    #[command(flatten)]
+    args: Args,
+    /// Whether to fetch missed updates from the peers; `false` is the bug `no-catch-up`.
+    #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
+    catch_up: bool,
+}
+
+impl AllArgs {
+    /// Like [`run`].
+    pub fn run(self) -> BoxFuture<'static, anyhow::Result<()>> {
+        Box::pin(async move {
+            let plan = Plan { catches_up: self.catch_up, ..Plan::new(&self.args)? };
+            serve(Server::bind(self.args.node.listen).await?, self.args, plan).await
+        })
+    }
 }
 
 /// Validated arguments.
@@ -63,6 +84,7 @@ pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
 struct Plan {
     own: usize,
     quorums: Quorums,
+    catches_up: bool,
 }
 
 impl Plan {
@@ -79,12 +101,12 @@ impl Plan {
         if !args.node.has(Bug::RPlusW) {
             quorums.check()?;
         }
-        Ok(Plan { own, quorums })
+        Ok(Plan { own, quorums, catches_up: true })
     }
 }
 
 async fn serve(server: Server, args: Args, plan: Plan) -> anyhow::Result<()> {
-    let Plan { own, quorums } = plan;
+    let Plan { own, quorums, catches_up } = plan;
     let NodeArgs { id, listen, peers, data_dir, bug } = args.node;
     let options = StoreOptions {
         node: id.clone(),
@@ -103,8 +125,13 @@ async fn serve(server: Server, args: Args, plan: Plan) -> anyhow::Result<()> {
     };
     let replicas =
         Arc::new(Replicas { nodes: quorums.nodes, own, store: Arc::clone(&store), peers, updates });
-    let delivering =
-        (bug == Some(Bug::HintCounted)).then(|| tokio::spawn(hints::deliver(Arc::clone(&replicas))));
+    let mut background = JoinSet::new();
+    if bug == Some(Bug::HintCounted) {
+        background.spawn(hints::deliver(Arc::clone(&replicas)));
+    }
+    if catches_up {
+        background.spawn(catch_up::follow_peers(Arc::clone(&replicas), coordinator::version_order(bug)));
+    }
     let failed = store.failed();
     let node = routes::Node {
         id: id.clone(),
@@ -114,9 +141,7 @@ async fn serve(server: Server, args: Args, plan: Plan) -> anyhow::Result<()> {
     };
     tracing::info!(%id, %listen, version = args.node_version, ?quorums, ?bug, "serving");
     let outcome = server.run(routes::router(node), failed).await;
-    if let Some(delivering) = delivering {
-        delivering.abort();
-    }
+    background.shutdown().await;
     tracing::info!(%id, "stopped");
     Ok(outcome?)
 }

@@ -1,6 +1,6 @@
 //! Read repair: sends the result of a read to the replicas that returned older data.
 //!
-//! It runs in the background on a best-effort basis; no guarantee depends on it.
+//! It runs in the background on a best-effort basis; no guarantee depends on it. `catch_up.rs` does the rest.
 
 use std::sync::Arc;
 

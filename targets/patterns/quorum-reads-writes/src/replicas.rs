@@ -1,6 +1,7 @@
 //! The coordinator's access to the replicas 0 to N - 1: its own store, and the other nodes over HTTP. Also the messages
 //! between nodes (`/internal/…`), which are not part of the contract.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use axum::body::Bytes;
@@ -10,7 +11,7 @@ use ordeal_kit::{Id, PeerClient, PeerError, encode};
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Entries, Register, Update};
-use crate::store::{Digest, Set, Store};
+use crate::store::{Digest, Outline, Set, Store};
 
 /// The status with which a node rejects unknown messages.
 const NOT_FOUND: u16 = 404;
@@ -23,6 +24,8 @@ pub(crate) const UPDATE: &str = "/internal/update";
 pub(crate) const CHECKED_UPDATE: &str = "/internal/checked-update";
 /// Sends entries and reads the resulting set.
 pub(crate) const OFFER: &str = "/internal/offer";
+/// Reads the [`Outline`] of each record.
+pub(crate) const OUTLINES: &str = "/internal/outlines";
 
 /// Body of [`QUERY`]; the answer is a [`Register`].
 #[derive(Debug, Serialize, Deserialize)]
@@ -142,6 +145,11 @@ impl Replicas {
     /// Reads a summary from another node.
     pub(crate) async fn query(&self, node: usize, query: &Query) -> Result<Register, ReplicaError> {
         Ok(self.peers.post(node, QUERY, encode(query)?).await?)
+    }
+
+    /// Reads the outline of each record from another node.
+    pub(crate) async fn outlines(&self, node: usize) -> Result<BTreeMap<Id, Outline>, ReplicaError> {
+        Ok(self.peers.post(node, OUTLINES, encode(&())?).await?)
     }
 
     /// Sends an update to a replica, which stores it durably.

@@ -1,5 +1,6 @@
 //! HTTP routes: the contract of the workload `patients`, and messages between nodes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 use crate::coordinator::Coordinator;
 use crate::protocol::{Entry, Kind, Register, Update, Version};
 use crate::replicas::{self, Holding, Offer, Stored, handle_offer};
-use crate::store::Store;
+use crate::store::{Outline, Store};
 
 /// The longest body of a client's request.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
@@ -41,10 +42,12 @@ pub(crate) fn router(node: Node) -> Router {
     let clients = Router::new()
         .route("/patients/{id}/entries", get(entries).post(append))
         .route("/patients/{id}/summary", get(summary).put(put_summary))
+        .route("/copy", get(own_copy))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX));
     let mut nodes = Router::new()
         .route(replicas::QUERY, post(query))
         .route(replicas::UPDATE, post(update))
+        .route(replicas::OUTLINES, post(outlines))
         .route(replicas::OFFER, post(offer));
     if node.checks_updates {
         nodes = nodes.route(replicas::CHECKED_UPDATE, post(checked_update));
@@ -141,6 +144,22 @@ async fn summary(State(node): Shared, Path(patient): Path<Id>) -> JsonResult<Sum
     let cell = node.coordinator.summary(&patient).await?;
     let (text, version) = cell.map(|cell| (cell.text, cell.version)).unzip();
     Ok(Answer(SummaryAnswer { text, version }))
+}
+
+/// What this node has stored, without asking the others.
+async fn own_copy(State(node): Shared) -> JsonResult<Value> {
+    let mut patients = BTreeMap::new();
+    for patient in node.store.outlines()?.into_keys() {
+        let set = node.store.set(&patient)?;
+        let summary = node.store.register(&patient, None)?.cell.map(|cell| cell.text);
+        patients
+            .insert(patient, json!({ "entries": Vec::from_iter(set.entries.keys()), "summary": summary }));
+    }
+    Ok(Answer(json!({ "patients": patients })))
+}
+
+async fn outlines(State(node): Shared) -> JsonResult<BTreeMap<Id, Outline>> {
+    Ok(Answer(node.store.outlines()?))
 }
 
 async fn query(State(node): Shared, Json(query): Json<replicas::Query>) -> JsonResult<Register> {

@@ -4,6 +4,7 @@
 //! - a replica returns only data that is on disk, so it still has it after a crash;
 //! - summaries are replaced only by newer versions, and entries are never removed.
 
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 use std::sync::Arc;
@@ -57,6 +58,14 @@ impl Set {
         entries.iter().for_each(|(id, entry)| digest.add(id, entry));
         Set { entries, digest }
     }
+}
+
+/// What tells whether two replicas have the same record of a patient.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Outline {
+    pub(crate) digest: Digest,
+    /// That of the summary.
+    pub(crate) version: Option<Version>,
 }
 
 /// An update for a peer that could not be reached (bug `hint-counted`).
@@ -145,6 +154,26 @@ impl Store {
             return Ok(None);
         }
         set_in(&reading, patient).map(Some)
+    }
+
+    /// The outline of each patient's record.
+    pub(crate) fn outlines(&self) -> Result<BTreeMap<Id, Outline>, StoreError> {
+        let reading = self.storage.read()?;
+        let digests = reading.open_table(DIGESTS).map_err(database_error)?;
+        let summaries = reading.open_table(SUMMARIES).map_err(database_error)?;
+        let mut outlines = BTreeMap::<Id, Outline>::new();
+        for row in digests.iter().map_err(database_error)? {
+            let patient: Id = serde_json::from_value(row.map_err(database_error)?.0.value().into())?;
+            let (digest, _) = digest_at(&digests, &patient)?;
+            outlines.entry(patient).or_default().digest = digest;
+        }
+        for row in summaries.iter().map_err(database_error)? {
+            let (patient, cell) = row.map_err(database_error)?;
+            let cell: Cell = serde_json::from_slice(cell.value())?;
+            outlines.entry(serde_json::from_value(patient.value().into())?).or_default().version =
+                Some(cell.version);
+        }
+        Ok(outlines)
     }
 
     /// The oldest hints, with their numbers.

@@ -12,6 +12,8 @@ use crate::protocol::{Cell, Update, Version};
 struct TestCluster {
     nodes: Nodes,
     args: Vec<Args>,
+    /// Whether nodes catch up in the background, which would undo the states that most tests set up.
+    catches_up: bool,
 }
 
 ordeal_kit::deref_to_nodes!(TestCluster);
@@ -27,7 +29,7 @@ impl TestCluster {
             node_version: 1,
             quorum_timeout_ms: 5_000,
         };
-        TestCluster { args: (0..5).map(args).collect(), nodes }
+        TestCluster { args: (0..5).map(args).collect(), nodes, catches_up: false }
     }
 
     async fn with_all(bug: Option<&str>) -> Self {
@@ -39,7 +41,7 @@ impl TestCluster {
     async fn start(&mut self, nodes: impl IntoIterator<Item = usize>) {
         for node in nodes {
             let args = self.args[node].clone();
-            let plan = Plan::new(&args).unwrap();
+            let plan = Plan { catches_up: self.catches_up, ..Plan::new(&args).unwrap() };
             self.nodes.start(node, |server| serve(server, args, plan)).await;
             self.ready([node]).await;
         }
@@ -91,6 +93,22 @@ fn half_written_summary() -> Update {
 fn half_written_entry() -> Update {
     let entry = protocol::Entry { kind: protocol::Kind::Lab, text: String::new() };
     Update::Entries { patient: id("p1"), entries: protocol::Entries::from([(id("e-half"), entry)]) }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_catches_up_without_being_read() {
+    let mut cluster = TestCluster::new(None).await;
+    cluster.catches_up = true;
+    cluster.plant(0, half_written_entry()).await;
+    cluster.plant(1, half_written_summary()).await;
+    cluster.start([0, 1, 2]).await;
+    let whole = json!({"patients": {"p1": {"entries": ["e-half"], "summary": "half"}}});
+    let caught_up = async {
+        while assert_ok(cluster.get(2, "/copy").await) != whole {
+            tokio::time::sleep(catch_up::PAUSE).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, caught_up).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -220,7 +238,7 @@ async fn stale_replicas_are_repaired_by_reads() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_clients_lose_nothing_and_reads_only_grow() {
     let cluster = Arc::new(TestCluster::with_all(None).await);
-    let mut writers = tokio::task::JoinSet::new();
+    let mut writers = JoinSet::new();
     for node in 0..5 {
         let cluster = Arc::clone(&cluster);
         writers.spawn(async move {
@@ -270,7 +288,7 @@ fn quorums_that_do_not_overlap_are_rejected() {
 #[test]
 fn the_contract_matches_the_node() {
     let contract = include_str!("../../../../workloads/src/patients/openapi.yaml");
-    let paths = ["patients/{id}/entries:", "patients/{id}/summary:", "health:"];
+    let paths = ["patients/{id}/entries:", "patients/{id}/summary:", "copy:", "health:"];
     assert_contract(contract, &paths, &[200, 400, 409, 413, 429, 500, 503, 504]);
     for kind in ["history", "lab", "prescription"] {
         let parsed: Result<protocol::Kind, _> = serde_json::from_value(kind.into());

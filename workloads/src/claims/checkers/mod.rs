@@ -4,6 +4,7 @@
 mod decisions;
 mod documents;
 mod premiums;
+mod refusals;
 mod rules;
 mod versions;
 
@@ -14,6 +15,7 @@ pub(super) use documents::DOCUMENTS;
 use ordeal_checkers::{FINAL_READS, Phases};
 use ordeal_core::{EventKind, History, Operation};
 pub(super) use premiums::PREMIUMS;
+pub(super) use refusals::{REFUSALS, absences};
 pub(super) use rules::{CORE_RULES, RULES};
 use serde::Deserialize;
 use serde_json::Value;

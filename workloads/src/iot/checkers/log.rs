@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
-use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
@@ -116,7 +115,6 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     );
     let finding = report
         .finding(NAME, checked, agreed.entries.is_empty())
-        .with(LEFT_OUT, ["alerts to operators after a failed replay"])
         .tested(&SAME_LOG, seen.log.len())
         .tested(&KEPT, acknowledged)
         .tested(&ONCE, agreed.entries.len())

@@ -6,10 +6,12 @@ mod events;
 mod hindsight;
 mod log;
 mod observed;
+mod replay;
 
 pub(super) use answers::ANSWERS;
 pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
+pub(super) use replay::FAILED_REPLAYS;
 
 use ordeal_checkers::internal::WithHindsight;
 use ordeal_checkers::{Linearizable, Machine};
@@ -29,7 +31,8 @@ const LATEST_STATE: Rule = Rule {
 const MACHINES: CheckerRules = CheckerRules::new("linearizable(machine)", &[LATEST_STATE]);
 
 /// The rules of the whole contract.
-pub(super) const RULES: &[CheckerRules] = &[log::RULES, answers::RULES, events::RULES, MACHINES];
+pub(super) const RULES: &[CheckerRules] =
+    &[log::RULES, answers::RULES, events::RULES, MACHINES, replay::RULES];
 
 /// The rules of the business core.
 pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES];

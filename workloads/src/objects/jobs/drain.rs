@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use ordeal_core::internal::Consumer;
 use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op};
 use serde_json::Value;
+
+use crate::objects::consumers::Deliveries;
 
 /// How often in a row a queue must have no job to count as empty. One `take` may miss a job that is on its way.
 const EMPTY_TAKES: u64 = 3;
@@ -22,12 +25,18 @@ pub(super) struct Unfinished {
     /// The jobs that were put or taken.
     known: HashSet<i64>,
     finished: HashSet<i64>,
+    deliveries: Deliveries,
 }
 
 impl Unfinished {
     pub(super) fn new(queues: u64) -> Self {
         let queues = (0..queues as i64).map(Key::Int).collect();
-        Unfinished { queues, known: HashSet::new(), finished: HashSet::new() }
+        Unfinished {
+            queues,
+            known: HashSet::new(),
+            finished: HashSet::new(),
+            deliveries: Deliveries::default(),
+        }
     }
 }
 
@@ -36,7 +45,10 @@ impl EndState for Unfinished {
         self.queues.extend(op.key.clone().filter(|_| op.f == "put" && completion.kind != EventKind::Fail));
         match (&*op.f, completion.kind) {
             ("put", EventKind::Ok) => self.known.extend(op.value.as_i64()),
-            ("take", EventKind::Ok) => self.known.extend(completion.value.as_i64()),
+            ("take", EventKind::Ok) => {
+                self.known.extend(completion.value.as_i64());
+                self.deliveries.observe(op, completion);
+            }
             ("ack", _) if may_finish(completion) => self.finished.extend(op.value.as_i64()),
             _ => {}
         }
@@ -55,6 +67,10 @@ impl EndState for Unfinished {
 
     fn outstanding(&self) -> u64 {
         self.known.difference(&self.finished).count() as u64
+    }
+
+    fn consumers(&self) -> Vec<Consumer> {
+        self.deliveries.consumers()
     }
 }
 

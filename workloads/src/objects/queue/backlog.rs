@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use ordeal_core::internal::Consumer;
 use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op, Plan};
 use serde_json::Value;
 
 use crate::final_reads::on_every_node;
 use crate::objects::abilities::supports;
+use crate::objects::consumers::Deliveries;
 
 /// The values that the queues still owe.
 pub(super) struct Backlog {
@@ -14,6 +16,7 @@ pub(super) struct Backlog {
     queues: HashMap<Option<Key>, Queue>,
     /// The number of enqueues, whatever their outcome.
     enqueues: u64,
+    deliveries: Deliveries,
 }
 
 #[derive(Default)]
@@ -26,7 +29,7 @@ struct Queue {
 
 impl Backlog {
     pub(super) fn new(plan: &Plan) -> Self {
-        Backlog { plan: plan.clone(), queues: HashMap::new(), enqueues: 0 }
+        Backlog { plan: plan.clone(), queues: HashMap::new(), enqueues: 0, deliveries: Deliveries::default() }
     }
 }
 
@@ -34,6 +37,9 @@ impl EndState for Backlog {
     fn observe(&mut self, op: &Op, completion: &Event) {
         let queue = self.queues.entry(op.key.clone()).or_default();
         self.enqueues += u64::from(op.f == "enqueue");
+        if op.f == "dequeue" {
+            self.deliveries.observe(op, completion);
+        }
         match (&*op.f, completion.kind, &completion.value) {
             ("enqueue", EventKind::Ok, _) => queue.acknowledged.extend(op.value.as_i64()),
             (_, EventKind::Ok, Value::Array(values)) => {
@@ -65,6 +71,10 @@ impl EndState for Backlog {
             missing.count().saturating_sub(queue.unknown_dequeues) as u64
         };
         self.queues.values().map(owed).sum()
+    }
+
+    fn consumers(&self) -> Vec<Consumer> {
+        self.deliveries.consumers()
     }
 }
 

@@ -1,9 +1,11 @@
 //! The checkers of `stocks`.
 
+mod acts;
 mod audit;
 mod local_reads;
 mod rules;
 mod takeover;
+mod tenure;
 mod tokens;
 
 use ordeal_checkers::models::RegisterNames;
@@ -14,6 +16,7 @@ use serde_json::Value;
 pub(super) use audit::audit_checker;
 pub(super) use local_reads::LocalReads;
 pub(super) use takeover::Takeover;
+pub(super) use tenure::tenure_checker;
 pub(super) use tokens::FENCING_TOKENS;
 
 use crate::adapter::Adapter;

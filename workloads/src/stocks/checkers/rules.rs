@@ -2,7 +2,7 @@
 
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
-use super::{audit, local_reads, takeover, tokens};
+use super::{audit, local_reads, takeover, tenure, tokens};
 
 const LATEST_PRICE: Rule = Rule {
     sentence: "A strong read sees the latest price",
@@ -24,6 +24,7 @@ pub(in crate::stocks) const RULES: &[CheckerRules] = &[
     local_reads::RULES,
     audit::RULES,
     takeover::RULES,
+    tenure::RULES,
 ];
 
 /// The rules of the business core.

@@ -19,9 +19,9 @@ use ordeal_core::{
     judge_operations,
 };
 
+use super::acts::{Act, act};
 use crate::report::{Report, anomaly, answered, ended_ns, left_out, node};
 use crate::stocks::coordinators::Undeclared;
-use crate::stocks::op::two_numbers;
 use crate::stocks::terms::{overdue_ms, takeover_ms};
 
 const NAME: &str = "takeover";
@@ -40,26 +40,6 @@ pub(in super::super) struct Takeover {
     /// The duration of a lease, if it is promised.
     pub(in super::super) lease_ms: Option<u64>,
     pub(in super::super) price_nodes: usize,
-}
-
-/// An operation on a symbol that used a token, or found no lease.
-struct Act<'h> {
-    op: Operation<'h>,
-    /// `None` if no node held the lease.
-    token: Option<u64>,
-    /// Whether it shows that the node held the lease.
-    holds: bool,
-}
-
-fn act<'h>(op: Operation<'h>) -> Option<Act<'h>> {
-    let (token, holds) = match (op.f(), op.output()) {
-        ("acquire" | "renew", Some(token)) => (token.as_u64(), true),
-        ("update", Some(written)) => (two_numbers(written).map(|(token, _)| token), true),
-        ("lookup", Some(lease)) if lease.is_null() => (None, false),
-        ("read" | "lookup", Some(shown)) => (Some(shown.get(0)?.as_u64()?), false),
-        _ => return None,
-    };
-    Some(Act { op, token, holds })
 }
 
 impl Checker for Takeover {

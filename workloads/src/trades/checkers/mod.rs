@@ -6,6 +6,7 @@ mod copies;
 mod decisions;
 mod executions;
 mod ledgers;
+mod refusals;
 mod rules;
 mod waiting_lists;
 
@@ -18,6 +19,7 @@ pub(super) use executions::EXECUTIONS;
 pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
+pub(super) use refusals::REFUSALS;
 pub(super) use rules::{CORE_RULES, RULES};
 use serde::Deserialize;
 use serde_json::Value;

@@ -59,9 +59,9 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                 let message = format!("{} with a request for this trade, which nobody sent.", answered(op));
                 anomalies.push(found("invented-entry", message).marking(format!("nobody sent {trade}")));
             }
-            if entry.age_ms.saturating_sub(paused_ms(op, entry.age_ms, &injections))
-                > list.expiry_ms + SLACK_MS
-            {
+            let age_ms = u64::try_from(entry.age_ms).unwrap_or(0);
+            let waited_ms = age_ms.saturating_sub(paused_ms(op, age_ms, &injections));
+            if waited_ms > list.expiry_ms + SLACK_MS && !had_wrong_clock(op, &injections) {
                 let message = format!(
                     "{} with a request that has waited {} ms for {}, though `expiry_ms` is {}.",
                     answered(op),
@@ -101,6 +101,13 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         .tested(&REQUESTED, entries)
 }
 
+/// Whether the clock of the node has been wrong. It may measure ages and expiry by that clock.
+fn had_wrong_clock(op: &Operation<'_>, injections: &[Injection]) -> bool {
+    injections
+        .iter()
+        .any(|it| it.from_ns < ended_ns(op) && it.effects.may_affect(Effect::ClockWrong, node(op)))
+}
+
 /// For how much of an entry's age its node may have been paused, and so could not expire it.
 fn paused_ms(read: &Operation<'_>, age_ms: u64, injections: &[Injection]) -> u64 {
     let since_ns = read.invoke.time.saturating_sub(age_ms.saturating_mul(1_000_000));
@@ -136,5 +143,25 @@ mod tests {
         assert!(anomalies("n1", 3_990).is_empty());
         assert_eq!(anomalies("n1", 1_000), ["entry-too-old"]);
         assert_eq!(anomalies("n2", 3_990), ["entry-too-old"]);
+    }
+
+    #[test]
+    fn no_age_is_demanded_of_a_node_whose_clock_was_wrong() {
+        let anomalies = |node: usize| {
+            let entry =
+                |age_ms| json!({"correlation_id": "t1", "waits_for": "confirmation", "age_ms": age_ms});
+            let list = json!({"expiry_ms": 800, "pending": [entry(60_000), entry(-60_000)]});
+            let lines = [
+                Line::new(0, "settle", Value::Null, Value::Null).on("t1").ended("info"),
+                Line::new(400, "waiting-list", Value::Null, list),
+            ];
+            verdict_of(
+                &WAITING_LISTS,
+                &history(&lines, fault("clock-step", &json!({"nodes": [node]}), 100, 200)),
+            )
+            .1
+        };
+        assert!(anomalies(0).is_empty());
+        assert_eq!(anomalies(1), ["entry-too-old"]);
     }
 }

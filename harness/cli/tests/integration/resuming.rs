@@ -1,0 +1,164 @@
+//! Tests that a run asks whether work resumes after its faults: locks expire, consumers return, keys accept writes.
+
+use crate::common::{Folder, Printed, need_sandbox};
+
+/// Front ends that forward to one store. Each flaw needs a request to the store that has failed.
+const SERVICE: &str = r#"#!/usr/bin/python3
+import json, socket, sys, threading, time, urllib.request
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+own, store, flaw = sys.argv[1:]
+mutex, due, values = threading.Lock(), {}, {}
+failing_since, longest_failure, failed_keys = None, None, set()
+
+
+def ok(value=None):
+    return {"type": "ok", "value": value}
+
+
+def in_store(f, key, value):
+    now = time.time()
+    if f == "acquire":
+        if due.get(key, 0) > now:
+            return {"type": "fail", "error": "held"}
+        due[key] = now + (1e6 if value == "for ever" else 0.5)
+    elif f == "put":
+        due[value] = 0
+    elif f == "take":
+        job = next((job for job, at in due.items() if at < now), None)
+        if job is not None:
+            due[job] = now + 0.3
+        return ok(job)
+    elif f == "ack":
+        return ok(due.pop(value, None) is not None)
+    elif f == "add":
+        values.setdefault(key, set()).add(value)
+    elif f == "read":
+        return ok(sorted(values.get(key, ())))
+    return ok()
+
+
+def has_given_up():
+    if longest_failure is None:
+        return False
+    if flaw == "standby":
+        with socket.socket() as probe:
+            probe.settimeout(0.2)
+            return probe.connect_ex(("front-2", 7000)) == 0
+    return flaw == "deaf" or (flaw == "impatient" and longest_failure > 8)
+
+
+def in_front(op):
+    global failing_since, longest_failure
+    if op["f"] == "take" and has_given_up():
+        return ok()
+    if op["f"] == "add" and flaw == "locked" and op["key"] in failed_keys:
+        return {"type": "info", "error": "the key is locked"}
+    if op["f"] == "acquire" and flaw == "no-expiry" and op["key"] == 0 and longest_failure is not None:
+        op["value"] = "for ever"
+    try:
+        answer = json.load(urllib.request.urlopen(f"http://{store}:7000/op", json.dumps(op).encode(), 1))
+        failing_since = None
+        return answer
+    except OSError as error:
+        failing_since = failing_since or time.time()
+        longest_failure = max(longest_failure or 0, time.time() - failing_since)
+        failed_keys.add(op["key"])
+        return {"type": "info", "error": str(error)}
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self):
+        op = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if own == store:
+            with mutex:
+                answer = in_store(op["f"], op["key"], op.get("value"))
+        else:
+            answer = in_front(op)
+        body = json.dumps(answer).encode()
+        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+
+ThreadingHTTPServer.request_queue_size = 128
+ThreadingHTTPServer((own, 7000), Handler).serve_forever()
+"#;
+
+const MANIFEST: &str = r#"
+name = "fronts"
+workload = "jobs"
+workloads = ["lock", "set"]
+program = "./service.py"
+port = 7000
+rate = 40
+keys = 1
+ready-timeout = "12s"
+faults = "partition"
+options.flaw.default = "none"
+roles.front = { count = 2, clients = true, args = ["{ip}", "{store.ip}", "{flaw}"] }
+roles.store = { args = ["{ip}", "{ip}", "{flaw}"] }
+"#;
+
+const CUT_OFF: &str = "--faults 'partition(front-1) at 500ms for 2s' --for 5s";
+
+fn run(arguments: &str) -> Printed {
+    need_sandbox();
+    Folder::with(&[("target.toml", MANIFEST), ("service.py", SERVICE)])
+        .call(&format!("run --target . {arguments}"))
+}
+
+#[test]
+fn a_lock_must_be_free_again_after_its_lease() {
+    let lock = |flaw| run(&format!("lock --promise lease-ms=500 {CUT_OFF} -o flaw={flaw}"));
+    lock("none").exits(0).says("✓ A lock can be taken again once its lease is over");
+    lock("no-expiry").exits(1).says("stuck-lock");
+}
+
+#[test]
+fn a_consumer_that_has_stopped_is_told_from_a_standby() {
+    let jobs = |flaw| run(&format!("jobs --promise acks=advisory {CUT_OFF} -o flaw={flaw}"));
+    jobs("deaf").exits(1).says("stopped-consumer").says("front-1 took its last job");
+    jobs("standby").exits(0).says("front-1 as a standby").says("a long outage of store");
+}
+
+#[test]
+fn a_key_that_accepts_no_write_leaves_the_run_undecided() {
+    let printed =
+        run("set --faults 'partition(store) at 500ms for 3s' --for 5s --ready-timeout 4s -o flaw=locked");
+    printed.exits(3).says("on the key 0 was not answered for");
+}
+
+#[test]
+#[ignore = "waits for a long outage"]
+fn a_default_run_outlasts_the_patience_of_a_worker() {
+    run("jobs --promise acks=advisory -o flaw=impatient").exits(1).says("lost-job");
+}
+
+#[test]
+#[ignore = "makes a default run"]
+fn a_default_run_fails_over_in_each_way() {
+    need_sandbox();
+    let verdict = Folder::new().call("run iot --json").exits(0).json();
+    assert!(!verdict["not_tested"].to_string().contains("failover"), "{}", verdict["not_tested"]);
+}
+
+#[test]
+#[ignore = "waits until copies have stopped converging"]
+fn a_clinic_that_only_reads_repair_stays_behind() {
+    need_sandbox();
+    let line = "run patients --bug no-catch-up --faults 'kill(n5) at 1s for 4s' --for 6s";
+    Folder::new().call(line).exits(1).says("copy-behind").says("the own copy of n5");
+}
+
+#[test]
+fn a_node_that_reports_its_damaged_log_is_not_waited_for() {
+    need_sandbox();
+    let printed = Folder::new().call("run iot --faults 'truncate(n2) at 1s for 500ms' --for 5s --seed 2");
+    printed.exits(0).says("✓ A node that cannot replay its log tells its operator");
+}
+
+#[test]
+fn a_fault_whose_proof_a_kill_has_spoilt_is_injected_again() {
+    need_sandbox();
+    let faults = "kill(n1) at 1s for 1500ms; clock-drift(n1) at 1s for 1s";
+    Folder::new().call(&format!("run patients --nodes 3 --faults '{faults}' --for 6s")).exits(0);
+}

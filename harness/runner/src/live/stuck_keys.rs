@@ -1,0 +1,60 @@
+//! Sends the last unanswered writes again, after the final write.
+//!
+//! That one takes a fresh key, and reads need no lock. So neither shows a key that stays locked, as by a transaction
+//! that nobody decides.
+
+use std::time::Duration;
+
+use ordeal_core::{Op, Outcome, RunEvent};
+use tokio::time::Instant;
+
+use super::LiveCluster;
+use crate::RunError;
+use crate::load::{answer, is_unanswered, no_answer, shortened};
+use crate::pause::Backoff;
+
+/// Repeats the writes until each is made or refused for a reason, and records the first that is not in time.
+pub(super) async fn write_again(cluster: &LiveCluster) -> Result<(), RunError> {
+    let (clients, timeout) = (&cluster.clients, cluster.plan.ready_timeout());
+    let writes = clients.unanswered().take();
+    // The keys of a node that is gone are no news.
+    if cluster.driver.as_ref().is_none_or(|driver| !driver.cluster.0.exited().is_empty()) {
+        return Ok(());
+    }
+    let _wait = cluster.config.progress.waits.begin("each key to accept writes again", timeout);
+    for write in writes {
+        if let Some(stuck) = until_answered(cluster, &write, timeout).await? {
+            return Ok(cluster.journal.note_run(stuck).await?);
+        }
+    }
+    Ok(())
+}
+
+/// Tries one node after another. Returns the event of a write that none has answered in this time.
+async fn until_answered(
+    cluster: &LiveCluster,
+    write: &Op,
+    timeout: Duration,
+) -> Result<Option<RunEvent>, RunError> {
+    let (clients, begun) = (&cluster.clients, Instant::now());
+    let mut backoff = Backoff::default();
+    for place in (0..clients.serving.len()).cycle().map(|place| clients.stand_in(place)) {
+        let error = match answer(&mut *clients.connect(place)?, write, clients.op_timeout).await {
+            Some(Outcome::Fail(why)) if is_unanswered(&why, true) => why,
+            Some(Outcome::Info(why)) if is_unanswered(&why, false) => why,
+            None => no_answer(clients.op_timeout),
+            Some(_) => break,
+        };
+        if *cluster.config.interrupt.borrow() {
+            break;
+        }
+        if begun.elapsed() >= timeout {
+            let key = write.key.as_ref().map(|key| format!(" on the key {key}"));
+            let operation = clients.name(write, place) + &key.unwrap_or_default();
+            let after_ms = begun.elapsed().as_millis() as u64;
+            return Ok(Some(RunEvent::WriteStuck { operation, after_ms, error: shortened(error) }));
+        }
+        backoff.wait().await;
+    }
+    Ok(None)
+}

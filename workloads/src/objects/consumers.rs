@@ -1,0 +1,203 @@
+//! Checks that the consumers of a queue come back after faults. While others take over, no job is lost, so the checkers
+//! of the queue itself cannot tell.
+//!
+//! A node that takes nothing may be a standby. It is only accused if the runner has stopped the others, and it still
+//! took none of the jobs that it accepted.
+
+use std::collections::BTreeMap;
+
+use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::internal::{Consumer, ConsumerTrial, TimeBound};
+use ordeal_core::{
+    Anomaly, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Op, Operation, RunEvent, Timeline,
+};
+use serde_json::Value;
+
+use crate::kept::Kept;
+use crate::report::{Report, anomaly, ended_ns};
+
+const NAME: &str = "consumers";
+const STOPPED: &str = "stopped-consumer";
+
+const COMES_BACK: Rule = Rule {
+    sentence: "Every consumer takes work again after a fault",
+    anomalies: &[STOPPED],
+    cause: "an error ends its loop, or it does not subscribe again after reconnecting",
+    evidence: "",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules { checker: NAME, always: &[], optional: &[COMES_BACK] };
+
+/// The last delivery of each node, for the runner.
+#[derive(Default)]
+pub(super) struct Deliveries(BTreeMap<String, Consumer>);
+
+impl Deliveries {
+    /// Takes the completion of an operation that asks for one job.
+    pub(super) fn observe(&mut self, take: &Op, completion: &Event) {
+        if let Some(node) = &completion.node
+            && completion.kind == EventKind::Ok
+            && !completion.value.is_null()
+        {
+            let consumer =
+                Consumer { node: node.to_string(), delivered_ns: completion.time, take: take.clone() };
+            self.0.insert(consumer.node.clone(), consumer);
+        }
+    }
+
+    pub(super) fn consumers(&self) -> Vec<Consumer> {
+        self.0.values().cloned().collect()
+    }
+}
+
+/// The checker, with the function that asks for one job.
+pub(super) struct Consumers(pub(super) &'static str);
+
+impl Checker for Consumers {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Observed { take: self.0, last: BTreeMap::new(), events: Vec::new() }))
+    }
+}
+
+struct Observed {
+    take: &'static str,
+    /// The last delivery of each node.
+    last: BTreeMap<String, Kept>,
+    /// Those of the harness.
+    events: Vec<Event>,
+}
+
+impl Intake for Observed {
+    fn take(&mut self, op: &Operation<'_>) {
+        let Some(node) = op.invoke.node.as_deref() else { return };
+        let is_delivery = op.f() == self.take && op.output().is_some_and(|job| !job.is_null());
+        if is_delivery && self.last.get(node).is_none_or(|last| last.op().ret < op.ret) {
+            self.last.insert(node.to_owned(), Kept::of(op));
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.events.push(event.clone());
+    }
+
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        Some(Vec::new())
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        let healed_ns = Timeline::of(&self.events).faults.iter().map(|fault| fault.to_ns).max();
+        let mut report = Report::default();
+        let Some(healed_ns) = healed_ns.filter(|_| !self.last.is_empty()) else {
+            return report.finding(NAME, "no consumer has met a fault".to_owned(), false);
+        };
+        let mut held = vec![count(self.last.len(), "consumer")];
+        let mut silent = Vec::new();
+        for (node, last) in &self.last {
+            let last = last.op();
+            match self.trial_of(node) {
+                None if ended_ns(&last) >= healed_ns => {}
+                Some((_, ConsumerTrial { has_taken: true, stopped: None, .. })) => {}
+                Some((_, ConsumerTrial { has_taken: true, .. })) => held.push(format!("{node} as a standby")),
+                Some((index, trial)) if trial.stopped.is_some() && trial.offered > 0 => {
+                    report.add(stopped(&last, &trial, index));
+                }
+                _ => silent.push(format!("{node} took nothing after {}", seconds(ended_ns(&last)))),
+            }
+        }
+        let finding = report.finding(NAME, held.join(", "), false);
+        if silent.is_empty() {
+            return finding.tested(&COMES_BACK, self.last.len());
+        }
+        let why = format!(
+            "{}, but may be a standby; Ordeal can only tell if the consumers accept jobs, and have a role of their own",
+            silent.join(", ")
+        );
+        finding.not_tested(&COMES_BACK, &why)
+    }
+}
+
+impl Observed {
+    /// What the runner has found out about this node, with the index of that event.
+    fn trial_of(&self, node: &str) -> Option<(u64, ConsumerTrial)> {
+        self.events.iter().rev().find_map(|event| match RunEvent::of(event)? {
+            RunEvent::ConsumerAsked(trial) if trial.node == node => Some((event.index, trial)),
+            _ => None,
+        })
+    }
+}
+
+/// `last`: its last delivery. `index`: that of the trial's event.
+fn stopped(last: &Operation<'_>, trial: &ConsumerTrial, index: u64) -> Anomaly {
+    let alone = match trial.stopped.as_deref().unwrap_or_default() {
+        [] => String::new(),
+        others => format!(" with {} stopped", others.join(", ")),
+    };
+    let message = format!(
+        "{} took its last job at {}, and none of {} new ones in {} s{alone}. If a standby needs longer to take over, \
+         raise `--ready-timeout`.",
+        trial.node,
+        seconds(ended_ns(last)),
+        trial.offered,
+        trial.for_ms / 1_000,
+    );
+    // That delivery was right, so no operation is blamed.
+    let mut found = Anomaly { details: Value::Null, ..anomaly(STOPPED, None, &[last], message) };
+    found.events.push(index);
+    found.time_bound()
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::Verdict;
+    use serde_json::json;
+
+    use super::*;
+    use crate::by_hand::{Line, checked, fault, history, outcomes};
+
+    /// Both nodes take a job before a fault, and only n2 after it. Then n1 has this trial.
+    fn finding(trial: Option<ConsumerTrial>) -> Finding {
+        let take = |from_ms, node, job| Line::new(from_ms, "take", Value::Null, job).at(node);
+        let lines = [
+            take(0, "n1", json!(1)),
+            take(10, "n2", json!(2)),
+            take(300, "n1", json!(null)),
+            take(310, "n2", json!(3)),
+        ];
+        let mut events = fault("pause", &json!({"nodes": [0]}), 100, 200);
+        events.extend(trial.map(|trial| RunEvent::ConsumerAsked(trial).at(900_000_000)));
+        checked(&Consumers("take"), &history(&lines, events))
+    }
+
+    fn alone() -> ConsumerTrial {
+        let stopped = Some(vec!["n2".to_owned()]);
+        ConsumerTrial { node: "n1".to_owned(), stopped, offered: 40, for_ms: 60_000, has_taken: false }
+    }
+
+    #[test]
+    fn a_consumer_that_takes_nothing_when_it_is_alone_is_accused() {
+        let finding = finding(Some(alone()));
+        assert_eq!(finding.verdict, Verdict::Invalid);
+        assert!(finding.anomalies[0].message.contains("none of 40 new ones in 60 s with n2 stopped"));
+    }
+
+    #[test]
+    fn a_standby_is_named_but_not_accused() {
+        let standby = finding(Some(ConsumerTrial { has_taken: true, ..alone() }));
+        assert_eq!(outcomes(&standby, &RULES), ["2 consumers, n1 as a standby"]);
+        let doubtful = [
+            None,
+            Some(ConsumerTrial { stopped: None, ..alone() }),
+            Some(ConsumerTrial { offered: 0, ..alone() }),
+        ];
+        for finding in doubtful.map(finding) {
+            assert_eq!(
+                (finding.verdict, outcomes(&finding, &RULES)),
+                (Verdict::Valid, vec!["not tested".into()])
+            );
+        }
+    }
+}
