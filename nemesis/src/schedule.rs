@@ -26,7 +26,7 @@ use ordeal_core::{Effect, FaultStep, Rng, Topology};
 pub use self::drawing::usual_duration_ms;
 pub use self::exclusion::once_at_a_time;
 use self::exclusion::{conflict, exclude, find_alive};
-pub use self::frame::{Leeway, Schedule, schedule_framed};
+pub use self::frame::{Leeway, Schedule, schedule_framed, schedule_paced};
 pub use self::meaning::check_action_names;
 pub use self::minorities::confine_minorities;
 pub use self::request::{Asked, Setting, arguments};
@@ -57,20 +57,6 @@ pub fn schedule_with_roles(
     topology: &Topology,
 ) -> Result<Vec<FaultStep>, String> {
     plan(asked, setting, topology, false)
-}
-
-/// The same, with conditions that adapt the drawn faults to the pace of the system. Waiting would move faults with a
-/// fixed time too, so a schedule that has any gets no conditions.
-///
-/// # Errors
-/// As [`schedule`].
-pub fn schedule_paced(
-    asked: &[Asked<'_>],
-    setting: Setting,
-    topology: &Topology,
-) -> Result<Vec<FaultStep>, String> {
-    let leeway = Leeway { is_paced: true, ..Leeway::default() };
-    Ok(schedule_framed(asked, setting, topology, leeway)?.steps)
 }
 
 fn plan(

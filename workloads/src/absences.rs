@@ -1,8 +1,9 @@
 //! Checks that a change is only refused with status 404 if something that it names may not exist.
 //!
-//! Nothing is ever deleted in the use cases, so whatever was created exists from then on.
+//! Nothing is ever deleted in the use cases, so whatever was created exists from then on. A retry may be answered like
+//! its first attempt, so only that is judged.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
 use ordeal_core::internal::HttpStatus;
@@ -10,7 +11,7 @@ use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Key, Operation};
 
 use crate::batch::Batch;
-use crate::refusals::is_refused_with;
+use crate::refusals::{is_refused_with, request};
 use crate::report::{Report, anomaly, which};
 
 const NAME: &str = "absences";
@@ -40,11 +41,14 @@ fn check(operations: &[Operation<'_>], creations: &[&str], needs: Needs) -> Find
     }
     let mut report = Report::default();
     let mut changes = 0;
+    let mut requests = HashSet::new();
     for op in operations {
         let names = needs(op);
+        if names.is_empty() || !requests.insert(request(op)) {
+            continue;
+        }
         let earlier = |name| created.get(name).copied().filter(|creation| creation.ret < op.call);
-        let creations: Option<Vec<_>> = names.iter().map(earlier).collect();
-        let Some(creations) = creations.filter(|all| !all.is_empty()) else { continue };
+        let Some(creations) = names.iter().map(earlier).collect() else { continue };
         changes += 1;
         if is_refused_with(op, HttpStatus(404)) {
             report.add(refused_as_absent(op, &names, creations));
@@ -73,6 +77,8 @@ mod tests {
         let open = |from_ms| Line::new(from_ms, "open", Value::Null, Value::Null).on("a0");
         let pay = |status| Line::new(10, "pay", json!("a0"), Value::Null).refused(status);
         assert_eq!(check(&*checker, &[open(0), pay(404)]), found("refused-as-absent"));
+        let earlier = Line::new(0, "pay", json!("a0"), Value::Null).refused(404);
+        assert_eq!(check(&*checker, &[earlier, open(1), pay(404)]), VALID);
         for lines in [[open(0), pay(503)], [open(8), pay(404)], [open(0).ended("info"), pay(404)]] {
             assert_eq!(check(&*checker, &lines), VALID);
         }

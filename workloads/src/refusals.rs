@@ -100,7 +100,8 @@ struct Observed {
     unknown: HashSet<String>,
 }
 
-fn request(op: &Operation<'_>) -> String {
+/// What the attempts of one request have in common.
+pub(crate) fn request(op: &Operation<'_>) -> String {
     format!("{} {:?} {}", op.f(), op.key(), op.input())
 }
 

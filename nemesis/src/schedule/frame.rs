@@ -45,6 +45,20 @@ pub struct Schedule {
     pub duration_ms: u64,
 }
 
+/// A schedule with conditions that adapt the drawn faults to the pace of the system. Waiting would move faults with a
+/// fixed time too, so a schedule that has any gets no conditions.
+///
+/// # Errors
+/// As [`super::schedule`].
+pub fn schedule_paced(
+    asked: &[Asked<'_>],
+    setting: Setting,
+    topology: &Topology,
+) -> Result<Vec<FaultStep>, String> {
+    let leeway = Leeway { is_paced: true, ..Leeway::default() };
+    Ok(schedule_framed(asked, setting, topology, leeway)?.steps)
+}
+
 /// The schedule of a run, with as much of its frame as fits.
 ///
 /// # Errors

@@ -9,14 +9,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::PatientOp;
+use super::{PatientOp, READ_COPY};
 use crate::body::{or_empty, parse, parse_nullable};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, outcome};
 use crate::mismatch::Fields;
 use crate::typed_op::{client_with, perform};
 
-/// The function that asks for a node's own copy. Histories do not have it.
-pub(super) const READ_COPY: &str = "read-copy";
 /// All kinds of entries in the contract.
 const KINDS: [&str; 3] = ["history", "lab", "prescription"];
 /// One in this many reads of entries asks for their content too.

@@ -42,6 +42,8 @@ const SUMMARY_READS: u64 = 1;
 /// The patient whose record only the final reads look at, and which share of the entries it gets.
 const ARCHIVE: &str = "archive";
 const ARCHIVED_ONE_IN: u64 = 8;
+/// The function that asks for a node's own copy. Histories do not have it.
+const READ_COPY: &str = "read-copy";
 
 /// An operation on a patient's record.
 #[derive(Clone, Debug, PartialEq)]
@@ -132,7 +134,7 @@ impl Workload for Patients {
     }
 
     fn own_copy(&self) -> Option<Op> {
-        Some(Op { f: http::READ_COPY.into(), key: None, value: Value::Null })
+        Some(Op { f: READ_COPY.into(), key: None, value: Value::Null })
     }
 
     fn final_write(&self, _plan: &Plan, attempt: u64) -> Option<Op> {
