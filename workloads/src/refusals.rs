@@ -86,8 +86,13 @@ impl Checker for Refusals {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        let (refused, related, unknown) = Default::default();
-        Some(Box::new(Observed { checker: *self, changes: 0, refused, related, unknown }))
+        Some(Box::new(Observed {
+            checker: *self,
+            changes: 0,
+            refused: Vec::new(),
+            related: HashMap::new(),
+            unknown: HashSet::new(),
+        }))
     }
 }
 

@@ -26,7 +26,8 @@ pub(super) async fn compare(cluster: &LiveCluster, unready: &[usize]) -> Result<
     let Some(read) = cluster.config.workload.own_copy().filter(|_| cluster.is_opened()) else {
         return Ok(());
     };
-    let (begun, timeout) = (Instant::now(), cluster.plan.ready_timeout());
+    let begun = Instant::now();
+    let timeout = cluster.plan.ready_timeout();
     let _wait = cluster.config.progress.waits.begin("the nodes' own copies to become equal", timeout);
     let mut copies = Copies::new();
     let mut changed_at = begun;

@@ -15,7 +15,8 @@ use crate::pause::Backoff;
 
 /// Repeats the writes until each is made or refused for a reason, and records the first that is not in time.
 pub(super) async fn write_again(cluster: &LiveCluster) -> Result<(), RunError> {
-    let (clients, timeout) = (&cluster.clients, cluster.plan.ready_timeout());
+    let clients = &cluster.clients;
+    let timeout = cluster.plan.ready_timeout();
     let writes = clients.unanswered().take();
     // The keys of a node that is gone are no news.
     if cluster.driver.as_ref().is_none_or(|driver| !driver.cluster.0.exited().is_empty()) {
@@ -36,7 +37,8 @@ async fn until_answered(
     write: &Op,
     timeout: Duration,
 ) -> Result<Option<RunEvent>, RunError> {
-    let (clients, begun) = (&cluster.clients, Instant::now());
+    let clients = &cluster.clients;
+    let begun = Instant::now();
     let mut backoff = Backoff::default();
     for place in (0..clients.serving.len()).cycle().map(|place| clients.stand_in(place)) {
         let error = match answer(&mut *clients.connect(place)?, write, clients.op_timeout).await {
