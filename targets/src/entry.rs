@@ -31,6 +31,17 @@ pub(crate) enum Kind {
     Reference(Reference),
 }
 
+impl Kind {
+    /// The defaults, for so many nodes, of the options that state a promise.
+    pub(crate) fn stated(&self) -> fn(usize) -> Vec<(&'static str, u64)> {
+        match self {
+            Kind::Own(_) => |_| Vec::new(),
+            #[cfg(feature = "reference-systems")]
+            Kind::Reference(reference) => reference.stated,
+        }
+    }
+}
+
 /// A target in the registry.
 pub struct Entry {
     /// Its name on the command line.

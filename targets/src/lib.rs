@@ -99,8 +99,8 @@ pub fn find(name: &str) -> Option<&'static Entry> {
 /// see the plan.
 #[doc(hidden)]
 pub fn record_stated_options(plan: &mut ordeal_core::Plan) {
-    let Some(Entry { kind: Kind::Reference(reference), .. }) = find(&plan.target) else { return };
-    for (name, default) in (reference.stated)(plan.nodes) {
+    let Some(entry) = find(&plan.target) else { return };
+    for (name, default) in entry.kind.stated()(plan.nodes) {
         plan.options.entry(name.to_owned()).or_insert_with(|| default.to_string());
     }
 }
