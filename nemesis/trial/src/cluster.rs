@@ -13,6 +13,8 @@ use crate::node::Trivial;
 
 /// The duration of a fault as if in a run; gradual faults take a part of it to take effect.
 const FOR_MS: u64 = 2_000;
+/// How long a slow machine may take to make the nodes ready. A node that exits ends the wait for their first start.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 
 /// One injection with its probe and its healing.
 #[derive(Clone, Debug)]
@@ -25,8 +27,8 @@ pub struct Try {
     pub failed: Option<String>,
 }
 
-pub(crate) fn plan(nodes: usize, seed: u64, ready_timeout: Duration) -> Plan {
-    let ready_timeout_ms = ready_timeout.as_millis() as u64;
+pub(crate) fn plan(nodes: usize, seed: u64) -> Plan {
+    let ready_timeout_ms = PATIENCE.as_millis() as u64;
     Plan { nodes, op_timeout_ms: 1_000, ready_timeout_ms, seed, ..Plan::nothing("null", "trivial") }
 }
 

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng};
 use ordeal_nemesis::{Clause, FaultContext};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
@@ -25,7 +26,7 @@ pub mod internal {
     pub use crate::mechanism::{MECHANISMS, Mechanism, MechanismError, Prepared};
 }
 
-/// The timeout for the nodes to become ready between two faults.
+/// The timeout for the nodes to become ready between two faults, in real time.
 const READY: Duration = Duration::from_secs(20);
 /// Threads and descriptors whose number may vary.
 const SLACK: usize = 24;
@@ -89,7 +90,7 @@ pub async fn test(
     let mounted = mounts();
     let faults = trials.iter().filter_map(|trial| trial.fault.as_ref().ok().cloned()).collect();
     let history = dir.history();
-    let plan = plan(settings.nodes, settings.seed, READY);
+    let plan = plan(settings.nodes, settings.seed);
     let (cluster, _interrupt) = create(plan, node::Trivial::Plain, faults, dir, harness).await?;
     let started = cluster.start().await;
     let mut left = match cluster.processes().filter(|_| started.is_ok()) {
@@ -125,7 +126,8 @@ async fn try_all(
         let trial = &mut trials[i];
         let Ok(fault) = &trial.fault else { continue };
         tracing::info!(fault = fault.name(), done, of = order.len(), "trying");
-        let tried = try_one(&**fault, trial.clause.words.clone(), rng, (live, cluster), READY).await;
+        let words = trial.clause.words.clone();
+        let tried = try_one(&**fault, words, rng, (live, cluster), in_real_time(READY)).await;
         if let Some(why) = &tried.failed {
             complain(&format!("{}: {why}", fault.name()));
         }

@@ -12,15 +12,13 @@ use ordeal_nemesis::internal::no_other_users;
 use ordeal_nemesis::{FaultContext, Group};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
-use crate::cluster::{create, plan, try_one};
+use crate::cluster::{PATIENCE, create, plan, try_one};
 use crate::node::{Trivial, no_other_user};
 
 /// How often a fault must fail without a stall.
 const FAILURES_MAX: usize = 3;
 /// A probe may miss its packets if the harness does not run for this long.
 const STALL: Duration = Duration::from_millis(200);
-/// The caller should give up earlier, and conclude nothing.
-const READY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Something that a machine may lack.
 #[derive(Debug)]
@@ -162,7 +160,7 @@ impl Prepared {
     /// The first thing that did not work.
     pub async fn run(self, dir: RunDir, harness: PathBuf) -> Result<(), MechanismError> {
         let faults = self.faults.iter().map(|(fault, _)| Arc::clone(fault)).collect();
-        let plan = plan(self.nodes, 0, READY_TIMEOUT);
+        let plan = plan(self.nodes, 0);
         let (cluster, _interrupt) = create(plan, self.target, faults, dir, harness).await?;
         let started = cluster.start().await;
         let tried = if started.is_ok() { self.try_faults(&cluster).await } else { Ok(()) };
@@ -182,7 +180,7 @@ impl Prepared {
                 let tried = tokio::select! {
                     biased;
                     never = watch_for_stalls(&mut has_stalled) => match never {},
-                    tried = try_one(&**fault, words.clone(), rng, (live, cluster), READY_TIMEOUT) => tried,
+                    tried = try_one(&**fault, words.clone(), rng, (live, cluster), PATIENCE) => tried,
                 };
                 let Some(why) = tried.failed else { break };
                 failures += usize::from(!has_stalled);
