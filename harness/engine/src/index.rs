@@ -15,6 +15,7 @@ use ordeal_report::internal::{INDEX_FILE, IndexRow, RESULTS, index_above, index_
 use ordeal_runner::RunDir;
 
 use self::cache::Cache;
+use crate::campaign::kind::Kind;
 use crate::error::Result;
 use crate::event::{Event, Events};
 use crate::outcome::beside;
@@ -141,15 +142,18 @@ fn collect(dir: &Path, place: &str, depth: usize, cache: &mut Cache, runs: &mut 
     }
 }
 
-/// Adds the runs that were made with `--out` in the folder that has `results`.
+/// Adds the runs, also those of campaigns, that were made with `--out` in the folder that has `results`.
 fn collect_elsewhere(results: &Path, cache: &mut Cache, runs: &mut Vec<IndexRow>) {
     if !results.ends_with(RESULTS) {
         return;
     }
     let Some(working_dir) = results.parent() else { return };
-    for dir in elsewhere::of(working_dir) {
-        if !dir.starts_with(results) && RunDir::open(&dir).history().exists() {
-            runs.extend(cache.row(&dir, &relative(results, &dir), || listed(&dir)));
+    for dir in elsewhere::of(working_dir).into_iter().filter(|dir| !dir.starts_with(results)) {
+        let place = relative(results, &dir);
+        if RunDir::open(&dir).history().exists() {
+            runs.extend(cache.row(&dir, &place, || listed(&dir)));
+        } else if Kind::of(&dir).is_some() {
+            collect(&dir, &place, elsewhere::CAMPAIGN_DEPTH, cache, runs);
         }
     }
 }

@@ -17,7 +17,7 @@ const NAME: &str = "runs.json";
 /// The oldest entries beyond this number are forgotten.
 const ENTRIES_MAX: usize = 1_000;
 /// A campaign's journal is at most this many levels above its runs.
-const CAMPAIGN_DEPTH: usize = 3;
+pub(super) const CAMPAIGN_DEPTH: usize = 3;
 
 #[derive(Serialize, Deserialize)]
 struct Entry {

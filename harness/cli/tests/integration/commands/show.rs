@@ -99,6 +99,9 @@ fn a_campaign_is_one_entry_and_shows_its_result() {
     call(&dir, "show").exits(0).begins(&result).prints(" run\n");
     assert_eq!(dir.json("cache/runs.json").as_array().unwrap().len(), 2);
     call(&dir, "show --history").exits(0).logs("the newest run is run");
+
+    call(&dir, RUN);
+    assert!(dir.read("results/index.html").contains("href=\"../again/"));
 }
 
 #[test]
