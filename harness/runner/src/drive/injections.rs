@@ -56,8 +56,6 @@ struct State {
     proved_kinds: BTreeSet<&'static str>,
     /// How many ids belong to faults that a driver has injected itself.
     lent_ids: u64,
-    /// When an active injection was last healed, in the times of the history.
-    last_healed_ns: Option<u64>,
 }
 
 struct Entry {
@@ -66,8 +64,8 @@ struct Entry {
     /// Its locks, while it is active.
     ticket: Option<Ticket>,
     healing_proved: bool,
-    /// When it was first healed.
-    healed_at: Option<Instant>,
+    /// When it was first healed, in the times of the history.
+    healed_ns: Option<u64>,
 }
 
 impl State {
@@ -110,10 +108,10 @@ impl State {
         &self,
         id: InjectionId,
         nodes: &[usize],
-        since: Instant,
+        since_ns: u64,
     ) -> Option<(InjectionId, &'static str, String)> {
         let overlapping =
-            self.injections.iter().filter(|(_, other)| other.healed_at.is_none_or(|at| at >= since));
+            self.injections.iter().filter(|(_, other)| other.healed_ns.is_none_or(|ns| ns >= since_ns));
         overlapping.filter(|(other, _)| **other != id).find_map(|(other, Entry { fault, effects, .. })| {
             let is_hit = |node: &String| {
                 effects.may_affect(Effect::Stopped, node) || effects.may_affect(Effect::Suspended, node)
@@ -147,7 +145,7 @@ impl Injections {
 
     /// When the last fault ended, in the times of the history.
     pub(crate) fn last_healed_ns(&self) -> Option<u64> {
-        self.state().last_healed_ns
+        self.state().injections.values().filter_map(|entry| entry.healed_ns).max()
     }
 
     /// Whether a fault may have damaged the files of this node.
@@ -187,6 +185,7 @@ impl Injections {
         self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.stored().args })
             .await?;
         let mut report = FaultReport { fault: step.fault.clone(), ..FaultReport::default() };
+        let begun_ns = self.journal.now();
         let begun = Instant::now();
         let injected = fault.inject(&cluster, &aim.step, arming).await;
         let inject_time = begun.elapsed();
@@ -210,7 +209,7 @@ impl Injections {
         let mut spoilt_by = None;
         if report.proved {
             self.state().proved_kinds.insert(name);
-        } else if let Some((other, kind, node)) = self.state().spoiler(id, &aim.nodes(), begun) {
+        } else if let Some((other, kind, node)) = self.state().spoiler(id, &aim.nodes(), begun_ns) {
             spoilt_by = Some(other);
             if report.error.is_none() {
                 let why = format!("a {kind} of {node} spoilt its probe");
@@ -237,7 +236,7 @@ impl Injections {
             effects,
             ticket: Some(ticket),
             healing_proved: false,
-            healed_at: None,
+            healed_ns: None,
         };
         state.injections.insert(id, entry);
         Some((id, fault))
@@ -267,13 +266,10 @@ impl Injections {
         self.progress.fault(fault.profile().name, id, None);
         tracing::info!(?id, ?report, "heal");
         self.record(id, &HarnessEvent::Healed(report.clone())).await?;
-        if self.is_active(id) {
-            self.state().last_healed_ns = Some(self.journal.now());
-        }
         self.update(id, |entry| {
             entry.ticket = None;
             entry.healing_proved = report.proved;
-            entry.healed_at.get_or_insert_with(Instant::now);
+            entry.healed_ns.get_or_insert(self.journal.now());
         });
         Ok((report, took))
     }
