@@ -80,11 +80,18 @@ impl Marker<'_> {
 
     fn as_if(&self, change: &Change<'_>) -> Option<String> {
         let operation = quoted(cut(&self.case.changed(change).1, 2 * CHARS));
-        match change {
-            Change::Never(_) => Some(format!("as if {operation} was lost")),
-            Change::Twice(..) => Some(format!("as if {operation} took effect twice")),
-            Change::WrongAnswer(_) | Change::Despite(_) => None,
-        }
+        let guess = match change {
+            Change::Never(_) => format!("as if {operation} was lost"),
+            Change::Twice(..) => format!("as if {operation} took effect twice"),
+            Change::WrongAnswer(_) | Change::Despite(_) => return None,
+        };
+        // What was due is certain, and may lead to another cause.
+        Some(match &self.case.expected()[..] {
+            [due] if self.case.violation.failing == Some(self.blamed) => {
+                format!("{} was due; {guess}", quoted(cut(due, CHARS)))
+            }
+            _ => guess,
+        })
     }
 
     /// The answer is impossible by itself.

@@ -161,7 +161,9 @@ pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
 pub(crate) fn few_faults(anomaly: &Anomaly) -> Option<String> {
     let number = |field: &str| anomaly.details[field].as_array().map_or(0, Vec::len);
     match number(DURING) + number(BETWEEN) {
-        0..=FAULTS if number(DURING) == 0 => faults(anomaly).map(|between| format!("with {between}")),
+        0..=FAULTS if number(DURING) == 0 => {
+            listed(&anomaly.details[BETWEEN]).map(|faults| format!("faults in between: {faults}"))
+        }
         0..=FAULTS => faults(anomaly),
         all => Some(format!("there were {all} different faults in this time")),
     }
