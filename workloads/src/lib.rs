@@ -16,8 +16,8 @@ macro_rules! named_by_constants {
             ABOUT
         }
 
-        fn is_answered_at_once(&self, f: &str) -> bool {
-            !crate::objects::DEPEND_ON_HOLDERS.contains(&f)
+        fn must_answer_again(&self, plan: &ordeal_core::Plan, f: &str) -> bool {
+            crate::promises::has_idempotency_keys(plan) && !crate::objects::DEPEND_ON_HOLDERS.contains(&f)
         }
     };
 }

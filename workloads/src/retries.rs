@@ -1,15 +1,15 @@
 //! Retries, for contracts with request ids.
 //!
 //! A request of unknown outcome is sent again with exponential backoff until it is acknowledged, so its attempts span
-//! faults. After a node has restarted, some acknowledged requests are repeated, which shows whether request ids are
-//! durable. A client sends a new request between two retries, so retries never displace the load.
+//! faults. After a node has restarted, or its clock has jumped, some acknowledged requests are repeated, which shows
+//! whether request ids survive that. A client sends a new request between two retries, so retries never displace the
+//! load.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use ordeal_core::internal::rules::{Evidence, Rule};
-use ordeal_core::{
-    Ask, CLIENT_ERROR, Event, EventKind, Finding, Generator, HarnessEvent, Key, Next, Op, Plan,
-};
+use ordeal_core::internal::upset_nodes;
+use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Finding, Generator, Key, Next, Op, Plan};
 
 use crate::promises::has_idempotency_keys;
 
@@ -24,7 +24,7 @@ const QUEUED_MAX: usize = 256;
 const LATER_MAX: u64 = 5_000;
 /// Only one in this many acknowledged requests is repeated, because a repetition could restore a lost write.
 const REPEATED_ONE_IN: u64 = 8;
-/// The most requests of a node that are repeated after it has restarted.
+/// The most requests of a node that are repeated after a restart or a jump of its clock.
 const REPEATED_MAX: usize = 4;
 
 /// Records the evidence for a rule that only retries can break.
@@ -154,7 +154,7 @@ impl Requests {
     }
 
     /// Repeats the sample of this node, and one request of each other node, which may have forwarded it.
-    fn restarted(&mut self, node: &str) {
+    fn repeat_sample(&mut self, node: &str) {
         let mut repeated = self.acknowledged.remove(node).unwrap_or_default();
         repeated.extend(self.acknowledged.values_mut().filter_map(VecDeque::pop_back));
         repeated.into_iter().for_each(|request| self.queue(request));
@@ -195,8 +195,8 @@ impl Generator for Retrying {
                 self.requests.complete(request, event);
             }
             self.load.observe(event);
-        } else if let Some(HarnessEvent::NodeStarted { node, .. }) = HarnessEvent::of(event) {
-            self.requests.restarted(&node);
+        } else {
+            upset_nodes(event).iter().for_each(|node| self.requests.repeat_sample(node));
         }
     }
 

@@ -31,7 +31,7 @@ pub trait Generator: Send {
     fn next(&mut self, ask: Ask) -> Next;
 
     /// Receives every completion, for generators that depend on results. During the load, it also receives the
-    /// harness event of each node that starts.
+    /// harness events of a node that starts, and of a clock fault that begins or ends.
     fn observe(&mut self, _event: &Event) {}
 
     /// Whether this client may be replaced by another one. Not while it holds something that only it can release, such

@@ -21,6 +21,7 @@ mod stores;
 pub mod suite;
 mod test_event;
 mod typed_plan;
+mod upsets;
 
 pub use anomalies::TimeBound;
 pub use arming::{Arming, Latch};
@@ -40,6 +41,7 @@ pub use step::Step;
 pub use stores::only_stores;
 pub use test_event::{TestEvent, TestOutcome};
 pub use typed_plan::TypedPlan;
+pub use upsets::upset_nodes;
 
 pub use crate::compat::nemesis_of;
 pub use crate::container::{ComposeService, ContainerDetails, Lack, folder_in_image};

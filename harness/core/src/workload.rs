@@ -147,9 +147,10 @@ pub trait Workload: Send + Sync {
         self.mutates(f)
     }
 
-    /// Whether a healthy system answers writes with this function at once. Others may wait, as for a lock or a job.
+    /// Whether a healthy system answers a write with this function at once if it is sent again. Others may wait, as for
+    /// a lock or a job, or must not be sent twice.
     #[doc(hidden)]
-    fn is_answered_at_once(&self, _f: &str) -> bool {
+    fn must_answer_again(&self, _plan: &Plan, _f: &str) -> bool {
         false
     }
 

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Target, TargetError, Topology, Workload,
+    Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Plan, Target, TargetError, Topology,
+    Workload,
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -40,6 +41,8 @@ pub(crate) struct Clients {
     pub(crate) journal: Journal,
     target: Arc<dyn Target>,
     workload: Arc<dyn Workload>,
+    /// As the workload sees it.
+    plan: Plan,
     pub(crate) spec: ClusterSpec,
     topology: Topology,
     /// The node at each place.
@@ -80,6 +83,7 @@ impl Clients {
         shared: Arc<SharedState>,
     ) -> Self {
         let topology = config.target.topology();
+        let plan = topology.workload_plan(&config.plan);
         Clients {
             journal,
             target: Arc::clone(&config.target),
@@ -94,7 +98,8 @@ impl Clients {
             shared,
             parked: Mutex::default(),
             unanswered: Mutex::default(),
-            end_state: config.workload.end_state(&topology.workload_plan(&config.plan)).map(Mutex::new),
+            end_state: config.workload.end_state(&plan).map(Mutex::new),
+            plan,
             topology,
         }
     }
@@ -129,6 +134,12 @@ impl Clients {
     /// What follows the run to recognise its end state, if the workload has that.
     pub(crate) fn end_state(&self) -> Option<MutexGuard<'_, Box<dyn EndState>>> {
         Some(self.end_state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Whether the workload is a queue whose consumers have delivered jobs, but none since this time of the history.
+    pub(crate) fn are_consumers_silent(&self, since_ns: u64) -> bool {
+        let consumers = self.end_state().map(|state| state.consumers()).unwrap_or_default();
+        consumers.iter().map(|consumer| consumer.delivered_ns).max().is_some_and(|ns| ns < since_ns)
     }
 
     /// Whether members have different copies now. The history gets none of these: only the final reads are evidence.

@@ -68,6 +68,31 @@ fn acknowledged_requests_are_repeated_after_a_restart() {
 }
 
 #[test]
+fn acknowledged_requests_are_repeated_when_a_clock_jumps() {
+    let cases = [
+        ("info", "inject", "clock-wrong", vec![1]),
+        ("info", "heal", "clock-wrong", vec![1]),
+        ("invoke", "inject", "clock-wrong", vec![]),
+        ("info", "inject", "slowed", vec![]),
+    ];
+    for (kind, f, effect, repeated) in cases {
+        let mut load = writes(Retries::at_same_node(&["write"]));
+        assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), [7]);
+        let fault = json!({"fault": "any", "args": {}, "proved": true, "effects": {effect: ["n2"]}});
+        load.observe(&event(0, kind, f, &fault));
+        assert_eq!(steps_with(&mut *load, 8, 12, |_| EventKind::Ok), repeated, "{kind} {f} {effect}");
+    }
+}
+
+#[test]
+fn an_unanswered_write_is_only_sent_again_with_idempotency_keys() {
+    let mut plan = plan("accounts", 1);
+    assert!(build("accounts").must_answer_again(&plan, "transfer"));
+    plan.promise.insert("idempotency-keys".into(), "false".into());
+    assert!(!build("accounts").must_answer_again(&plan, "transfer"));
+}
+
+#[test]
 fn all_attempts_of_a_request_have_one_effect() {
     // Writes with their outcomes, and reads, one after another.
     let cases: [(&[(&str, u64)], Verdict); 6] = [

@@ -1,5 +1,7 @@
 //! Tests that a run asks whether work resumes after its faults: locks expire, consumers return, keys accept writes.
 
+use serde_json::Value;
+
 use crate::common::{Folder, Printed, need_sandbox};
 
 /// Front ends that forward to one store. Each flaw needs a request to the store that has failed.
@@ -9,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 own, store, flaw = sys.argv[1:]
 mutex, due, values = threading.Lock(), {}, {}
-failing_since, longest_failure, failed_keys = None, None, set()
+failing_since, longest_failure, failed_at, failed_keys = None, None, 0, set()
 
 
 def ok(value=None):
@@ -45,11 +47,13 @@ def has_given_up():
         with socket.socket() as probe:
             probe.settimeout(0.2)
             return probe.connect_ex(("front-2", 7000)) == 0
+    if flaw == "slow-to-rejoin":
+        return time.time() < failed_at + 4
     return flaw == "deaf" or (flaw == "impatient" and longest_failure > 8)
 
 
 def in_front(op):
-    global failing_since, longest_failure
+    global failing_since, longest_failure, failed_at
     if op["f"] == "take" and has_given_up():
         return ok()
     if op["f"] == "add" and flaw == "locked" and op["key"] in failed_keys:
@@ -61,7 +65,8 @@ def in_front(op):
         failing_since = None
         return answer
     except OSError as error:
-        failing_since = failing_since or time.time()
+        failed_at = time.time()
+        failing_since = failing_since or failed_at
         longest_failure = max(longest_failure or 0, time.time() - failing_since)
         failed_keys.add(op["key"])
         return {"type": "info", "error": str(error)}
@@ -100,10 +105,13 @@ roles.store = { args = ["{ip}", "{ip}", "{flaw}"] }
 
 const CUT_OFF: &str = "--faults 'partition(front-1) at 500ms for 2s' --for 5s";
 
-fn run(arguments: &str) -> Printed {
+fn system() -> Folder {
     need_sandbox();
     Folder::with(&[("target.toml", MANIFEST), ("service.py", SERVICE)])
-        .call(&format!("run --target . {arguments}"))
+}
+
+fn run(arguments: &str) -> Printed {
+    system().call(&format!("run --target . {arguments}"))
 }
 
 #[test]
@@ -131,6 +139,20 @@ fn a_key_that_accepts_no_write_leaves_the_run_undecided() {
 #[ignore = "waits for a long outage"]
 fn a_default_run_outlasts_the_patience_of_a_worker() {
     run("jobs --promise acks=advisory -o flaw=impatient").exits(1).says("lost-job");
+}
+
+#[test]
+#[ignore = "waits for a long outage"]
+fn a_long_outage_waits_until_a_consumer_is_back() {
+    let dir = system();
+    dir.call("run jobs --target . --promise acks=advisory --faults 'partition(store)' -o flaw=slow-to-rejoin --out run");
+    let history = dir.read("run/history.jsonl");
+    let events = history.lines().rev().map(|line| line.parse::<Value>().unwrap());
+    let before_outage = events.skip_while(|event| event["f"] != "inject");
+    let mut since_healing = before_outage.take_while(|event| event["f"] != "heal");
+    assert!(
+        since_healing.any(|event| event["f"] == "take" && event["type"] == "ok" && !event["value"].is_null())
+    );
 }
 
 #[test]

@@ -17,6 +17,8 @@ use crate::{Progress, RecorderError, trigger};
 
 /// The interval at which a wait looks whether any node is left.
 const EXITS_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval at which a wait looks whether a queue has delivered a job.
+const DELIVERY_INTERVAL: Duration = Duration::from_millis(50);
 /// Shorter waits are not recorded.
 const NOTABLE_WAIT_MIN: Duration = Duration::from_secs(2);
 
@@ -97,7 +99,17 @@ impl Driver {
             return first;
         }
         let _load = self.clients.bursts.demand();
+        let since_ns = self.journal.now();
         let acknowledged = Awaited { acknowledged: true, ..Awaited::default() };
-        cluster.operations().wait(acknowledged, *writes, &mut stop).await.is_ok()
+        if cluster.operations().wait(acknowledged, *writes, &mut stop).await.is_err() {
+            return false;
+        }
+        // A queue accepts jobs before its consumers have reconnected, and a fault would then hit no consumer.
+        while *condition == Condition::Ready && self.clients.are_consumers_silent(since_ns) {
+            if wait_until(Instant::now() + DELIVERY_INTERVAL, &mut stop).await {
+                return false;
+            }
+        }
+        true
     }
 }

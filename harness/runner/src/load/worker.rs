@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, HarnessEvent, Next, Op, Outcome, Process};
+use ordeal_core::internal::{HttpStatus, upset_nodes};
+use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Next, Op, Outcome, Process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -80,7 +80,7 @@ impl Clients {
             tokio::select! {
                 ended = join_workers(&mut tasks) => return ended.and_then(|()| source.check()),
                 event = events.recv() => {
-                    if let Ok(event) = event && let Some(HarnessEvent::NodeStarted { .. }) = HarnessEvent::of(&event) {
+                    if let Ok(event) = event && !upset_nodes(&event).is_empty() {
                         source.observe(&event);
                     }
                 }
@@ -244,10 +244,13 @@ impl<'a> Worker<'a> {
         {
             clients.shared.acknowledge(node);
         }
-        if clients.workload.is_answered_at_once(&op.f) && clients.workload.is_write(&op.f, &op.value) {
+        if clients.workload.is_write(&op.f, &op.value) {
             match &completion.error {
                 None => clients.unanswered().clear_key(op),
-                Some(why) if is_unanswered(why, completion.kind == EventKind::Fail) => {
+                Some(why)
+                    if is_unanswered(why, completion.kind == EventKind::Fail)
+                        && clients.workload.must_answer_again(&clients.plan, &op.f) =>
+                {
                     clients.unanswered().add(op);
                 }
                 Some(_) => {}
