@@ -122,7 +122,7 @@ impl Account<'_> {
             let others = begun.before(refusal.ret) - decided.before(read.call) - debit.amount;
             let least = balance.saturating_sub(others);
             if least >= debit.amount {
-                let why = format!("{id} had at least {least} to pay {}", debit.amount);
+                let why = format!("{id} had at least {least}, enough for {}", debit.amount);
                 report.add(unfounded(refusal, Unfounded { why, shown_by: Some(read) }));
             }
         }
@@ -152,7 +152,7 @@ mod tests {
         let others = [(transfer(0, 50), 100), (transfer(0, 500).refused(409), 100), (transfer(150, 40), 60)];
         for (other, least) in others {
             let explained = explanation(&REFUSALS, &history(&with(other), Vec::new()), "unfounded-refusal");
-            assert_eq!(explained, (format!("a0 had at least {least} to pay 60"), vec![100, 200]));
+            assert_eq!(explained, (format!("a0 had at least {least}, enough for 60"), vec![100, 200]));
         }
     }
 

@@ -13,7 +13,7 @@ const BALANCE: Rule = Rule {
     sentence: "A balance reflects every earlier transfer, once",
     anomalies: &["nonlinearizable"],
     cause: "a transfer races, is lost or repeated, or takes effect although refused",
-    evidence: "operation(s)",
+    evidence: "operation(s), counted per account",
 };
 
 pub(super) const RULES: CheckerRules = CheckerRules::new("linearizable(balance)", &[BALANCE]);
