@@ -401,6 +401,7 @@ fn marks_name_the_wrong_value() {
         ("linearizable-register", "a-failed-write-is-read", "as if the failed request took effect"),
         ("linearizable-grow-set", "an-element-is-missing", "lacks 1"),
         ("linearizable-grow-set", "shown-and-then-missed", "lacks 1"),
+        ("linearizable-counter", "a-lost-add", "`3` was due; as if `add 2` was lost"),
         ("set-durability", "lost", "lacks 2"),
         ("total-queue-strict", "delivered-twice", "1 again"),
         ("convergence", "one-replica-is-behind", "n1 answered [1,1]"),

@@ -52,8 +52,6 @@ pub struct LiveCluster {
     pub(crate) config: RunConfig,
     pub(crate) plan: TypedPlan,
     topology: Topology,
-    /// The plan as the workload sees it.
-    pub(crate) workload_plan: Plan,
     journal: Journal,
     /// The recorder, with the tasks that record stalls and the growth of logs.
     recording: Mutex<Option<(Recorder, JoinSet<()>)>>,
@@ -149,15 +147,13 @@ impl LiveCluster {
                 Arc::clone(&config.progress),
             ));
             tasks.spawn(async move { match heartbeat::watch(&stalls).await {} });
-            let workload_plan = topology.workload_plan(&config.plan);
-            let generator = config.workload.generator(&workload_plan);
+            let generator = config.workload.generator(&clients.plan);
             Ok(LiveCluster {
                 clients,
                 source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
                 config,
                 plan,
                 topology,
-                workload_plan,
                 journal,
                 recording: Mutex::new(Some((recorder, tasks))),
                 assertions,

@@ -42,7 +42,7 @@ pub(crate) struct Clients {
     target: Arc<dyn Target>,
     workload: Arc<dyn Workload>,
     /// As the workload sees it.
-    plan: Plan,
+    pub(crate) plan: Plan,
     pub(crate) spec: ClusterSpec,
     topology: Topology,
     /// The node at each place.

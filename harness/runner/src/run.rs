@@ -53,8 +53,7 @@ pub fn run_on<'a>(
 async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) -> Result<(), RunError> {
     let plan = &cluster.plan;
     let workload = &cluster.config.workload;
-    if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.workload_plan).is_empty()
-    {
+    if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.clients.plan).is_empty() {
         cluster.enter(Phase::WarmUp).await?;
     }
     cluster.make_contact().await?;

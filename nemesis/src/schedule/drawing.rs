@@ -148,13 +148,16 @@ pub(super) fn draw(
 
 /// Inserts the periods that are failovers.
 fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
+    let [(short_ms, _), _, (long_ms, _)] = FAULT_MS;
+    // Without a new primary, nothing shows when the nodes have noticed the fault, so it must outlast their timeouts.
+    let fault_ms = if failovers.has_primary { short_ms } else { long_ms };
     let mut all = Vec::new();
     for period in periods {
         if all.len() % FAILOVER_GROUP == 0
             && let Some(fault) = failovers.fault(all.len() / FAILOVER_GROUP)
         {
             let faults = vec![fault];
-            all.push(Period { faults, fault_ms: FAULT_MS[0].0, quiet_ms: QUIET_MS.0, is_failover: true });
+            all.push(Period { faults, fault_ms, quiet_ms: QUIET_MS.0, is_failover: true });
         }
         all.push(period);
     }

@@ -25,7 +25,7 @@ pub(super) struct Failovers {
     faults: Vec<usize>,
     /// The nodes to take out, if there is no primary.
     replicas: Vec<usize>,
-    has_primary: bool,
+    pub(super) has_primary: bool,
 }
 
 impl Failovers {

@@ -6,7 +6,9 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use ordeal_checkers::models::claim::DEPARTMENTS;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
-use super::op::{Adjustment, ClaimOp, Confirmation, Document, NewClaim, claim_name, policy_name};
+use super::op::{
+    Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim, claim_name, policy_name,
+};
 use crate::draw::{Keys, Readers, SIMULTANEOUS};
 use crate::promises::has_idempotency_keys;
 
@@ -34,6 +36,9 @@ const ADJUSTED_SHARE: f64 = 0.8;
 const RESEND_PROBABILITY: f64 = 0.1;
 /// The largest adjustment, in cents. It is large, so that no two sums are equal by chance.
 const AMOUNT_MAX: u64 = 1_000_000_000;
+/// The share of adjustments that lower premiums, and the largest of them. All together keep every premium positive.
+const REDUCTION_SHARE: f64 = 0.2;
+const REDUCTION_MAX: u64 = 100;
 
 /// In the business core, how often all departments answer a new claim at once. No version reveals a lost verdict there.
 const ALL_CONFIRM_PROBABILITY: f64 = 0.5;
@@ -93,6 +98,8 @@ pub(super) struct Load {
     read_back: Option<ClaimOp>,
     /// Acknowledged adjustments to send again.
     retries: VecDeque<Op>,
+    /// The sum of the reductions so far, in cents.
+    reduced: i64,
     /// The pending adjustment of each client.
     adjusting: HashMap<u64, Op>,
     /// Whether it leaves out what belongs to the pattern.
@@ -116,6 +123,7 @@ impl Load {
             documents: VecDeque::new(),
             read_back: None,
             retries: VecDeque::new(),
+            reduced: 0,
             adjusting: HashMap::new(),
             is_business: false,
             may_resend: has_idempotency_keys(plan),
@@ -234,8 +242,17 @@ impl Load {
         let adjustable = (0..self.claims.len() as u64).step_by(ADJUSTED_ONE_IN as usize).map(policy_name);
         let policies =
             adjustable.filter(|p| open.contains(p) && (*p == policy || rng.chance(ADJUSTED_SHARE))).collect();
-        let amount = self.rng.between(1, AMOUNT_MAX) as i64;
+        let amount = self.adjustment_amount();
         ClaimOp::Adjust(Adjustment { id: self.request('a'), amount, policies })
+    }
+
+    fn adjustment_amount(&mut self) -> i64 {
+        let reduction = self.rng.between(1, REDUCTION_MAX) as i64;
+        if self.rng.chance(REDUCTION_SHARE) && self.reduced + reduction < FIRST_PREMIUM {
+            self.reduced += reduction;
+            return -reduction;
+        }
+        self.rng.between(1, AMOUNT_MAX) as i64
     }
 }
 

@@ -145,7 +145,7 @@ fn a_default_run_outlasts_the_patience_of_a_worker() {
 #[ignore = "waits for a long outage"]
 fn a_long_outage_waits_until_a_consumer_is_back() {
     let dir = system();
-    dir.call("run jobs --target . --promise acks=advisory --faults 'partition(store)' -o flaw=slow-to-rejoin --out run");
+    dir.call("run jobs --target . --promise acks=advisory --faults 'partition(store)' -o flaw=slow-to-rejoin --out run").exits(0);
     let history = dir.read("run/history.jsonl");
     let events = history.lines().rev().map(|line| line.parse::<Value>().unwrap());
     let before_outage = events.skip_while(|event| event["f"] != "inject");

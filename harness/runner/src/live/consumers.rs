@@ -70,7 +70,7 @@ fn silent_consumers(cluster: &LiveCluster, driver: &Driver) -> Vec<Silent> {
     let (Some(healed_ns), Some(state)) = (driver.injections.last_healed_ns(), clients.end_state()) else {
         return Vec::new();
     };
-    if cluster.workload_plan.only_primary_answers() {
+    if cluster.clients.plan.only_primary_answers() {
         return Vec::new();
     }
     let members = driver.cluster.0.members();
@@ -124,8 +124,8 @@ impl Inquiry<'_> {
 
     /// Puts a job through this consumer, and returns whether it then takes any.
     async fn offer(&mut self, at: usize) -> Result<bool, RunError> {
-        let LiveCluster { config, workload_plan, clients, .. } = self.cluster;
-        let Some(put) = config.workload.final_write(workload_plan, self.next_job) else { return Ok(false) };
+        let LiveCluster { config, clients, .. } = self.cluster;
+        let Some(put) = config.workload.final_write(&clients.plan, self.next_job) else { return Ok(false) };
         self.next_job += 1;
         let silent = &mut self.silent[at];
         let mut client = match silent.client.take() {

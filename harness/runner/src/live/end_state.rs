@@ -86,7 +86,7 @@ impl LiveCluster {
 
 /// Waits for the replicas, and runs the final reads. `unready`: the nodes for which the run has already waited in vain.
 async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunError> {
-    let (config, plan, has_processes) = (&cluster.config, &cluster.workload_plan, cluster.driver.is_some());
+    let (config, plan, has_processes) = (&cluster.config, &cluster.clients.plan, cluster.driver.is_some());
     let asker = Ask { process: 0, thread: 0, node: 0 };
     let has_final_reads =
         cluster.is_opened() && config.workload.final_generator(plan).next(asker) != Next::Exhausted;
@@ -167,7 +167,7 @@ pub(super) async fn read_until_settled(
 
 /// Runs one round of final reads.
 pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
-    let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
+    let (config, plan, clients) = (&cluster.config, &cluster.clients.plan, &cluster.clients);
     let reads = clients
         .end_state()
         .map_or_else(|| config.workload.final_generator(plan), |mut state| state.next_round());
@@ -177,7 +177,7 @@ pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), Run
 /// Tries the workload's final write on one node after another, until it succeeds or the time is up. Returns the number
 /// of attempts, or why the last one has failed.
 pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, RunError> {
-    let (config, plan, clients) = (&cluster.config, &cluster.workload_plan, &cluster.clients);
+    let (config, plan, clients) = (&cluster.config, &cluster.clients.plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
     let limit = if have_most_exited(cluster) {
         LAST_ROUND.min(cluster.plan.ready_timeout())

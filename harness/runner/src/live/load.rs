@@ -117,7 +117,7 @@ impl LiveCluster {
     /// Prepares the system for the workload's operations, once.
     pub(super) async fn open(&self) -> Result<(), RunError> {
         let opening = || {
-            let ops = self.config.workload.opening(&self.workload_plan);
+            let ops = self.config.workload.opening(&self.clients.plan);
             self.clients.open(ops, &self.config.interrupt, self.contact_deadline())
         };
         self.load.opened.get_or_try_init(opening).await.copied()

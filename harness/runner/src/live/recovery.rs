@@ -209,7 +209,7 @@ impl Recovery {
     fn round(&self, timeout: Duration) -> Round {
         Round {
             deadline: Instant::now() + timeout,
-            only_primary: self.cluster.workload_plan.only_primary_answers(),
+            only_primary: self.cluster.clients.plan.only_primary_answers(),
             unready: Vec::new(),
             stop: self.cluster.config.interrupt.clone(),
             refused: Arc::default(),

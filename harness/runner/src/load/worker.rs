@@ -244,14 +244,13 @@ impl<'a> Worker<'a> {
         {
             clients.shared.acknowledge(node);
         }
-        if clients.workload.is_write(&op.f, &op.value) {
+        if clients.workload.is_write(&op.f, &op.value)
+            && clients.workload.must_answer_again(&clients.plan, &op.f)
+        {
             match &completion.error {
                 None => clients.unanswered().clear_key(op),
-                Some(why)
-                    if is_unanswered(why, completion.kind == EventKind::Fail)
-                        && clients.workload.must_answer_again(&clients.plan, &op.f) =>
-                {
-                    clients.unanswered().add(op);
+                Some(why) if is_unanswered(why, completion.kind == EventKind::Fail) => {
+                    clients.unanswered().add(op)
                 }
                 Some(_) => {}
             }

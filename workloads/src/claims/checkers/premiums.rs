@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation, Verdict};
 
 use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
@@ -98,7 +99,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     }
     let done = adjustments.values().filter(|a| !a.done.is_empty()).count();
     let mut anomalies: Vec<Anomaly> = adjustments.values().flat_map(answers).collect();
-    // Premiums only grow. So without versions, those that were read twice all held when the final reads began.
+    // No premium returns to an earlier value. So without versions, those that were read twice all held when the final
+    // reads began.
     let is_stable =
         |reads: &Vec<FinalRead<'_>>| before.get(&reads[0].op.key()) == Some(&Some(reads[0].policy.premium));
     let Some(cut) = cut(&seen).filter(|cut| *cut > 0 || seen.values().all(is_stable)) else {
@@ -289,10 +291,10 @@ fn unexplained(
     let (name, culprit, what) = match (lost, again) {
         (Some(_), _) => ("lost-adjustment", lost, "is missing"),
         (_, Some(_)) => ("repeated-adjustment", again, "is applied twice"),
-        _ if rest < 0 => ("lost-adjustment", None, "some of them are missing"),
         _ if adds_up(&with_retries, rest) => {
             ("repeated-adjustment", None, "some that were sent again are applied twice")
         }
+        _ if rest < 0 && refused().is_none() => ("lost-adjustment", None, "some of them are missing"),
         _ => match refused() {
             Some(refused) => ("unexplained-premium", Some(refused), "is applied, though refused"),
             None => ("unexplained-premium", None, "no single adjustment explains that"),
@@ -322,7 +324,10 @@ fn subset<'e, 'a>(
 ) -> Result<Option<Vec<&'e Attempts<'a>>>, String> {
     let mut steps = 0;
     let mut chosen = Vec::new();
-    let is_found = search(open, rest, &mut chosen, &mut steps).ok_or_else(|| {
+    // Large amounts rule out the most.
+    let mut open = open.to_vec();
+    sort_by_number(&mut open, |a| u64::MAX - a.wanted.amount.unsigned_abs());
+    let is_found = search(&open, rest, &mut chosen, &mut steps).ok_or_else(|| {
         format!("{} adjustments have an unknown outcome, which are too many to decide", open.len())
     })?;
     Ok(is_found.then_some(chosen))
@@ -339,9 +344,12 @@ fn search<'e, 'a>(
     if *steps > STEPS_MAX {
         return None;
     }
-    // Amounts are positive, so every remaining sum must be between 0 and the sum of the remaining adjustments.
-    let reach = |policy: &str| open.iter().filter(|a| a.changes(policy)).map(|a| a.wanted.amount).sum();
-    if rest.iter().any(|(policy, rest)| !(0..=reach(policy)).contains(rest)) {
+    // Every remaining sum must lie between those of the remaining reductions and increases.
+    let reach = |policy: &str| {
+        let amounts = open.iter().filter(|a| a.changes(policy)).map(|a| a.wanted.amount);
+        amounts.clone().map(|amount| amount.min(0)).sum::<i64>()..=amounts.map(|amount| amount.max(0)).sum()
+    };
+    if rest.iter().any(|(policy, rest)| !reach(policy).contains(rest)) {
         return Some(false);
     }
     let Some((first, others)) = open.split_first() else {

@@ -266,6 +266,21 @@ fn premiums_are_the_sum_of_acknowledged_and_some_unknown_adjustments() {
 }
 
 #[test]
+fn a_reduction_lowers_a_premium() {
+    let asked = || {
+        Script::default()
+            .adjust("a1", -30, &["p1"], "ok", 5)
+            .adjust("a2", -7, &["p1"], "info", 0)
+            .final_reads()
+    };
+    for premium in [9_970, 9_963] {
+        accepts(&PREMIUMS, &asked().costs("p1", 9, 5, premium));
+    }
+    finds(&PREMIUMS, &asked().costs("p1", 9, 5, 10_000), "lost-adjustment");
+    finds(&PREMIUMS, &asked().costs("p1", 9, 5, 9_940), "repeated-adjustment");
+}
+
+#[test]
 fn lost_repeated_partial_and_unexplained_adjustments_are_found() {
     let asked = || {
         Script::default()
