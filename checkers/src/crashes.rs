@@ -3,7 +3,7 @@
 //! [`Crashes`] reads the process exits that the harness recorded. [`panics_in_log`] searches a node's own log, which
 //! may show a panic that the process survived.
 
-mod describe;
+pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use ordeal_core::{
 };
 use serde_json::json;
 
-use self::describe::Stops;
+use self::describe::{Stops, is_fatal_signal};
 use crate::About;
 use crate::format::{count, cut, listed};
 use crate::internal::keyless_anomaly;
@@ -36,8 +36,6 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]
 
 /// The harness records SIGKILL as the exit status 128 + 9.
 const SIGKILLED: &str = "137";
-/// The statuses of a program that has crashed: SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV. No restart policy excuses them.
-const CRASHED: [&str; 5] = ["132", "134", "135", "136", "139"];
 /// The number of characters of a panic that a message shows.
 const SHOWN: usize = 120;
 /// The number of incidents reported per log.
@@ -97,7 +95,7 @@ impl Intake for CrashReports {
         } else if exit.status.as_ref().is_some_and(|status| status.contains(SIGKILLED)) {
             // No program sends itself SIGKILL: it came from the kernel (out of memory) or from outside.
             self.excused.push(format!("{} was killed from outside the run (out of memory?)", exit.node));
-        } else if is_restarted && !CRASHED.iter().any(|code| status.ends_with(code)) {
+        } else if is_restarted && !is_fatal_signal(status) {
             *self.restarts.entry(name).or_default() += 1;
         } else {
             self.crashes.push((name, exit, event.clone()));

@@ -3,6 +3,7 @@
 use ordeal_core::Anomaly;
 use serde_json::Value;
 
+pub use crate::crashes::describe::{ChangeOfFiles, last_change_of_files, restart_policy};
 pub use crate::disturbances::{Disturbances, Repeat};
 pub use crate::linearizability::{
     WithHindsight, suspects::resent, variants::Hindsight, variants::WriteVersions,

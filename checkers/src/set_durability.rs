@@ -21,7 +21,10 @@ use crate::models::Atom;
 use crate::phases::FINAL_READS;
 use crate::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of};
 use crate::streaming::{CheckState, Streaming, start};
-use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on, with_failed_writes};
+use crate::violations::{
+    Fault, Flaw, LISTED, MISSING_ELEMENT, Violations, Wrong, missing_on_one_node, only_lacking, still_on,
+    with_failed_writes,
+};
 use ordeal_core::sorting::sort_by_number;
 
 /// Registry entry.
@@ -37,8 +40,8 @@ pub(crate) const ABOUT_LAST: About = About {
 };
 
 pub(crate) const LOST: Rule = Rule {
-    sentence: "An element that was added is never lost",
-    anomalies: &["lost-element"],
+    sentence: "An element that was added is there in the end",
+    anomalies: &["lost-element", MISSING_ELEMENT],
     cause: "a write is acknowledged before it is synced and replicated",
     evidence: "acknowledged element(s)",
 };
@@ -72,18 +75,34 @@ pub struct SetDurability {
     /// The field of an answer that contains the elements; `None` if the answer is the array itself.
     field: Option<&'static str>,
     last_read: bool,
+    /// Whether a read shows the copy of the node that answers it.
+    reads_copies: bool,
 }
 
 impl SetDurability {
     /// Checks sets with these function names; `read` returns all elements.
     pub fn new(add: impl Into<Cow<'static, str>>, read: impl Into<Cow<'static, str>>) -> Self {
-        SetDurability { add: add.into(), read: read.into(), field: None, last_read: false }
+        SetDurability {
+            add: add.into(),
+            read: read.into(),
+            field: None,
+            last_read: false,
+            reads_copies: true,
+        }
     }
 
     /// Takes the elements from this field of an answer that has other fields too.
     #[must_use]
     pub fn in_field(mut self, field: &'static str) -> Self {
         self.field = Some(field);
+        self
+    }
+
+    /// Takes each read to speak for the whole system, whichever node answers it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_one_service(mut self) -> Self {
+        self.reads_copies = false;
         self
     }
 
@@ -255,7 +274,19 @@ impl Total {
             let says = checker.says(who, *wrong, *element, set, reads);
             let fault = Fault { key, wrong: *wrong, noun: "element" };
             self.violations.count(*wrong, found.len());
-            self.violations.report(*wrong, fault.anomaly(&flaws, found.len(), &says));
+            let mut anomaly = fault.anomaly(&flaws, found.len(), &says);
+            let is_on_one_node = |element: &Atom| {
+                let reads =
+                    set.reads.iter().map(|(read, elements)| (read, elements.binary_search(element).is_ok()));
+                only_lacking(who, reads).is_some()
+            };
+            if *wrong == Wrong::Lost
+                && checker.reads_copies
+                && found.iter().all(|((_, it), _)| is_on_one_node(it))
+            {
+                anomaly = missing_on_one_node(anomaly, *element);
+            }
+            self.violations.report(*wrong, anomaly);
         }
     }
 

@@ -38,7 +38,9 @@ use crate::models::{Atom, items};
 use crate::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
 use crate::set_durability::{DUPLICATE, FAILED, LOST, UNEXPECTED};
 use crate::streaming::{CheckState, Streaming, impl_checker};
-use crate::violations::{Fault, Flaw, LISTED, Violations, Wrong, still_on, with_failed_writes};
+use crate::violations::{
+    Fault, Flaw, LISTED, Violations, Wrong, missing_on_one_node, only_lacking, still_on, with_failed_writes,
+};
 use fate::{Fate, Set, Sight};
 pub use promises::{SetPromises, SetReads};
 
@@ -238,7 +240,13 @@ impl Total {
             let flaws: Vec<Flaw> = elements.iter().take(LISTED).map(|&e| flaw(&sight, wrong, e)).collect();
             let says = checker.says(who, &sight, wrong, elements[0]);
             let fault = Fault { key, wrong, noun: "element" };
-            self.violations.report(wrong, fault.anomaly(&flaws, elements.len(), &says));
+            let mut anomaly = fault.anomaly(&flaws, elements.len(), &says);
+            if wrong == Wrong::Lost
+                && elements.iter().all(|&e| only_lacking(who, sight.final_reads(e)).is_some())
+            {
+                anomaly = missing_on_one_node(anomaly, set.names[elements[0] as usize]);
+            }
+            self.violations.report(wrong, anomaly);
         }
     }
 

@@ -17,6 +17,8 @@ pub(crate) const LISTED: usize = 50;
 const IN_MESSAGE: usize = 10;
 /// The most characters of a value in a mark.
 const MARKED_CHARS: usize = 24;
+/// The anomaly of an acknowledged element that only one node lacks.
+pub(crate) const MISSING_ELEMENT: &str = "missing-element";
 
 /// What can be wrong with a value, most severe first. With the noun it names the anomaly, e.g. `lost-element`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,6 +145,27 @@ pub(crate) fn still_on<'r>(
     let names: BTreeSet<&str> = others.map(|node| who.node_name(node)).collect();
     let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
     (!names.is_empty()).then(|| format!(", though it is still on {}", listed(&names, IN_MESSAGE, ", ")))
+}
+
+/// The one node whose final reads lack a value that all others have. `reads`: each, and whether it shows the value.
+pub(crate) fn only_lacking<'w, 'r>(
+    who: &'w Witnesses,
+    reads: impl Iterator<Item = (&'r OpRecord, bool)>,
+) -> Option<&'w str> {
+    let mut lacking = BTreeSet::new();
+    let mut showing = BTreeSet::new();
+    for (read, shows) in reads {
+        let nodes = if shows { &mut showing } else { &mut lacking };
+        nodes.insert(who.node_name(who.node_of(read)?));
+    }
+    let node = lacking.pop_first()?;
+    (lacking.is_empty() && showing.iter().any(|other| *other != node)).then_some(node)
+}
+
+/// Calls lost elements missing, because only one node lacks each. `first`: the element that the anomaly describes.
+pub(crate) fn missing_on_one_node(anomaly: Anomaly, first: Atom) -> Anomaly {
+    let mark = format!("{} is missing only on this node", marked(first));
+    Anomaly { name: MISSING_ELEMENT.to_owned(), ..anomaly }.marking(mark)
 }
 
 /// The violations in all objects.

@@ -241,6 +241,10 @@ pub(crate) async fn primaries(cluster: &dyn Cluster, choose: Choice<'_>) -> Resu
             return checked(&nodes, cluster.spec().nodes.len());
         }
         if Instant::now() >= deadline {
+            let down = Vec::from_iter((0..cluster.joined()).filter(|&node| cluster.init_pid(node).is_none()));
+            if !down.is_empty() {
+                return Err(format!("no primary was found while {} did not run", names::list(&down)));
+            }
             return Err(format!(
                 "no primary was found (the last query took {} ms); if there was one, check the target's \
                  `primary` probe",

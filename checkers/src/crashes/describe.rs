@@ -3,8 +3,10 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, names};
+use ordeal_core::internal::{Alternatives, NodeNames};
+use ordeal_core::{
+    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Restart, names,
+};
 use serde_json::json;
 
 use crate::format::{count, cut, listed, quoted};
@@ -41,7 +43,50 @@ impl Stop {
     }
 }
 
+/// A fault has changed files of a node.
+#[derive(Debug)]
+pub struct ChangeOfFiles {
+    fault: String,
+    time_ns: u64,
+    files: Vec<String>,
+}
+
+impl ChangeOfFiles {
+    /// As a clause.
+    pub fn in_words(&self, node: &str) -> String {
+        let files = Vec::from_iter(self.files.iter().map(quoted));
+        format!(
+            "{}{} had changed {} of {node}",
+            self.fault,
+            at_time(self.time_ns),
+            listed(&files, FILES, ", ")
+        )
+    }
+
+    /// The clause that says how a manifest excuses its consequences.
+    pub fn remedy(&self) -> String {
+        format!(
+            "if the system need not survive that, leave `{}` out of the manifest's `faults` and `survives`",
+            self.fault
+        )
+    }
+}
+
+/// The last fault among these events that has changed files of the node.
+pub fn last_change_of_files(events: &[Event], node: &str) -> Option<ChangeOfFiles> {
+    let mut stops = Stops::default();
+    events.iter().for_each(|event| stops.take(event));
+    stops.last_change(node, u64::MAX)
+}
+
 impl Stops {
+    fn last_change(&self, node: &str, until_ns: u64) -> Option<ChangeOfFiles> {
+        let stop =
+            self.stops.iter().rfind(|stop| stop.from_ns <= until_ns && !stop.files(node).is_empty())?;
+        let files = stop.files(node).into_iter().map(str::to_owned).collect();
+        Some(ChangeOfFiles { fault: stop.report.fault.clone(), time_ns: stop.from_ns, files })
+    }
+
     pub(super) fn take(&mut self, event: &Event) {
         match HarnessEvent::of(event) {
             Some(HarnessEvent::Inject { fault, .. }) => {
@@ -104,8 +149,32 @@ impl Stops {
                 rest += &format!(" The whole line: {line}");
             }
         }
-        keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details)
+        let mut crash = keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details);
+        if let Some(change) = self.last_change(&exit.node, event.time) {
+            crash.add_alternative(format!("Before that, {}; {}.", change.in_words(name), change.remedy()));
+        } else if let Some(policy) = restart_policy(status) {
+            crash.add_alternative(format!(
+                "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."
+            ));
+        }
+        crash
     }
+}
+
+/// The value of `restart` that excuses an exit with this status; `None` if none does.
+pub fn restart_policy(status: &str) -> Option<&'static str> {
+    if is_fatal_signal(status) {
+        None
+    } else if Restart::OnFailure.covers(status) {
+        Some("on-failure")
+    } else {
+        Some("always")
+    }
+}
+
+/// Whether this is the status after SIGILL, SIGABRT, SIGBUS, SIGFPE or SIGSEGV.
+pub(super) fn is_fatal_signal(status: &str) -> bool {
+    ["132", "134", "135", "136", "139"].iter().any(|code| status.ends_with(code))
 }
 
 /// The last line, or the exception that it explains if it is only a link.

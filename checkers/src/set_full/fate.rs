@@ -244,8 +244,13 @@ impl<'s> Sight<'s> {
 
     /// The final reads that show an element.
     pub(super) fn shown_at_end(&self, number: u32) -> impl Iterator<Item = &'s OpRecord> {
-        let shows = move |read: &&Read| read.runs.iter().any(|run| (run.0..run.1).contains(&number));
-        self.set.reads.iter().filter(|read| read.is_final).filter(shows).map(|read| &read.op)
+        self.final_reads(number).filter(|(_, shows)| *shows).map(|(read, _)| read)
+    }
+
+    /// Each final read, and whether it shows the element.
+    pub(super) fn final_reads(&self, number: u32) -> impl Iterator<Item = (&'s OpRecord, bool)> {
+        let shows = move |read: &Read| read.runs.iter().any(|run| (run.0..run.1).contains(&number));
+        self.set.reads.iter().filter(|read| read.is_final).map(move |read| (&read.op, shows(read)))
     }
 
     pub(super) fn read(&self, number: u32) -> Option<&'s OpRecord> {

@@ -218,10 +218,10 @@ fn a_stale_read_is_explained() {
 }
 
 #[test]
-fn a_lost_element_names_its_addition_and_the_read_that_lacks_it() {
+fn a_missing_element_names_its_addition_and_the_read_that_lacks_it() {
     let finding = finding("set-durability", "invalid/lost");
     let anomaly = &finding.anomalies[0];
-    assert_eq!(anomaly.name, "lost-element");
+    assert_eq!(anomaly.name, "missing-element");
     assert_eq!(
         anomaly.message,
         "key 1: n2 acknowledged `add 2` at 0.006 s, but the final `read` on n2 at 0.017 s misses it, though it is \
@@ -401,8 +401,7 @@ fn marks_name_the_wrong_value() {
         ("linearizable-register", "a-failed-write-is-read", "as if the failed request took effect"),
         ("linearizable-grow-set", "an-element-is-missing", "lacks 1"),
         ("linearizable-grow-set", "shown-and-then-missed", "lacks 1"),
-        ("linearizable-counter", "a-lost-add", "`3` was due; as if `add 2` was lost"),
-        ("set-durability", "lost", "lacks 2"),
+        ("set-durability", "lost", "2 is missing only on this node"),
         ("total-queue-strict", "delivered-twice", "1 again"),
         ("convergence", "one-replica-is-behind", "n1 answered [1,1]"),
     ];

@@ -131,7 +131,7 @@ pub(crate) enum Command {
     /// Create the files to test a system of your own
     #[command(subcommand)]
     New(NewCommand),
-    /// Test a manifest: does the system start and answer?
+    /// Test a manifest: does the system start, answer and recover?
     #[command(subcommand)]
     Target(TargetCommand),
     /// Test a client program: does it follow the protocol?
@@ -239,7 +239,7 @@ pub(crate) enum NewCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TargetCommand {
-    /// Start the system, try each kind of operation, and show the results
+    /// Start the system, try each kind of operation, rehearse restarts, and say what its manifest lacks
     Check(TargetCheckArgs),
 }
 
@@ -259,6 +259,9 @@ pub(crate) struct TargetCheckArgs {
     /// An option of the system; may be repeated
     #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
     pub(crate) options: Vec<String>,
+    /// Only start the system and try its operations; kill no nodes
+    #[arg(long)]
+    pub(crate) no_rehearsal: bool,
 }
 
 #[derive(Debug, Subcommand)]

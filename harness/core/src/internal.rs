@@ -20,10 +20,11 @@ mod step;
 mod stores;
 pub mod suite;
 mod test_event;
+mod time_limit;
 mod typed_plan;
 mod upsets;
 
-pub use anomalies::TimeBound;
+pub use anomalies::{Alternatives, TimeBound};
 pub use arming::{Arming, Latch};
 pub use caveat::{Caveat, CaveatKind};
 pub use consumers::{Consumer, ConsumerTrial};
@@ -40,6 +41,7 @@ pub use scenario::{FileCalls, ScenarioMark, TrialPart};
 pub use step::Step;
 pub use stores::only_stores;
 pub use test_event::{TestEvent, TestOutcome};
+pub use time_limit::TimeLimit;
 pub use typed_plan::TypedPlan;
 pub use upsets::upset_nodes;
 

@@ -67,13 +67,29 @@ pub enum RunEvent {
         /// How often the node has changed or synced files since, by call and pattern of the path.
         calls: BTreeMap<String, BTreeMap<String, u64>>,
     },
-    /// While the run waited for the healed system, these nodes were mostly idle, and their data has not grown.
+    /// While the run waited for the healed system, these nodes were mostly idle, and made no progress.
     #[doc(hidden)]
     NoGrowth {
         /// Their names.
         nodes: Vec<String>,
         /// For how long.
         for_ms: u64,
+    },
+    /// A wait for this node, or for the system, has ended while the node was making progress.
+    #[doc(hidden)]
+    StillProgressing {
+        /// Its name.
+        node: String,
+        /// What showed that last, as a clause.
+        sign: String,
+    },
+    /// The run has no final reads, because what the reads still lacked may yet have come.
+    #[doc(hidden)]
+    Unsettled {
+        /// The time since the first round of reads began.
+        after_ms: u64,
+        /// The nodes that were running but did not serve. If there are none, the reads were still growing.
+        starting: Vec<String>,
     },
     /// These nodes left their data directories empty or, in images, wrote nothing to their volumes after the start. If they
     /// keep data, disk faults have missed it.

@@ -108,6 +108,8 @@ settings! {
     damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
     /// How soon after the healing every node is ready and serves clients again: a duration, such as `30s`.
     recovery_ms: u64 = Settings::RECOVERY, parse_recovery, write_recovery;
+    /// The least time that a start has before a crash test calls it a hang, which that sets itself: a duration.
+    hang_ms: u64 = "hang", parse_recovery, write_recovery;
     /// The kinds of fault that the system does not claim to survive, which each run records itself: `NAME,NAME`.
     unclaimed: Vec<String> = Settings::UNCLAIMED, parse_names, write_names;
     /// Steps of which one each must take effect, by kind and `at_ms`, which each run records itself: `NAME=MS+MS,NAME=MS`.
@@ -407,6 +409,7 @@ mod tests {
             "false",
             "handled",
             "30s",
+            "45s",
             "kill,pause",
             "kill=1+2,kill=3",
             "strict",

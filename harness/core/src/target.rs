@@ -139,6 +139,12 @@ pub trait Target: Send + Sync {
     /// Whether the node can serve clients now.
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool>;
 
+    /// Checks that the node has joined the others; `None` if being ready suffices. It is not asked before the setup is done.
+    #[doc(hidden)]
+    fn formed<'a>(&'a self, _node: &'a NodeSpec) -> Option<BoxFuture<'a, Result<(), String>>> {
+        None
+    }
+
     /// The readiness check and its result, for error messages; `None` if there is nothing to tell.
     fn why_unready<'a>(&'a self, _node: &'a NodeSpec) -> BoxFuture<'a, Option<String>> {
         Box::pin(std::future::ready(None))

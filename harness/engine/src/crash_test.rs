@@ -151,6 +151,7 @@ fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
     words.extend(request.io_errors.then(|| "--io-errors".to_owned()));
     if let Some(commands) = request.commands() {
         words.extend(commands.loads_again.then(|| "--load-again".to_owned()));
+        words.extend(commands.ends_within.map(|time| format!("--ends-within {}ms", time.as_millis())));
         words.extend(commands.data.iter().map(|folder| format!("--data {}", argument(folder))));
     }
     Found {

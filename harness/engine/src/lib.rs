@@ -30,6 +30,7 @@ mod pool;
 pub mod quote;
 pub mod recent;
 mod recording;
+pub mod rehearsal;
 pub mod repeat;
 pub mod resolve;
 pub mod run;

@@ -2,6 +2,7 @@
 
 use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::STANDSTILLS;
+use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Finding, History, RunEvent, Verdict};
 
 /// `None` if the run recorded neither. What the replicas still lack is for the workload's checkers to judge.
@@ -19,6 +20,16 @@ pub(crate) fn finding(history: &History, others: &[Finding]) -> Option<Finding> 
                 "waited {} for reads to catch up (a manifest's `settle-ms` adds time)",
                 seconds(after_ms)
             ),
+            RunEvent::Unsettled { after_ms, starting } => {
+                finding.verdict = Verdict::Unknown;
+                unsettled(after_ms, &starting)
+            }
+            RunEvent::StillProgressing { node, sign } if !others.iter().any(doubts_recovery) => {
+                finding.verdict = Verdict::Unknown;
+                format!(
+                    "{node} did not work yet, but was still making progress ({sign}); raise `--ready-timeout`"
+                )
+            }
             RunEvent::FinalWrite { error: None, .. } => "the healed system accepts writes".to_owned(),
             RunEvent::FinalWrite { operation, after_ms, error: Some(error) } => {
                 // Like a node that does not come back: the system may be waiting for an operator.
@@ -33,6 +44,29 @@ pub(crate) fn finding(history: &History, others: &[Finding]) -> Option<Finding> 
         });
     }
     (!parts.is_empty()).then(|| Finding { summary: parts.join("; "), ..finding })
+}
+
+fn unsettled(after_ms: u64, starting: &[String]) -> String {
+    let why = match starting {
+        [] => format!("the reads were still growing after {:.1} s", after_ms as f64 / 1e3),
+        nodes => format!("they may be on {}, which did not serve yet", nodes.join(", ")),
+    };
+    format!("reads lack some writes, but {why}, so nothing counts as lost; raise `--ready-timeout`")
+}
+
+fn doubts_recovery(finding: &Finding) -> bool {
+    finding.checker == finding_names::RECOVERY && finding.verdict != Verdict::Valid
+}
+
+/// If the system was too slow, moves the findings that say so before those that only lack their evidence.
+pub(crate) fn put_slowness_first(history: &History, findings: &mut [Finding]) {
+    let is_slowness = |event| {
+        matches!(RunEvent::of(event), Some(RunEvent::Unsettled { .. } | RunEvent::StillProgressing { .. }))
+    };
+    if history.events.iter().any(is_slowness) {
+        let causes = [finding_names::RECOVERY, finding_names::END_STATE];
+        sort_by_key(findings, |it| !(it.verdict == Verdict::Unknown && causes.contains(&&*it.checker)));
+    }
 }
 
 fn says_since_when_writes_fail(finding: &Finding) -> bool {

@@ -34,6 +34,7 @@ mod surplus;
 mod tests;
 mod timing;
 mod untried;
+mod wrong_failures;
 
 pub use assertions::assertion_coverage;
 pub use availability::AVAILABILITY;

@@ -2,7 +2,8 @@
 //!
 //! It may only be slow, or waiting for an operator, so that alone leaves a run undecided. It is a violation if an
 //! exception has ended one of the node's threads, if the system promises a time for its recovery, or if a member is
-//! stuck in a second run of the plan; and only after faults that the system claims to survive.
+//! stuck in a second run of the plan; and only after faults that the system claims to survive. A node that is making
+//! progress can only break a promise.
 
 mod symptoms;
 #[cfg(test)]
@@ -10,9 +11,9 @@ mod tests;
 
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::{cut, listed};
-use ordeal_checkers::internal::keyless_anomaly;
+use ordeal_checkers::internal::{keyless_anomaly, last_change_of_files};
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{Damage, Settings, TimeBound, TypedPlan, finding_names};
+use ordeal_core::internal::{Alternatives, Damage, Settings, TimeBound, TypedPlan, finding_names};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, Timeline,
@@ -132,8 +133,17 @@ impl Intake for Observed<'_> {
                 continue;
             }
             match healed.judge(symptom) {
-                Ok(anomaly) => finding.anomalies.push(anomaly),
-                Err(why) => _ = remedy.get_or_insert(why),
+                Ok(mut anomaly) => {
+                    let circumstances = healed.circumstances(symptom);
+                    if !circumstances.is_empty() {
+                        anomaly.add_alternative(format!("Before that, {}.", circumstances.join("; ")));
+                    }
+                    finding.anomalies.push(anomaly);
+                }
+                Err(why) => {
+                    _ = remedy
+                        .get_or_insert_with(|| [healed.circumstances(symptom), vec![why]].concat().join("; "))
+                }
             }
         }
         sort_by_key(&mut finding.anomalies, Anomaly::is_time_bound);
@@ -181,6 +191,36 @@ impl<'a> Healed<'a> {
             && self.do_others_serve
             && lives.first().is_some_and(|life| life.ended.is_none())
             && self.events.iter().any(has_not_grown)
+            && self.progress(node).is_none()
+    }
+
+    /// What showed that the node was making progress when the run stopped waiting.
+    fn progress(&self, node: &str) -> Option<String> {
+        self.events.iter().rev().find_map(|event| match RunEvent::of(event)? {
+            RunEvent::StillProgressing { node: progressing, sign } if progressing == node => Some(sign),
+            _ => None,
+        })
+    }
+
+    /// The last line of an unusable node and the files that it has lost, with the key of the manifest that would excuse it.
+    fn circumstances(&self, symptom: &Symptom) -> Vec<String> {
+        let Some(node) = symptom.node.as_ref().filter(|node| self.progress(node).is_none()) else {
+            return Vec::new();
+        };
+        let mut clauses = Vec::new();
+        if let Some(line) = self.last_line(node, symptom) {
+            clauses.push(format!("{node} last printed `{}`", cut(&line, SHOWN).replace('`', "'")));
+        }
+        if let Some(change) = last_change_of_files(self.events, node) {
+            clauses.push(change.in_words(node));
+            clauses.push(change.remedy());
+        }
+        clauses
+    }
+
+    fn last_line(&self, node: &str, symptom: &Symptom) -> Option<String> {
+        let life = Life::all(self.events, node, symptom.index).into_iter().next()?;
+        exceptions::last_line(&life.printed(&self.run.dir, &self.times))
     }
 
     /// The violation that a symptom is, or why it is none and what to do.
@@ -202,7 +242,7 @@ impl<'a> Healed<'a> {
                 (0..self.run.plan.all_nodes()).map(names::node).filter(|it| !self.is_damaged(it)).collect()
             }
         };
-        let mut suspects = nodes.iter().filter(|_| symptom.stays);
+        let mut suspects = nodes.iter().filter(|node| symptom.stays && self.progress(node).is_none());
         let exception = suspects.find_map(|node| Some((node, self.exception(node, symptom)?)));
         let anomaly = |name, message| {
             let mut anomaly = keyless_anomaly(name, message, vec![symptom.index], Value::Null);
@@ -222,8 +262,14 @@ impl<'a> Healed<'a> {
             return Ok(if self.was_mostly_stalled(symptom) { anomaly.time_bound() } else { anomaly });
         }
         let Some(promised_ms) = self.run.plan.settings().recovery_ms.filter(|_| symptom.is_late) else {
+            if let Some((node, sign)) = nodes.iter().find_map(|node| Some((node, self.progress(node)?))) {
+                return Err(format!(
+                    "{node} was still making progress ({}); raise `--ready-timeout`",
+                    cut(&sign, SHOWN)
+                ));
+            }
             if self.is_stuck(symptom) {
-                let stuck = "it is idle and its data has stopped growing, while the others serve";
+                let stuck = "it is idle and makes no progress, while the others serve";
                 if self.run.plan.settings().stuck_before != Some(true) {
                     return Err(format!(
                         "{stuck}. If it needs more time, raise `--ready-timeout`; to make this a violation if it \
@@ -234,20 +280,15 @@ impl<'a> Healed<'a> {
                 let message = format!("{seen}, and {stuck}, as in an earlier run of this plan.");
                 return Ok(anomaly("unusable-node", message).time_bound());
             }
-            return Err("if it needs more time, raise `--ready-timeout`; to make this a violation, state the time for \
+            return Err("if it needs more time, raise `--ready-timeout`; if it needs an operator after such faults, leave \
+                        them out of the manifest's `faults` and `survives`; to make this a violation, state the time for \
                         recovery, as in `--promise recovery=60s`"
                 .to_owned());
         };
         let message = format!("{seen}, though recovery is promised within {} s.", promised_ms as f64 / 1e3);
         let mut anomaly =
             anomaly(if symptom.node.is_some() { "unusable-node" } else { "unusable-system" }, message);
-        let life = symptom
-            .node
-            .as_ref()
-            .and_then(|node| Life::all(self.events, node, symptom.index).into_iter().next());
-        if let Some(line) =
-            life.and_then(|life| exceptions::last_line(&life.printed(&self.run.dir, &self.times)))
-        {
+        if let Some(line) = symptom.node.as_ref().and_then(|node| self.last_line(node, symptom)) {
             anomaly.details[FATAL_LINE] = line.into();
         }
         Ok(anomaly.time_bound())

@@ -13,6 +13,7 @@ use ordeal_core::{
 use ordeal_formats::{Format, ReadError, ReadOptions, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
+use ordeal_workloads::internal::find_pattern;
 
 use crate::availability::Availability;
 use crate::client_exits::ClientExits;
@@ -25,6 +26,7 @@ use crate::recovery::{RECOVERY, Recovered};
 use crate::rules::{COMPLETE, SERVICES, note_rules_of_run};
 use crate::{
     assertions, caveats, crash_test, end_state, load_output, logs, panics, session, speed, stalls, surplus,
+    wrong_failures,
 };
 
 /// The measurement of [`COMPLETE`] that names the anomaly at which the load ended.
@@ -92,6 +94,7 @@ pub(crate) fn conclude(
     findings.extend(end);
     let end_state = end_state::finding(&file.history, &findings);
     findings.extend(end_state);
+    end_state::put_slowness_first(&file.history, &mut findings);
     if let Some(misaddressed) = maelstrom::misaddressed(dir, &plan) {
         findings.iter_mut().for_each(|finding| downgrade(finding, "the messages to an unknown node"));
         findings.insert(0, misaddressed);
@@ -103,6 +106,10 @@ pub(crate) fn conclude(
         (Obligation::Logs, finding_names::LOGS),
     ];
     obligations::conclude(&mut findings, &judged_by);
+    // The contract of a use case says which of its errors are definite.
+    if find_pattern(&plan.workload).is_none() {
+        wrong_failures::note(dir, &OPTIONS, checkers.workload, &checkers.workload_plan, &mut findings);
+    }
     let mut judgement = Judgement::of(findings);
     add_cited(&dir.history(), &OPTIONS, &judgement, &mut file.history, true);
     add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);
@@ -174,6 +181,9 @@ pub(crate) fn violations_in(
 /// The workload's checkers and the general ones (faults, outages, crashes, recovery, obligations).
 pub(crate) struct RunCheckers<'a> {
     pub(crate) plan: TypedPlan,
+    workload: &'a dyn Workload,
+    /// The plan as the workload sees it.
+    workload_plan: Plan,
     pub(crate) all: Vec<Box<dyn Checker + 'a>>,
     /// How many at the beginning are the workload's, and how many need operations.
     pub(crate) of_answers: usize,
@@ -192,7 +202,8 @@ impl<'a> RunCheckers<'a> {
     ) -> Self {
         let typed = TypedPlan::of(plan);
         let plan = &typed;
-        let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&topology.workload_plan(plan));
+        let workload_plan = topology.workload_plan(plan);
+        let mut checkers: Vec<Box<dyn Checker + 'a>> = workload.checkers(&workload_plan);
         let of_answers = checkers.len();
         checkers.extend(Availability::of(plan.settings()).map(|checker| Box::new(checker) as _));
         checkers.extend(Messages::of(dir, plan, workload).map(|checker| Box::new(checker) as _));
@@ -223,7 +234,15 @@ impl<'a> RunCheckers<'a> {
         if !functions.is_empty() {
             checkers.push(Box::new(UnknownOperations::new(functions)));
         }
-        RunCheckers { plan: typed, all: checkers, of_answers, of_operations, judges_service }
+        RunCheckers {
+            plan: typed,
+            workload,
+            workload_plan,
+            all: checkers,
+            of_answers,
+            of_operations,
+            judges_service,
+        }
     }
 }
 

@@ -141,6 +141,15 @@ pub fn list(root: &Path, path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(children.into_iter().map(|name| path.join(name)).collect())
 }
 
+/// Makes the entries of a folder durable. The folder may be the root.
+///
+/// # Errors
+/// As [`open`].
+pub fn sync_folder(root: &Path, path: &Path) -> io::Result<()> {
+    let folder = descend(root, &names(root, path)?)?;
+    File::from(openat(&folder, ".", OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty())?).sync_all()
+}
+
 /// The metadata of a path; for a link, that of the link itself.
 ///
 /// # Errors

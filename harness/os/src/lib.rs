@@ -15,6 +15,7 @@ pub mod program;
 pub mod seccomp;
 pub mod secrets;
 pub mod signals;
+pub mod snapshot;
 pub mod syncs;
 pub mod tail;
 pub mod tcp;

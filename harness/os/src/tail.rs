@@ -55,7 +55,8 @@ impl Tail {
         String::from_utf8_lossy(&self.bytes[self.excess()..]).into_owned()
     }
 
-    fn push(&mut self, part: &[u8]) {
+    /// Adds the next bytes of the stream.
+    pub fn push(&mut self, part: &[u8]) {
         self.bytes.extend(part);
         // Not after every part, which would move the whole tail each time.
         if self.excess() > self.bytes_max {

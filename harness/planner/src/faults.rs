@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Effect, Plan, Regions, Target, Workload};
+use ordeal_core::{Effect, Plan, Regions, Target, Workload, names};
 use ordeal_nemesis::internal::{Leeway, Registry, no_other_users, schedule_framed};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
@@ -60,6 +60,26 @@ fn in_faults(request: &RunRequest) -> impl Fn(String) -> PlanError {
 /// The faults that the system is meant to survive, if its target says so.
 pub(crate) fn survived_faults(target: &dyn Target) -> Option<Vec<Clause>> {
     ordeal_nemesis::parse_with(target.survives()?, &action_names(target)).ok()
+}
+
+/// Whether the system claims to survive a kill of these nodes at once.
+pub fn survives_kill(resolved: &Resolved, nodes: &[usize]) -> bool {
+    let Some(claims) = survived_faults(&*resolved.target) else { return true };
+    let topology = resolved.target.topology();
+    let covers = |claim: &Clause| {
+        let mut named = Vec::new();
+        let mut limits_count = false;
+        for word in claim.node_words(&topology) {
+            match (topology.role(word), topology.node(word).or_else(|| names::index(word))) {
+                (Some(role), _) => named.extend(&role.nodes),
+                (None, Some(node)) => named.push(node),
+                (None, None) => limits_count = true,
+            }
+        }
+        (named.is_empty() || nodes.iter().all(|node| named.contains(node)))
+            && (!limits_count || nodes.len() == 1)
+    };
+    claims.iter().any(|claim| claim.kind.name == "kill" && covers(claim))
 }
 
 /// Whether the plan damages files, and only with faults that the system is meant to survive.

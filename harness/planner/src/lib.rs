@@ -38,6 +38,7 @@ pub use workloads::{find_workload, workload_of, workload_of_run};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::disk::named_disk;
+    pub use crate::faults::survives_kill;
     pub use crate::moved::manifest_of;
     pub use crate::resolved::{has_named_keys, stack};
     pub use crate::stack::Stack;

@@ -1,5 +1,6 @@
 //! The example of a broken rule: the few requests that show it, what is wrong with them, and the faults of that time.
 
+use ordeal_core::internal::Alternatives;
 use ordeal_core::internal::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
@@ -31,7 +32,7 @@ pub struct Example {
     pub requests: Vec<CitedRequest>,
     /// How many more the anomaly cites.
     pub more_requests: usize,
-    /// What is wrong, unless a request has a mark that says so.
+    /// What is wrong, unless a request has a mark that says so, and what else would explain it.
     pub explanation: Vec<String>,
     /// The faults of that time: "during kill n1", "no fault was needed".
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -117,6 +118,7 @@ impl<'j> Examples<'j> {
         if requests.is_empty() {
             explanation.extend(sentence::after_sentence(anomaly).into_iter().map(str::to_owned));
         }
+        explanation.extend(anomaly.alternatives().into_iter().map(str::to_owned));
         let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
         Example {
             anomaly: anomaly.name.clone(),

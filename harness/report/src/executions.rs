@@ -244,6 +244,9 @@ fn note_examination(execution: &mut Execution, result: Examination) {
         Examination::Unproven => (Outcome::Failed, "it recurs with the fault, but its cause is not proved"),
         Examination::NotRecurring => (Outcome::Inconclusive, "it did not recur on a fresh stack"),
         Examination::AlsoWithout => (Outcome::Inconclusive, "it also fails without the fault"),
+        Examination::StillRecovering { .. } => {
+            (Outcome::Inconclusive, "the stack was still making progress when the time was up")
+        }
         Examination::Unexplained { .. } => {
             (Outcome::Inconclusive, "the suite kept failing afterwards, but not on a fresh stack")
         }

@@ -15,12 +15,14 @@ mod resolving;
 mod seeds;
 mod shared_state;
 mod signs;
+pub(crate) mod sleeping;
 mod supervisor;
 
 use std::collections::BTreeMap;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::ExitStatus;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -34,6 +36,7 @@ use ordeal_core::{
 use ordeal_os::{assertions, beneath, pids, signals};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 pub(crate) use self::handle::Handle;
 use self::host_names::{HostNames, Resolving};
@@ -86,6 +89,8 @@ pub(crate) struct LocalCluster {
     resolving: Mutex<Resolving>,
     /// When a node was last seen to work on its first start.
     last_start_work: Mutex<Instant>,
+    /// Whether the setup is done, so that nodes can be expected to join each other.
+    is_set_up: AtomicBool,
 }
 
 impl LocalCluster {
@@ -128,13 +133,14 @@ impl LocalCluster {
             progress: Arc::clone(&config.progress),
             resolving: Mutex::default(),
             last_start_work: Mutex::new(Instant::now()),
+            is_set_up: AtomicBool::new(false),
         });
         cluster.announce_names(&containers);
         cluster
     }
 
     /// What the node is called in messages.
-    fn name(&self, node: usize) -> String {
+    pub(crate) fn name(&self, node: usize) -> String {
         NodeNames::of(&self.topology).get(&self.spec.nodes[node].id).to_owned()
     }
 
@@ -317,14 +323,45 @@ impl LocalCluster {
     /// Starts those of these nodes that are down. If a fault left one down (e.g. with damaged files), its exit remains
     /// expected.
     pub(crate) async fn start_nodes(self: &Arc<Self>, nodes: &[usize]) -> Result<(), String> {
+        let mut preparing = JoinSet::new();
         for &index in nodes {
-            let exits_expected = self.init_pid(index).is_none() && self.state(index).death_expected;
-            self.spawn(index).await?;
-            if exits_expected {
-                self.tolerate_exit(index);
+            let start = Arc::clone(self).start_node(index);
+            if self.has_preparations(index) {
+                preparing.spawn(start);
+            } else {
+                start.await?;
             }
         }
+        if preparing.is_empty() {
+            return Ok(());
+        }
+        let all = preparing.len();
+        let wait = self.progress.waits.begin("the nodes' `before` commands", REPORT_TIMEOUT);
+        let mut started = Ok(());
+        // A start that is cancelled could leave a process that nothing waits for.
+        while let Some(ended) = preparing.join_next().await {
+            started = started.and(ended.unwrap_or_else(|error| Err(error.to_string())));
+            wait.explain(format!("{} of {all} nodes are done", all - preparing.len()));
+        }
+        started
+    }
+
+    async fn start_node(self: Arc<Self>, index: usize) -> Result<(), String> {
+        let exits_expected = self.init_pid(index).is_none() && self.state(index).death_expected;
+        self.spawn(index).await?;
+        if exits_expected {
+            self.tolerate_exit(index);
+        }
         Ok(())
+    }
+
+    /// Whether a node runs commands before its start that can run beside those of others. Containers may fill the same
+    /// volume.
+    fn has_preparations(&self, index: usize) -> bool {
+        let node = &self.spec.nodes[index];
+        let target = self.versions.target(index);
+        target.home(node, &self.spec).is_ok_and(|home| !home.before.is_empty())
+            && matches!(target.container(node, &self.spec), Ok(None))
     }
 
     /// Starts the next node that has not joined, and returns its index.

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::RunError;
+use crate::advance::{Awaited, Deadline};
 use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Source, Worker, join_workers};
 use crate::pause::Backoff;
 
@@ -19,14 +20,39 @@ const OVERTIME: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub(crate) struct Round {
     /// When retries end.
-    pub(crate) deadline: Instant,
+    pub(crate) deadline: Deadline,
     /// Whether one worker looks for the node that answers. Otherwise, each node has a worker.
     pub(crate) only_primary: bool,
     /// The nodes that did not become ready in all that time. Their reads are not repeated.
     pub(crate) unready: Vec<usize>,
     pub(crate) stop: watch::Receiver<bool>,
-    /// The first read that the system refused until the deadline, with its error.
-    pub(crate) refused: Arc<OnceLock<String>>,
+    /// The first read that the system refused until the deadline.
+    pub(crate) refused: Arc<OnceLock<RefusedRead>>,
+}
+
+pub(crate) struct RefusedRead {
+    /// The node that was asked; `None` if any could have answered.
+    node: Option<usize>,
+    /// The operation, with its error.
+    pub(crate) why: String,
+}
+
+impl RefusedRead {
+    pub(crate) fn node(&self) -> Option<usize> {
+        self.node
+    }
+
+    /// Who has kept the run waiting.
+    pub(crate) fn awaited(&self) -> Awaited<'_> {
+        awaited(&self.node)
+    }
+}
+
+fn awaited(node: &Option<usize>) -> Awaited<'_> {
+    match node {
+        Some(_) => Awaited::Programs(node.as_slice()),
+        None => Awaited::System,
+    }
 }
 
 impl Round {
@@ -38,14 +64,21 @@ impl Round {
             let (mut round, clients, reads) = (self.clone(), Arc::clone(clients), Arc::clone(&reads));
             let node = clients.bound_node(clients.stand_in(thread)).filter(|_| !self.only_primary);
             if node.is_some_and(|node| self.unready.contains(&node)) {
-                round.deadline = Instant::now();
+                round.deadline = Deadline::fixed(Duration::ZERO);
             }
-            tasks.spawn(async move { round.read_all(&clients, Worker::new(&clients, &reads, thread)).await });
+            tasks.spawn(async move {
+                round.read_all(&clients, node, Worker::new(&clients, &reads, thread)).await
+            });
         }
         join_workers(&mut tasks).await
     }
 
-    async fn read_all(&self, clients: &Clients, mut worker: Worker<'_>) -> Result<(), RunError> {
+    async fn read_all(
+        &self,
+        clients: &Clients,
+        node: Option<usize>,
+        mut worker: Worker<'_>,
+    ) -> Result<(), RunError> {
         let mut overtime = Duration::ZERO;
         let may_be_refused = clients.end_state().is_some_and(|state| state.may_be_refused());
         let nodes_to_try = if self.only_primary { clients.serving.len() } else { 1 };
@@ -56,8 +89,8 @@ impl Round {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
             let (begun, mut backoff, mut client_errors) = (Instant::now(), Backoff::default(), 0);
-            let limit = (self.deadline - begun).max(clients.op_timeout);
-            let _wait = clients.progress.waits.begin(format!("a final `{}` to succeed", op.f), limit);
+            let limit = (self.deadline.end(awaited(&node)) - begun).max(clients.op_timeout);
+            let wait = clients.progress.waits.begin(format!("a final `{}` to succeed", op.f), limit);
             for _ in 0..attempts_max {
                 let ended = worker.invoke(&op).await?;
                 if ended.kind == EventKind::Ok {
@@ -67,15 +100,14 @@ impl Round {
                     worker.move_on();
                 }
                 client_errors += usize::from(ended.cause == Some(Cause::Client));
-                if client_errors >= CLIENT_ERRORS_MAX
-                    || Instant::now() >= self.deadline
-                    || *self.stop.borrow()
-                {
+                let end = self.deadline.end(awaited(&node));
+                wait.extend(limit.max(end - begun));
+                if client_errors >= CLIENT_ERRORS_MAX || Instant::now() >= end || *self.stop.borrow() {
                     let is_systems = |why: &String| client_errors == 0 && !why.starts_with(CLIENT_EXITED);
                     if let Some(why) = ended.error.filter(is_systems) {
-                        self.refused.get_or_init(|| format!("`{}`: {why}", op.f));
+                        self.refused.get_or_init(|| RefusedRead { node, why: format!("`{}`: {why}", op.f) });
                     }
-                    overtime += begun.max(self.deadline).elapsed();
+                    overtime += begun.max(end).elapsed();
                     break;
                 }
                 backoff.wait().await;

@@ -13,6 +13,7 @@
 //! checks/          the findings of the user's own checks
 //! ```
 
+mod advance;
 mod assertions;
 pub mod checks;
 mod cluster;
@@ -59,13 +60,16 @@ pub use rundir::RunDir;
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::advance::{Awaited, Deadline, Sign, Watched};
     pub use crate::cluster::activity::until_quiet;
+    pub use crate::cluster::sleeping::is_sleeping;
     pub use crate::command::Group;
     pub use crate::live::armed::{Armed, arm};
-    pub use crate::live::recovery::{Recovery, Refusal, Stage, Start, open, start_timing_setup};
+    pub use crate::live::recovery::{CaughtUp, Recovery, Refusal, Stage, Start, open, start_timing_setup};
     pub use crate::live::stack::{
-        connections, crashes, enter, has_finished, lend_injection_id, renew, revive,
+        connections, crashes, enter, has_finished, is_progressing, lend_injection_id, renew, revive,
     };
+    pub use crate::live::status::{Readiness, deadline, exit_status, telling_lines, until_ready};
     pub use crate::live::suite_host::{Entrance, SuiteHost};
     pub use crate::live::{check_finished, typed_plan};
     pub use crate::log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};

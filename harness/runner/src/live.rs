@@ -10,13 +10,13 @@ mod damage;
 mod end_state;
 mod exec;
 mod faults;
-mod growth;
 mod lifecycle;
 mod load;
 pub(crate) mod recovery;
 mod requested;
+mod slowness;
 pub(crate) mod stack;
-mod status;
+pub(crate) mod status;
 mod stuck_keys;
 pub(crate) mod suite_host;
 
@@ -25,10 +25,10 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::internal::{NodeNames, Obligation, SetupStage, TypedPlan};
+use ordeal_core::internal::{NodeNames, Obligation, SetupStage, TimeLimit, TypedPlan};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, Phase, Plan, RunEvent, Topology,
+    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, Phase, RunEvent, Topology,
 };
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
 use tokio::task::{JoinHandle, JoinSet};
@@ -51,6 +51,8 @@ const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct LiveCluster {
     pub(crate) config: RunConfig,
     pub(crate) plan: TypedPlan,
+    /// The limit of each wait for the healed system.
+    recovery_limit: TimeLimit,
     topology: Topology,
     journal: Journal,
     /// The recorder, with the tasks that record stalls and the growth of logs.
@@ -152,6 +154,10 @@ impl LiveCluster {
                 clients,
                 source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
                 config,
+                recovery_limit: match plan.settings().recovery_ms {
+                    Some(_) => TimeLimit::promised(plan.ready_timeout()),
+                    None => TimeLimit::chosen(plan.ready_timeout()),
+                },
                 plan,
                 topology,
                 journal,
@@ -205,16 +211,21 @@ impl LiveCluster {
     /// # Errors
     /// Why the system did not come up. The nodes that were started keep running, so that they can be examined.
     pub fn start(&self) -> BoxFuture<'_, Result<(), RunError>> {
-        self.start_with(&|| Setup::Run)
+        self.start_with(self.first_start_limit(), &|| Setup::Run)
     }
 
-    fn start_with<'a>(&'a self, setup: AtSetup<'a>) -> BoxFuture<'a, Result<(), RunError>> {
+    /// No promise is about the first start.
+    fn first_start_limit(&self) -> TimeLimit {
+        TimeLimit::chosen(self.plan.ready_timeout())
+    }
+
+    fn start_with<'a>(&'a self, limit: TimeLimit, setup: AtSetup<'a>) -> BoxFuture<'a, Result<(), RunError>> {
         Box::pin(async move {
             let Some(driver) = &self.driver else { return Ok(()) };
             let mut interrupt = self.config.interrupt.clone();
             let start = async {
                 lifecycle::set_up_faults(driver, SetupStage::BeforeStart).await?;
-                lifecycle::start(&self.config, driver, self.plan.ready_timeout(), setup).await
+                lifecycle::start(&self.config, driver, limit, setup).await
             };
             let started = tokio::select! {
                 started = start => started,

@@ -1,13 +1,17 @@
 //! The state in which a node ended: the end of its log, and whether its disk was full.
 
-use std::path::Path;
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 
 use crate::RunDir;
+use crate::advance::lines::{is_error, shape};
 
 /// The number of last lines that the history keeps when a node exits unexpectedly.
 const LAST_LINES: usize = 20;
 /// The part at the end of the log in which to find them, in bytes.
 const LAST_BYTES: u64 = 64 * 1024;
+/// The most lines of one log that explain a failure.
+const TELLING_LINES: usize = 3;
 /// A disk with less free space than this counts as full.
 const ROOM_BYTES: u64 = 1024 * 1024;
 /// Why a failed check or load is undecided.
@@ -38,6 +42,24 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
     let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(str::to_owned).collect();
     lines.reverse();
     lines
+}
+
+/// The last errors of these logs, each kind once; if they have none, their last lines.
+pub(crate) fn telling_lines(logs: impl Iterator<Item = PathBuf>) -> Vec<String> {
+    let texts = Vec::from_iter(logs.filter_map(|log| ordeal_os::tail::of_file(&log, LAST_BYTES).ok()));
+    let last = |is_wanted: fn(&str) -> bool| {
+        let mut shapes = HashSet::new();
+        let mut lines = Vec::new();
+        for text in &texts {
+            // The frames of a stack trace are indented.
+            let wanted = text.lines().rev().filter(|line| !line.starts_with("\tat ") && is_wanted(line));
+            let newest = Vec::from_iter(wanted.filter(|line| shapes.insert(shape(line))).take(TELLING_LINES));
+            lines.extend(newest.into_iter().rev().map(|line| line.trim().to_owned()));
+        }
+        lines
+    };
+    let errors = last(is_error);
+    if errors.is_empty() { last(|line| !line.trim().is_empty()) } else { errors }
 }
 
 /// Whether the file system of this path is full. If its state is unknown, it counts as not full.
@@ -100,6 +122,21 @@ mod tests {
             write("stderr.log", stderr, at_s);
             assert_eq!(last_output(dir.path()).last().unwrap(), last);
         }
+    }
+
+    #[test]
+    fn errors_tell_more_than_the_last_lines() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("stderr.log");
+        let lines = |text: &str| {
+            std::fs::write(&log, text).unwrap();
+            telling_lines([log.clone()].into_iter())
+        };
+        assert_eq!(
+            lines("TypeError: no `flat`\nattempt 1 failed\nattempt 2 failed\nbye\n"),
+            ["TypeError: no `flat`", "attempt 2 failed"]
+        );
+        assert_eq!(lines("starting\n\nbye\n"), ["starting", "bye"]);
     }
 
     #[test]

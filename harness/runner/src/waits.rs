@@ -16,12 +16,17 @@ pub(crate) struct Waits(Mutex<Vec<Weak<Wait>>>);
 #[derive(Debug)]
 pub(crate) struct Wait {
     what: String,
-    limit: Duration,
+    limit: Mutex<Duration>,
     since: Instant,
     obstacle: Mutex<Option<String>>,
 }
 
 impl Wait {
+    /// Changes its limit, after progress.
+    pub(crate) fn extend(&self, limit: Duration) {
+        *lock(&self.limit) = limit;
+    }
+
     /// Says why it is not over yet.
     pub(crate) fn explain(&self, obstacle: String) {
         *lock(&self.obstacle) = Some(obstacle);
@@ -31,8 +36,12 @@ impl Wait {
 impl Waits {
     #[must_use]
     pub(crate) fn begin(&self, what: impl Into<String>, limit: Duration) -> Arc<Wait> {
-        let wait =
-            Arc::new(Wait { what: what.into(), limit, since: Instant::now(), obstacle: Mutex::default() });
+        let wait = Arc::new(Wait {
+            what: what.into(),
+            limit: Mutex::new(limit),
+            since: Instant::now(),
+            obstacle: Mutex::default(),
+        });
         let mut waits = lock(&self.0);
         waits.retain(|wait| wait.strong_count() > 0);
         waits.push(Arc::downgrade(&wait));
@@ -44,7 +53,11 @@ impl Waits {
         let wait =
             lock(&self.0).iter().filter_map(Weak::upgrade).rfind(|wait| now >= wait.since + SHOWN_AFTER)?;
         let obstacle = lock(&wait.obstacle).as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        Some(format!("waiting up to {} s for {}{obstacle}", wait.limit.as_secs_f64().ceil(), wait.what))
+        Some(format!(
+            "waiting up to {} s for {}{obstacle}",
+            lock(&wait.limit).as_secs_f64().ceil(),
+            wait.what
+        ))
     }
 }
 

@@ -115,12 +115,24 @@ impl ManifestTarget {
     /// Checks that all programs exist. Those with placeholders in their names are checked when these are known.
     fn check_programs(&self) -> Result<(), TargetError> {
         self.layout.manifests.iter().try_for_each(|role| {
-            let Manifest { client, node_setup, setup, finalise, primary, join, leave, before, ready, .. } =
-                role;
+            let Manifest {
+                client,
+                node_setup,
+                setup,
+                finalise,
+                primary,
+                join,
+                leave,
+                before,
+                ready,
+                formed,
+                ..
+            } = role;
             let processes = role.processes();
             let of_node = processes.iter().map(|process| &process.command).chain(before);
             let of_node = of_node.filter(|_| role.image().is_none());
-            let own = [client, node_setup, setup, &self.manifest.setup, finalise, primary, join, leave];
+            let own =
+                [client, node_setup, setup, &self.manifest.setup, finalise, primary, join, leave, formed];
             let probe = ready.as_ref().and_then(Ready::command).filter(|probe| names_image(probe));
             let mut commands = of_node.chain(own.into_iter().flatten()).chain(probe);
             commands.try_for_each(|command| role.check_program(command, &self.options))
@@ -339,6 +351,15 @@ impl Target for ManifestTarget {
 
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {
         Box::pin(async move { self.is_ready(node).await.is_ok() })
+    }
+
+    fn formed<'a>(&'a self, node: &'a NodeSpec) -> Option<BoxFuture<'a, Result<(), String>>> {
+        let command = self.of(node).formed.as_ref()?;
+        Some(Box::pin(async move {
+            let program =
+                self.harness_command(command, node, &self.cluster(node)).map_err(|e| e.to_string())?;
+            program.run(NO_TIMEOUT).await.map_err(|why| format!("`formed`: {why}"))
+        }))
     }
 
     fn why_unready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, Option<String>> {

@@ -241,6 +241,8 @@ with_shared_keys! {
         /// Ports that commands reach on `localhost`.
         publish: Vec<Publish>,
         ready: Option<Ready>,
+        /// Succeeds for a node that has joined the others. After the setup, a node is only ready if it does.
+        formed: Option<Vec<String>>,
         /// Runs once for each initial node, when all nodes of its role are ready.
         node_setup: Option<Vec<String>>,
         /// Runs once, when all nodes are ready.

@@ -102,6 +102,7 @@ impl Manifest {
             ("client", self.client.as_ref()),
             ("node-setup", self.node_setup.as_ref()),
             ("setup", self.setup.as_ref()),
+            ("formed", self.formed.as_ref()),
             ("primary", self.primary.as_ref()),
             ("join", self.join.as_ref()),
             ("leave", self.leave.as_ref()),

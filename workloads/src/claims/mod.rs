@@ -93,7 +93,9 @@ impl Workload for Claims {
             Box::new(checkers::CORE_VERSIONS),
             Box::new(checkers::PREMIUMS),
             Box::new(checkers::DOCUMENTS),
-            Box::new(SetDurability::new("add-document", "read-documents").in_field("documents")),
+            Box::new(
+                SetDurability::new("add-document", "read-documents").in_field("documents").of_one_service(),
+            ),
         ];
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
         checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);

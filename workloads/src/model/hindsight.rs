@@ -70,6 +70,8 @@ mod tests {
         for part in ["`look: 83`", "the model expected `82`", "request `r7`", "had taken effect twice"] {
             assert!(sentence.contains(part), "{sentence}");
         }
+        let mark = ordeal_core::internal::rules::Marked::mark(&finding.anomalies[0]).unwrap();
+        assert!(mark.starts_with("`82` was due; as if") && mark.ends_with("took effect twice"), "{mark}");
     }
 
     #[test]

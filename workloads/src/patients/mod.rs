@@ -163,7 +163,7 @@ fn checkers(plan: &Plan) -> Vec<Box<dyn Checker>> {
     let mut checkers = vec![
         set::linearizable("append-entry", "read-entries"),
         register::linearizable("read-summary", "write-summary"),
-        Box::new(SetDurability::new("append-entry", "read-entries")),
+        Box::new(SetDurability::new("append-entry", "read-entries").of_one_service()),
     ];
     checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
     let mut checkers = with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new());

@@ -52,6 +52,9 @@ pub trait Stack {
 
     async fn sleep(&mut self, ms: u64);
 
+    /// Watches the stack for a moment without the suite, and returns whether it makes progress by itself.
+    async fn is_progressing(&mut self) -> bool;
+
     /// Begins the time for faults, and describes the stack.
     async fn begin_faults(&mut self) -> Result<Services, Self::Error>;
 
@@ -187,6 +190,11 @@ impl<S: Stack> Course<'_, S> {
     /// How long after the healing the stack may still fail.
     fn recovery_ms(&self) -> u64 {
         Settings::of(self.plan).recovery_ms.unwrap_or(self.plan.ready_timeout_ms)
+    }
+
+    /// Whether the stack has run out of a time that it has not promised, while it makes progress.
+    async fn is_only_slow(&mut self) -> bool {
+        Settings::of(self.plan).recovery_ms.is_none() && self.stack.is_progressing().await
     }
 
     /// Prepares a fresh stack, and returns whether that has worked.

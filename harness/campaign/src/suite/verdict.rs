@@ -346,6 +346,7 @@ impl Course {
                     ),
                 ) => return None,
                 (_, Some(Examination::Unproven)) => "it recurs, but its cause is not proved".to_owned(),
+                (_, Some(Examination::StillRecovering { .. })) => "the stack was still recovering".to_owned(),
                 (_, Some(Examination::NotRecurring)) => "it did not recur on a fresh stack".to_owned(),
                 (_, Some(Examination::AlsoWithout)) => {
                     "it also occurs without the fault, with the same delays and retries".to_owned()
@@ -371,7 +372,17 @@ impl Course {
     /// what its leftovers cause.
     fn unrecovered(&self) -> Option<String> {
         self.examined.iter().find_map(|&(number, result)| {
-            let Examination::Unexplained { last } = result else { return None };
+            let last = match result {
+                Examination::Unexplained { last } => last,
+                Examination::StillRecovering { last } => {
+                    return Some(format!(
+                        "the suite kept failing after the healing, but the stack was still making progress: {}. Raise \
+                         `--ready-timeout`, or promise a time with `--recovers-within`",
+                        headline(self.get(last)?)
+                    ));
+                }
+                _ => return None,
+            };
             let (suspect, last) = (self.get(number)?, self.get(last)?);
             (suspect.has_passed() || !may_be_leftovers(last) || number == last.number).then(|| {
                 format!(

@@ -49,6 +49,10 @@ pub(crate) struct CrashTestArgs {
     /// The check is meant to pass on emptied and on scrambled files, as that of a cache is
     #[arg(long, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
     pub(crate) accept_loss: bool,
+    /// Promise that each command ends within this time after a crash or an error; one that sleeps or works for longer
+    /// has then hung
+    #[arg(long, value_name = "DURATION", value_parser = duration, requires = "load", conflicts_with_all = OF_TARGETS, help_heading = COMMANDS)]
+    pub(crate) ends_within: Option<Duration>,
     /// Also make each file call fail, as on a full or broken disk; the load runs again for each
     #[arg(long)]
     pub(crate) io_errors: bool,
@@ -83,7 +87,7 @@ pub(crate) struct CrashTestArgs {
     /// Only repeat this saved state or failing call, with the stored commands or another --check
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
     #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "known", "out"])]
-    #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "io_errors"])]
+    #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "ends_within", "io_errors"])]
     pub(crate) again: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -147,7 +147,8 @@ pub(crate) struct ClusterArgs {
     /// manifest's, else 2s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) op_timeout: Option<Duration>,
-    /// Timeout for the nodes to become ready, at the start and after the faults [default: the manifest's, else 60s]
+    /// Timeout for the nodes to become ready, at the start and after the faults; progress can triple it
+    /// [default: the manifest's, else 60s]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) ready_timeout: Option<Duration>,
     /// The seed of all random choices [default: random; it is printed]

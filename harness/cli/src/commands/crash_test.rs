@@ -69,6 +69,7 @@ fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
                 data,
                 loads_again: args.load_again,
                 accepts_loss: args.accept_loss,
+                ends_within: args.ends_within,
             }));
         }
         (None, ..) if args.target.is_empty() => {

@@ -1,10 +1,13 @@
-//! `ordeal target check`: starts a system from its manifest, and tries its operations.
+//! `ordeal target check`: starts a system from its manifest, tries its operations, and rehearses faults.
+
+mod rehearsal;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
+use ordeal_engine::rehearsal::logs;
 use ordeal_engine::tryout::{KEY_RANGE, KEYS, Tryout};
 use ordeal_engine::{Error, Exit, resolve, signals};
 use ordeal_planner::internal::{record_options, record_roles};
@@ -15,12 +18,13 @@ use ordeal_targets::internal::Selection;
 use ordeal_targets::manifest::Manifest;
 use tokio::sync::watch;
 
+use self::rehearsal::{Rehearsed, rehearse};
 use super::client::PROTOCOL_BROKEN;
 use crate::args::TargetCheckArgs;
 use crate::events::events;
 use crate::exit::{print, print_wrapped};
 use crate::progress::Watcher;
-use crate::terminal::{eprint, style};
+use crate::terminal::{eprint, style, warn};
 
 /// How long to wait for a primary, and the pause between two polls.
 const ELECTION_MAX: Duration = Duration::from_secs(15);
@@ -46,32 +50,76 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
     let runtime = signals::runtime()?;
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
-    let config = resolved.config(dir, Arc::clone(&progress), interrupt)?;
+    let config = resolved.config(dir.clone(), Arc::clone(&progress), interrupt)?;
     runtime.block_on(async {
         let cluster = LiveCluster::create(config).await?;
         let watcher = Watcher::start(progress);
         let started = cluster.start().await;
         watcher.finish();
-        let tried = if started.is_ok() { try_all(&cluster, &manifest, only.as_deref()).await } else { Ok(Exit::Harness) };
-        let hint = "the system could not be tried; `ordeal up --target …` starts it with a shell, for `ordeal logs n1`";
-        cluster.stop_completely(started).await.context(hint)?;
-        tried.inspect(|exit| print_wrapped(&format!("{}\n", conclusion(*exit))))
+        let tried = match &started {
+            Ok(()) => try_and_rehearse(args, &cluster, &resolved, &manifest, only.as_deref()).await,
+            Err(_) => Ok((Exit::Harness, Rehearsed::Skipped)),
+        };
+        let stopped = cluster.stop_completely(started).await;
+        let has_failed = !matches!(tried, Ok((Exit::Valid, Rehearsed::Skipped | Rehearsed::Recovered)));
+        if has_failed && resolved.processes {
+            match logs::keep(&dir, cluster.spec().founders) {
+                Ok(kept) => print_wrapped(&format!("The logs are in {}\n", kept.display())),
+                Err(error) => warn(&format!("ordeal: the logs could not be kept: {error}")),
+            }
+        }
+        stopped.context("the system could not be tried; `ordeal up --target …` starts it with a shell")?;
+        let (exit, rehearsed) = tried?;
+        print_wrapped(&format!("{}\n", conclusion(exit, rehearsed)));
+        Ok(exit)
     })
 }
 
-fn conclusion(exit: Exit) -> &'static str {
-    match exit {
-        Exit::Valid => {
+async fn try_and_rehearse(
+    args: &TargetCheckArgs,
+    cluster: &LiveCluster,
+    resolved: &Resolved,
+    manifest: &Manifest,
+    only: Option<&str>,
+) -> anyhow::Result<(Exit, Rehearsed)> {
+    let exit = try_all(cluster, manifest, only).await?;
+    if exit != Exit::Valid {
+        let lines = (0..cluster.spec().founders).map(|node| logs::quoted(cluster, node)).collect::<String>();
+        if !lines.is_empty() {
+            print_wrapped(&format!("from the logs:\n{lines}"));
+        }
+        return Ok((exit, Rehearsed::Skipped));
+    }
+    if args.no_rehearsal {
+        return Ok((exit, Rehearsed::Skipped));
+    }
+    let name = &cluster.config().plan.workload;
+    let plan = if name == Plan::COMMAND {
+        cluster.config().plan.clone()
+    } else {
+        plan_to_try(cluster, manifest, name)?
+    };
+    let workload = workload_of(&plan, Some(manifest))?;
+    Ok((exit, rehearse(cluster, resolved, &*workload, &plan).await))
+}
+
+fn conclusion(exit: Exit, rehearsed: Rehearsed) -> &'static str {
+    match (exit, rehearsed) {
+        (Exit::Valid, Rehearsed::Skipped) => {
             "The system starts and answers. No restart or other fault was tried: `ordeal run` does that."
         }
-        Exit::Usage => "The system starts, but not all answers could be read.",
-        Exit::Violation => {
+        (Exit::Valid, Rehearsed::Recovered) => {
+            "The system starts and answers, and the rehearsal has no warning."
+        }
+        (Exit::Valid, Rehearsed::Warned) => {
+            "The system starts and answers. Settle the warnings above first: until then, `ordeal run` may misjudge it."
+        }
+        (Exit::Usage, _) => "The system starts, but not all answers could be read.",
+        (Exit::Violation, _) => {
             "The answers contradict each other without any fault. Either the service has a bug, or the manifest or its \
              client describes it wrongly. `ordeal run` with `--faults none` shows the requests."
         }
-        _ => {
-            "The system starts, but not everything succeeded. `ordeal up` starts it with a shell, for `ordeal logs n1`."
-        }
+        _ => "The system starts, but not everything succeeded. `ordeal up` starts it with a shell.",
     }
 }
 
@@ -85,7 +133,11 @@ fn resolved(args: &TargetCheckArgs, workload: &str) -> anyhow::Result<Resolved> 
     match workload {
         // A system without clients is only started. Its plan needs a load, which is not run.
         Plan::COMMAND => request.load = Some("true".to_owned()),
-        _ => request.workload = Some(workload.to_owned()),
+        _ => {
+            request.workload = Some(workload.to_owned());
+            request.is_session = true;
+            request.prepare = Some("none".to_owned());
+        }
     }
     Ok(resolve::resolve(&request, &events())?)
 }
@@ -102,20 +154,25 @@ async fn try_all(cluster: &LiveCluster, manifest: &Manifest, only: Option<&str>)
     };
     let served = target.workloads().iter().filter(|name| only.is_none_or(|only| only == **name));
     for (name, nth) in served.zip(0..) {
-        let unconfigured = workload_of(&Plan::nothing(name, ""), Some(manifest))?;
-        let mut plan = Plan {
-            workload: (*name).to_owned(),
-            promise: manifest.promised_for(&*unconfigured),
-            keys: target.objects_max(name).unwrap_or(KEYS).min(KEYS),
-            ..cluster.config().plan.clone()
-        };
-        record_options(&mut plan, &*unconfigured, manifest);
-        record_roles(&mut plan, topology);
-        let plan = topology.workload_plan(&plan);
+        let plan = plan_to_try(cluster, manifest, name)?;
         let workload = workload_of(&plan, Some(manifest))?;
         exit = exit.max(try_workload(&*workload, &plan, nth * KEY_RANGE, target, cluster.spec()).await?);
     }
     Ok(exit)
+}
+
+/// The plan with few keys for one of the system's workloads, as that sees it.
+fn plan_to_try(cluster: &LiveCluster, manifest: &Manifest, name: &str) -> anyhow::Result<Plan> {
+    let unconfigured = workload_of(&Plan::nothing(name, ""), Some(manifest))?;
+    let mut plan = Plan {
+        workload: name.to_owned(),
+        promise: manifest.promised_for(&*unconfigured),
+        keys: cluster.config().target.objects_max(name).unwrap_or(KEYS).min(KEYS),
+        ..cluster.config().plan.clone()
+    };
+    record_options(&mut plan, &*unconfigured, manifest);
+    record_roles(&mut plan, cluster.topology());
+    Ok(cluster.topology().workload_plan(&plan))
 }
 
 /// Shows which nodes the manifest's `primary` names, and how long it takes.

@@ -50,15 +50,16 @@ fn a_replica_that_is_late_has_lost_nothing() {
 }
 
 #[test]
-fn a_replica_that_never_catches_up_has_lost_data() {
+fn data_is_missing_on_a_replica_that_never_catches_up() {
     expect("lost", "--ready-timeout 10s", 1, "settle-ms")
+        .says("missing-element")
         .logs("waiting up to 10 s for the system to catch up");
 }
 
 #[test]
 fn a_certain_violation_ends_the_wait_and_the_replica_is_not_accused_of_a_loss() {
     let printed = expect("lost", "--promise reads=linearizable", 1, "did not wait for its end state");
-    assert!(!printed.stdout.contains("lost-element") && !printed.stdout.contains("divergence"), "{printed}");
+    assert!(!printed.stdout.contains("-element") && !printed.stdout.contains("divergence"), "{printed}");
 }
 
 #[test]

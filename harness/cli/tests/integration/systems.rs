@@ -128,10 +128,10 @@ fn unusable_systems_are_reported_before_the_load() {
             &["connecting to 10.78.0.1:7001", "n1 listens at 10.78.0.1:7000"][..],
         ),
         (
-            &[("client.py", "{\"type\": \"ok\", \"value\"", "{\"type\": \"yes\", \"value\"")],
+            &[("ordeal.py", "{\"type\": \"ok\", \"value\"", "{\"type\": \"yes\", \"value\"")],
             &["client error", "`read`", "at n1"],
         ),
-        (&[("client.py", "import json", "import jsn")], &["client error", "No module named 'jsn'"]),
+        (&[("client.py", "import socket", "import jsn")], &["client error", "No module named 'jsn'"]),
         (&[("server.py", "#!/usr/bin/env python3", "#!/no/such/python")], &["but its interpreter does not"]),
     ] {
         let printed =
@@ -173,8 +173,11 @@ fn a_client_can_be_checked_without_a_system() {
 #[test]
 fn a_surplus_answer_is_no_violation_of_the_system() {
     // The surplus answer comes after the request was read, so nothing tells it from the real one.
-    let wrong = "    if answer.get('value'): print('{\"type\":\"ok\",\"value\":-1}', flush=True)\n    print(";
-    let dir = with_service(&[("client.py", "    print(", wrong)]);
+    let answers = "            answers.write(json.dumps(answer(json.loads(line))) + ";
+    let twice = "            result = answer(json.loads(line))\n            \
+                 if result.get('value'): print('{\"type\":\"ok\",\"value\":-1}', file=answers, flush=True)\n            \
+                 answers.write(json.dumps(result) + ";
+    let dir = with_service(&[("ordeal.py", answers, twice)]);
     let printed = run(&dir, "--for 2s --faults none --concurrency 2 --rate 50");
     printed.exits(3).says("more answers than it got requests");
 }
@@ -222,7 +225,7 @@ fn checks_accept_a_correct_client_and_slow_probes() {
         client = ["./client.py", "{id}"]
     "#;
     let dir = Folder::with(&[("target.toml", manifest), ("client.py", FILE_STORE)]);
-    dir.call("target check .").exits(0).says("primary: n2");
+    dir.call("target check . --no-rehearsal").exits(0).says("primary: n2");
     dir.call("client check --without cas register ./client.py n2").prints("and all operations succeeded");
 }
 

@@ -1,9 +1,13 @@
 //! What a checker says about an anomaly beside its message.
 
+use serde_json::{Value, json};
+
 use crate::Anomaly;
 
 /// The field of an anomaly's details that marks it as time-bound.
 const TIME_BOUND: &str = "time-bound";
+/// The field with what else would explain it.
+const ALTERNATIVES: &str = "alternatives";
 
 /// Marks anomalies which mean that something did not happen in time. They only count if the machine has kept time.
 pub trait TimeBound {
@@ -17,14 +21,38 @@ pub trait TimeBound {
 
 impl TimeBound for Anomaly {
     fn time_bound(mut self) -> Self {
-        if !self.details.is_object() && !self.details.is_null() {
-            self.details = serde_json::json!({ "value": self.details });
-        }
-        self.details[TIME_BOUND] = true.into();
+        *field(&mut self, TIME_BOUND) = true.into();
         self
     }
 
     fn is_time_bound(&self) -> bool {
         self.details[TIME_BOUND] == true
     }
+}
+
+/// What else than a bug of the system would explain an anomaly, such as a mistake in its manifest or its client.
+pub trait Alternatives {
+    /// Adds an explanation, in whole sentences that say what to do.
+    fn add_alternative(&mut self, text: String);
+
+    /// Those that were added.
+    fn alternatives(&self) -> Vec<&str>;
+}
+
+impl Alternatives for Anomaly {
+    fn add_alternative(&mut self, text: String) {
+        let all = [self.alternatives(), vec![&text]].concat().into();
+        *field(self, ALTERNATIVES) = all;
+    }
+
+    fn alternatives(&self) -> Vec<&str> {
+        self.details[ALTERNATIVES].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+}
+
+fn field<'a>(anomaly: &'a mut Anomaly, name: &str) -> &'a mut Value {
+    if !anomaly.details.is_object() && !anomaly.details.is_null() {
+        anomaly.details = json!({ "value": anomaly.details });
+    }
+    &mut anomaly.details[name]
 }

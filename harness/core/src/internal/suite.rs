@@ -428,6 +428,8 @@ pub enum Examination {
     AlsoWithout,
     /// The suite kept failing after the healing until the repetition `last`, but not on a fresh stack.
     Unexplained { last: u32 },
+    /// The suite still failed in the repetition `last`, but the stack was making progress.
+    StillRecovering { last: u32 },
 }
 
 impl SuiteEvent {

@@ -32,7 +32,7 @@ pub const BUGS: &[Bug] = &[
     bug("lost-message", &["lost-value"], "every 13th value added to a queue is acknowledged but lost"),
     bug(
         "rewritten-log",
-        &["log-fork", "lost-element"],
+        &["log-fork", "lost-element", "missing-element"],
         "every 13th entry appended to a log overwrites the previous one",
     ),
     bug("shared-lock", &["two-holders"], "every 7th request for a lock that another client holds is granted"),

@@ -1,11 +1,13 @@
 //! Any program, described by three shell commands. Each runs as a node does, in a data directory at one fixed path.
 
 mod load;
+mod overdue;
 mod path_calls;
 mod shell;
 mod watch;
 
 use std::fs::{self, File};
+use std::future::{pending, ready};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -14,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::crashes::recovery_class;
 use ordeal_campaign::internal::general_line;
+use ordeal_core::internal::TimeLimit;
 use ordeal_nemesis::internal::disk::{Files, Observers, Probe, Recorder};
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +25,7 @@ use self::shell::{Shell, Step, copy_of, data, in_sandbox};
 use super::outside::Paths;
 use super::printed::{self, last_line};
 use super::sentence::listed_paths;
-use super::system::{FirstRun, Outcome, RECORDING_BYTES_MAX, System, Trial, TrialResult};
+use super::system::{FirstRun, Outcome, RECORDING_BYTES_MAX, System, Trial, TrialOrder, TrialResult};
 use crate::error::{Context, Error, Result, unusable, usage};
 use crate::event::Events;
 
@@ -46,6 +49,9 @@ pub struct Commands {
     /// Whether the check is meant to pass without the data.
     #[serde(default)]
     pub accepts_loss: bool,
+    /// The promised time within which each command ends after a crash or an error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends_within: Option<Duration>,
 }
 
 impl System for Commands {
@@ -54,7 +60,7 @@ impl System for Commands {
         in_sandbox(async {
             let shell = Shell::new(dir, &self.data)?;
             if let Some(setup) = &self.setup {
-                let ran = shell.run(Step::Setup, setup, Stdio::null(), None, std::future::pending()).await?;
+                let ran = shell.run(Step::Setup, setup, (Stdio::null(), None), pending(), pending()).await?;
                 ran.expect_success("--setup", setup)?;
             }
             load::record(shell, &self.load).await.map(FirstRun::Recorded)
@@ -113,13 +119,25 @@ impl Commands {
         Ok(())
     }
 
+    /// The limit of a command whose usual time gives this timeout.
+    fn limit(&self, order: &TrialOrder, timeout: Duration) -> TimeLimit {
+        match (order.is_last_try, self.ends_within) {
+            (true, Some(promised)) => TimeLimit::promised(promised),
+            (true, None) => TimeLimit::chosen(timeout),
+            // A slow one is repeated alone.
+            (false, promised) => TimeLimit::promised(timeout.min(promised.unwrap_or(timeout))),
+        }
+    }
+
     async fn execute(&self, shell: &Shell<'_>, trial: &Trial<'_>) -> Result<Outcome> {
         let Some(call) = &trial.order.failing_call else {
             return self
                 .recover(shell, trial, printed::read(trial.recording, trial.order.acknowledged)?)
                 .await;
         };
-        let Some((loaded, disruption)) = load::disrupt(shell, &self.load, call).await? else {
+        let Some((loaded, disruption)) =
+            load::disrupt(shell, &self.load, call, self.limit(trial.order, call.load_timeout)).await?
+        else {
             return Ok(Outcome::of(TrialResult::Passed));
         };
         let mut outcome = match loaded.result {
@@ -138,9 +156,10 @@ impl Commands {
         mut printed: Vec<u8>,
     ) -> Result<Outcome> {
         let began = Instant::now();
+        let limit = self.limit(order, order.timeout);
         let mut has_load_failed = false;
         if self.loads_again && !order.only_checks {
-            let loaded = load::repeat(shell, &self.load, order.timeout).await?;
+            let loaded = load::repeat(shell, &self.load, limit).await?;
             if let Some(result) = loaded.result {
                 return Ok(Outcome::of(result));
             }
@@ -150,36 +169,38 @@ impl Commands {
         }
         fs::write(dir.join(CHECK_INPUT), printed).at(dir)?;
         let mut outcome = if order.records_recovery() {
-            self.record_check(shell, order.timeout).await?
+            self.record_check(shell, limit).await?
         } else {
-            self.check(shell, Step::Check, order.timeout).await?
+            self.check(shell, Step::Check, limit).await?
         };
         outcome.observed.has_load_failed = has_load_failed;
         Ok(Outcome { started_in: began.elapsed(), ..outcome })
     }
 
-    async fn record_check(&self, shell: &Shell<'_>, timeout: Duration) -> Result<Outcome> {
+    async fn record_check(&self, shell: &Shell<'_>, limit: TimeLimit) -> Result<Outcome> {
         let recorder = Recorder::new(RECORDING_BYTES_MAX, || 0);
         let disk = shell
             .mount(Observers { probe: Probe::new(None, || 0), recorder: Some(Arc::clone(&recorder)) })?;
-        let outcome = self.check(shell, Step::RecordedCheck, timeout).await?;
+        let outcome = self.check(shell, Step::RecordedCheck, limit).await?;
         disk.unmount().map_err(Error::Aborted)?;
         let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0, None).is_some());
         // A check that cannot run twice would fail after a crash for its own reasons.
         let is_repeatable = outcome.result == TrialResult::Passed
             && recovery.is_some()
-            && self.check(shell, Step::Check, timeout).await?.result == TrialResult::Passed;
+            && self.check(shell, Step::Check, limit).await?.result == TrialResult::Passed;
         Ok(Outcome { recovery: recovery.filter(|_| is_repeatable), ..outcome })
     }
 
-    async fn check(&self, shell: &Shell<'_>, step: Step, timeout: Duration) -> Result<Outcome> {
+    async fn check(&self, shell: &Shell<'_>, step: Step, limit: TimeLimit) -> Result<Outcome> {
         let dir = shell.dir;
         let input = File::open(dir.join(CHECK_INPUT)).at(dir)?;
-        let ran = shell.run(step, &self.check, input.into(), None, tokio::time::sleep(timeout)).await?;
+        let ran = shell.run(step, &self.check, (input.into(), None), pending(), ready(limit)).await?;
         fs::write(dir.join(CHECK_LOG), &ran.log).at(dir)?;
-        let result = match ran.code {
-            Some(0) => TrialResult::Passed,
-            Some(code) => {
+        let result = match (&ran.overdue, ran.code) {
+            (Some(overdue), _) => overdue.result("--check", "", &ran.quoted()),
+            (None, Some(0)) => TrialResult::Passed,
+            (None, code) => {
+                let code = code.unwrap_or_default();
                 let last =
                     ran.log.trim_end().lines().next_back().map(|line| format!(": {}", general_line(line)));
                 let symptom = format!("exit code {code}{}", last.unwrap_or_default());
@@ -188,9 +209,6 @@ impl Commands {
                     detail: format!("--check exited with code {code}{}", ran.quoted()),
                 }
             }
-            None => TrialResult::Hung {
-                detail: format!("--check did not end within {} s{}", timeout.as_secs(), ran.quoted()),
-            },
         };
         let mut outcome = Outcome::of(result);
         outcome.observed.last_line = last_line(ran.log.as_bytes());

@@ -132,13 +132,16 @@ pub(super) struct FailingCall {
 }
 
 impl FailingCall {
-    /// Whether the load is to be killed now. It also ends the errors in time.
+    /// The time since the errors have ended; `None` until then. It also ends them in time.
+    pub(super) fn time_without_errors(&self, probe: &Probe) -> Option<Duration> {
+        let time = probe.since_hit()?.checked_sub(self.error_time)?;
+        probe.heal();
+        Some(time)
+    }
+
+    /// Whether the nodes of a target are to be killed now.
     pub(super) fn is_over(&self, probe: &Probe) -> bool {
-        let without_errors = probe.since_hit().and_then(|time| time.checked_sub(self.error_time));
-        if without_errors.is_some() {
-            probe.heal();
-        }
-        probe.awaits_kill() || without_errors >= Some(self.load_timeout)
+        self.time_without_errors(probe) >= Some(self.load_timeout) || probe.awaits_kill()
     }
 }
 

@@ -10,9 +10,10 @@ mod trial;
 mod verdict;
 
 use std::path::Path;
+use std::time::Duration;
 
 use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_core::internal::{Settings, TimeLimit};
 use ordeal_planner::{Resolved, RunRequest};
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{Entered, fork_supervised};
@@ -39,13 +40,26 @@ impl Target {
         Target { plan: if is_short { plan::shortened(plan) } else { plan } }
     }
 
-    /// The plan of a trial, whose timeout tells a hang.
-    fn plan_of(&self, trial: &Trial<'_>) -> Plan {
+    /// How long each step of a recovery may take before it is a hang.
+    fn limit_of(&self, trial: &Trial<'_>) -> TimeLimit {
+        let Settings { recovery_ms, hang_ms, .. } = Settings::of(&self.plan);
+        let timeout = trial.order.timeout;
+        let at_least = |ms: Option<u64>| timeout.max(Duration::from_millis(ms.unwrap_or(0)));
+        if !trial.order.is_last_try {
+            // A slow one is repeated alone.
+            TimeLimit::promised(timeout)
+        } else if recovery_ms.is_some() {
+            TimeLimit::promised(at_least(recovery_ms))
+        } else {
+            TimeLimit::chosen(at_least(hang_ms))
+        }
+    }
+
+    /// The plan of a trial with this limit.
+    fn plan_of(&self, limit: TimeLimit) -> Plan {
         let mut plan = Plan { faults: Vec::new(), ..self.plan.clone() };
-        let mut promised_ms = None;
-        Settings::edit(&mut plan, |settings| promised_ms = settings.recovery_ms.take());
-        let granted_ms = promised_ms.filter(|_| trial.order.is_last_try).unwrap_or(0);
-        Plan { ready_timeout_ms: granted_ms.max(trial.order.timeout.as_millis() as u64), ..plan }
+        Settings::edit(&mut plan, |settings| settings.recovery_ms = None);
+        Plan { ready_timeout_ms: limit.timeout().as_millis() as u64, ..plan }
     }
 
     /// Runs the load with a failing call, and makes what it leaves the state of the trial in `out`.
@@ -68,10 +82,11 @@ impl Target {
         events: &Events,
     ) -> Result<Option<Outcome>> {
         let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
-        let Some((run, resolved)) = enter(trial.dir, &self.plan_of(trial), &files, events)? else {
+        let limit = self.limit_of(trial);
+        let Some((run, resolved)) = enter(trial.dir, &self.plan_of(limit), &files, events)? else {
             return Ok(None);
         };
-        trial::execute(trial, &run, &resolved, surroundings, self.plan.ready_timeout()).map(Some)
+        trial::execute(trial, &run, &resolved, surroundings, limit, self.plan.ready_timeout()).map(Some)
     }
 }
 

@@ -14,7 +14,9 @@ use ordeal_os::threads;
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_proxy::relay::{Handler, Proxy};
 use ordeal_proxy::{Observer, Reading, Refusal, Tracer};
-use ordeal_runner::internal::{SuiteHost, connections, crashes, enter, has_finished, renew, revive};
+use ordeal_runner::internal::{
+    SuiteHost, connections, crashes, enter, has_finished, is_progressing, renew, revive,
+};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
@@ -259,6 +261,10 @@ impl Stack for Live<'_> {
     async fn sleep(&mut self, ms: u64) {
         let mut interrupt = self.cluster.config().interrupt.clone();
         let _ = tokio::time::timeout(Duration::from_millis(ms), interrupt.wait_for(|is_set| *is_set)).await;
+    }
+
+    async fn is_progressing(&mut self) -> bool {
+        is_progressing(&self.cluster).await
     }
 
     async fn begin_faults(&mut self) -> Result<Services, Stop> {

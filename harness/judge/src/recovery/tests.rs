@@ -71,6 +71,11 @@ impl Run {
         self
     }
 
+    fn progressing(self) -> Run {
+        let sign = "it changed `log`".to_owned();
+        self.and(RunEvent::StillProgressing { node: "n3".to_owned(), sign }.at(30 * S))
+    }
+
     fn dead_thread(self) -> Run {
         self.prints(5, &format!("Exception in thread raft:\n{STACK}"))
     }
@@ -211,6 +216,18 @@ fn a_node_that_ends_with_an_exception_whenever_it_is_started_is_unusable() {
     looping.clone().with(12, &exit(1)).is(NODE);
     looping.clone().with(12, &exit(137)).is(UNDECIDED);
     looping.with(12, &exit(1)).unready("n1", 20).is(UNDECIDED);
+}
+
+#[test]
+fn progress_excuses_an_exception_but_no_broken_promise() {
+    for run in unusable().map(Run::dead_thread).map(Run::progressing) {
+        let summary = run.clone().is(UNDECIDED).summary;
+        assert!(
+            summary.contains("n3 was still making progress (it changed `log`); raise `--ready-timeout`"),
+            "{summary}"
+        );
+    }
+    Run::new().unready("n3", 20).progressing().promise("recovery", "15s").is(NODE);
 }
 
 #[test]

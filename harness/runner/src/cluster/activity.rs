@@ -73,7 +73,7 @@ fn is_working(thread: &Path) -> bool {
     false
 }
 
-fn numbered(folder: &Path) -> impl Iterator<Item = (u32, PathBuf)> + use<> {
+pub(super) fn numbered(folder: &Path) -> impl Iterator<Item = (u32, PathBuf)> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
 }

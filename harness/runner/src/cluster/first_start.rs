@@ -1,6 +1,7 @@
 //! Watches the first start of a container, to learn its [signs](super::signs) of readiness.
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -57,6 +58,7 @@ impl LocalCluster {
 
     /// Before a start without data: a node that only shows the end of its start by resting must be watched again.
     pub(crate) fn expect_first_starts(&self) {
+        self.is_set_up.store(false, Ordering::Relaxed);
         for node in 0..self.nodes.len() {
             self.state(node).signs.take_if(|signs| signs.has_only_rested);
         }

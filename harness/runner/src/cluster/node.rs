@@ -32,6 +32,8 @@ pub(super) struct State {
     pub(super) was_starved: bool,
     /// How its process ended the last time.
     pub(super) last_exit: Option<Exit>,
+    /// Whether it was making progress when a start was given up.
+    pub(super) was_slow_to_start: bool,
     /// How often it has ended by itself and stayed down.
     pub(super) crashes: u64,
     /// Whether its restart policy will start it again.

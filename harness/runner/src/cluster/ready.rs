@@ -1,14 +1,17 @@
 //! Waits until nodes are ready, and explains why they are not.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use ordeal_core::Container;
+use ordeal_core::internal::TimeLimit;
 use ordeal_core::speed::in_real_time;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::{LocalCluster, remedy};
+use crate::advance::{Awaited, Deadline, Watched};
 use crate::listening::listening;
 use crate::log_tail::{last_lines, last_output};
 use crate::{Phase, Progress};
@@ -102,7 +105,10 @@ impl LocalCluster {
         let why = async {
             match target.why_unready(node).await {
                 None if self.init_pid(node.index).is_none() => None,
-                None => self.container_is_ready(node.index).await.err().map(|why| why.to_string()),
+                None => match self.container_is_ready(node.index).await {
+                    Ok(()) => self.has_joined(node.index).await.err(),
+                    Err(why) => Some(why.to_string()),
+                },
                 why => why,
             }
         };
@@ -124,6 +130,12 @@ impl LocalCluster {
         self.exited().len() == self.shared.members()
     }
 
+    /// How a node that is down has ended.
+    pub(crate) fn exit_status(&self, node: usize) -> Option<String> {
+        let exit = self.state(node).last_exit.clone()?;
+        self.stays_down(node).then_some(exit.status)
+    }
+
     /// Describes the addresses on which a running node listens.
     pub(crate) fn listens(&self, node: usize) -> Option<String> {
         let addresses: Vec<String> =
@@ -132,22 +144,58 @@ impl LocalCluster {
         Some(format!("{} listens at {addresses}", self.name(node)))
     }
 
-    /// Waits until these nodes are ready. Returns those that are not when `timeout` expires or the run is interrupted.
+    /// Begins a wait during which the nodes are watched for progress.
+    pub(crate) fn deadline(&self, limit: TimeLimit) -> Deadline {
+        let watched = |node: usize| {
+            let init = self.nodes[node].init.subscribe();
+            let data = self.spec.nodes[node].data_dir.clone();
+            Watched { data, logs: self.logs(node), init: Box::new(move || *init.borrow()) }
+        };
+        Deadline::watching(limit, (0..self.nodes.len()).map(watched).collect())
+    }
+
+    /// Notes that a start was given up although this node was making progress.
+    pub(crate) fn note_slow_start(&self, node: usize) {
+        self.state(node).was_slow_to_start = true;
+    }
+
+    /// Whether that has happened.
+    pub(crate) fn had_slow_start(&self) -> bool {
+        (0..self.nodes.len()).any(|node| self.state(node).was_slow_to_start)
+    }
+
+    /// From now on, a node is only ready once it has joined the others.
+    pub(crate) fn end_setup(&self) {
+        self.is_set_up.store(true, Ordering::Relaxed);
+    }
+
+    async fn has_joined(&self, node: usize) -> Result<(), String> {
+        // A node that joins at runtime must be ready before it is added.
+        if !self.is_set_up.load(Ordering::Relaxed) || node >= self.shared.members() {
+            return Ok(());
+        }
+        match self.versions.target(node).formed(&self.spec.nodes[node]) {
+            Some(check) => check.await,
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until these nodes are ready. Returns those that are not when the deadline passes or the run is interrupted.
     pub(crate) async fn wait_ready(
         self: &Arc<Self>,
         mut waiting: Vec<usize>,
-        timeout: Duration,
+        deadline: &Deadline,
         on_exit: OnExit,
         interrupt: &watch::Receiver<bool>,
         progress: &Progress,
     ) -> Vec<usize> {
         let begun = tokio::time::Instant::now();
-        let deadline = begun + timeout.max(in_real_time(FIRST_TIMEOUT));
-        let wait = progress.waits.begin("the nodes", deadline - begun);
+        let earliest_end = deadline.end(Awaited::Programs(&[])).max(begun + in_real_time(FIRST_TIMEOUT));
+        let wait = progress.waits.begin("the nodes", earliest_end - begun);
         // Dropping these cancels the checks that are in progress.
         let (mut checks, mut explanation, mut explained) = (JoinSet::new(), JoinSet::new(), false);
         for &node in &waiting {
-            checks.spawn(Arc::clone(self).until_ready(node, deadline.into_std()));
+            checks.spawn(Arc::clone(self).until_ready(node, earliest_end.into_std()));
         }
         loop {
             if let Ok(Some(Ok(ready))) = tokio::time::timeout(READY_POLL, checks.join_next()).await {
@@ -158,7 +206,9 @@ impl LocalCluster {
                 OnExit::GiveUp => waiting.iter().any(down),
                 OnExit::WaitForOthers => waiting.iter().all(down),
             };
-            let over = *interrupt.borrow() || tokio::time::Instant::now() >= deadline;
+            let end = deadline.end(Awaited::Programs(&waiting)).max(earliest_end);
+            wait.extend(end - begun);
+            let over = *interrupt.borrow() || tokio::time::Instant::now() >= end;
             if let Some(&first) = waiting.first()
                 && !explained
                 && begun.elapsed() >= EXPLAIN_AFTER
@@ -201,7 +251,9 @@ impl LocalCluster {
     async fn check(&self, node: usize) -> bool {
         let target = self.versions.target(node);
         let ask = async {
-            target.ready(&self.spec.nodes[node]).await && self.container_is_ready(node).await.is_ok()
+            target.ready(&self.spec.nodes[node]).await
+                && self.container_is_ready(node).await.is_ok()
+                && self.has_joined(node).await.is_ok()
         };
         let was_started = self.state(node).starts > 0;
         tokio::select! {

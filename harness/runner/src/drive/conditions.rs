@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Driver;
+use crate::advance::Deadline;
 use crate::cluster::OnExit;
 use crate::operations::Awaited;
 use crate::pause::wait_until;
@@ -84,9 +85,10 @@ impl Driver {
             },
             Condition::Ready => {
                 // Only `stop` ends this wait, and the progress already says what it is for.
-                let (timeout, unshown) = (Duration::from_secs(u32::MAX.into()), Progress::default());
+                let never = Deadline::fixed(Duration::from_secs(u32::MAX.into()));
+                let unshown = Progress::default();
                 let on_exit = if *needs_all_nodes { OnExit::GiveUp } else { OnExit::WaitForOthers };
-                let unready = cluster.wait_ready(cluster.members(), timeout, on_exit, &stop, &unshown).await;
+                let unready = cluster.wait_ready(cluster.members(), &never, on_exit, &stop, &unshown).await;
                 unready.is_empty() || !needs_all_nodes
             }
             _ => true,

@@ -11,6 +11,7 @@ use ordeal_core::{Client, Op, Outcome, RunEvent, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
+use super::slowness::{note_signs, progress_when_idle};
 use crate::RunError;
 use crate::drive::Driver;
 use crate::load::answer;
@@ -52,7 +53,7 @@ pub(super) async fn ask_the_silent(cluster: &LiveCluster) -> Result<(), RunError
             silent.trial.offered = 0;
             silent.trial.stopped = Some(others.iter().copied().map(names::node).collect());
         }
-        if !inquiry.until_one_takes(cluster.plan.ready_timeout()).await? {
+        if !inquiry.until_one_takes_alone().await? {
             break;
         }
     }
@@ -100,6 +101,28 @@ impl Inquiry<'_> {
         others.dedup();
         others.retain(|node| self.silent.iter().all(|silent| silent.node != *node));
         Some(others)
+    }
+
+    /// The same as [`Inquiry::until_one_takes`] for the plan's time, and longer while a consumer makes progress. If one
+    /// still does so in the end, it is not reported as silent.
+    async fn until_one_takes_alone(&mut self) -> Result<bool, RunError> {
+        let limit = self.cluster.recovery_limit;
+        let begun = Instant::now();
+        let mut time = limit.timeout();
+        while !self.until_one_takes(time).await? {
+            if limit.is_promised() || *self.cluster.config.interrupt.borrow() {
+                return Ok(false);
+            }
+            let mut signs = progress_when_idle(self.cluster).await;
+            signs.retain(|(node, _)| self.silent.iter().any(|silent| silent.node == *node));
+            if signs.is_empty() || begun.elapsed() >= limit.bound() {
+                self.silent.retain(|silent| signs.iter().all(|(node, _)| *node != silent.node));
+                note_signs(&self.cluster.journal, signs).await?;
+                return Ok(false);
+            }
+            time = limit.end(Some(begun.elapsed()));
+        }
+        Ok(true)
     }
 
     /// Offers jobs until a consumer takes one, and records that. Returns `false` if none has within this time.

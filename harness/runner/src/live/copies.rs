@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ordeal_core::internal::{COPIES_QUIET_MS, CopyComparison, CopyDifference};
+use ordeal_core::internal::{COPIES_QUIET_MS, CopyComparison, CopyDifference, TimeLimit};
 use ordeal_core::{Op, RunEvent, names};
 use serde_json::{Map, Value};
 use tokio::time::Instant;
@@ -45,7 +45,8 @@ pub(super) async fn compare(cluster: &LiveCluster, unready: &[usize]) -> Result<
         }
         let difference = first_difference(&copies);
         let quiet_ms = if have_all_answered { changed_at.elapsed().as_millis() as u64 } else { 0 };
-        if difference.is_none() || quiet_ms >= COPIES_QUIET_MS || begun.elapsed() >= timeout {
+        let is_time_up = begun.elapsed() >= TimeLimit::chosen(timeout).end(Some(changed_at - begun));
+        if difference.is_none() || quiet_ms >= COPIES_QUIET_MS || is_time_up {
             let comparison = CopyComparison { nodes: copies.into_keys().collect(), quiet_ms, difference };
             return Ok(cluster.journal.note_run(RunEvent::CopiesCompared(comparison)).await?);
         }

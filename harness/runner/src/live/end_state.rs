@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::only_stores;
-use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent};
+use ordeal_core::internal::{TimeLimit, only_stores};
+use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent, names};
 use tokio::time::Instant;
 
-use super::{LiveCluster, consumers, copies, damage, growth, lifecycle, stuck_keys};
-use crate::final_reads::Round;
+use super::slowness::{note_idle, note_progress};
+use super::{LiveCluster, consumers, copies, damage, lifecycle, stuck_keys};
+use crate::advance::{Awaited, Deadline};
+use crate::final_reads::{RefusedRead, Round};
 use crate::load::{Source, answer, no_answer, shortened};
 use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
@@ -37,17 +39,18 @@ impl LiveCluster {
             self.heal_everything().await?;
             if !*interrupt.borrow() {
                 self.enter(Phase::Settle).await?;
-                let after = self.plan.ready_timeout() / 2;
-                let (settled, no_growth) =
-                    growth::watch(self.spec(), self.processes(), after, self.settle_and_read()).await;
-                settled?;
-                if let Some(event) = no_growth {
-                    self.journal.note_run(event).await?;
-                }
+                let deadline = self.deadline();
+                self.settle_and_read(&deadline).await?;
+                note_idle(&self.journal, &deadline).await?;
             }
             if !*interrupt.borrow() {
                 self.run_checks(CheckTime::Healed, interrupt).await;
-                if write(self).await?.is_ok() {
+                let deadline = if have_most_exited(self) {
+                    Deadline::fixed(LAST_ROUND.min(self.plan.ready_timeout()))
+                } else {
+                    self.deadline()
+                };
+                if write(self, &deadline).await?.is_ok() {
                     stuck_keys::write_again(self).await?;
                     return consumers::ask_the_silent(self).await;
                 }
@@ -62,19 +65,20 @@ impl LiveCluster {
     }
 
     /// Waits for the healed nodes, and makes the final reads.
-    async fn settle_and_read(&self) -> Result<(), RunError> {
-        let mut unready = Vec::new();
+    async fn settle_and_read(&self, deadline: &Deadline) -> Result<(), RunError> {
+        let mut absent = Absent::default();
         if let Some(driver) = &self.driver {
             let nodes = &driver.cluster.0;
-            let given_up = damage::ask(self, driver, &nodes.members()).await?;
-            unready = lifecycle::settle(nodes, &self.config, &self.plan, &self.journal, &given_up).await?;
-            damage::ask(self, driver, &unready).await?;
-            unready.extend(given_up);
+            absent.given_up = damage::ask(self, driver, &nodes.members()).await?;
+            absent.unready =
+                lifecycle::settle(nodes, &self.config, &self.plan, &self.journal, &absent.given_up, deadline)
+                    .await?;
+            absent.given_up.extend(damage::ask(self, driver, &absent.unready).await?);
             // The history gets the last change of primary.
             driver.cluster.primaries().await;
         }
         let eventual = self.run_those(|check| self.plan.within_ms(check).is_some(), &self.config.interrupt);
-        tokio::join!(observe(self, &unready), eventual).0
+        tokio::join!(observe(self, &absent, deadline), eventual).0
     }
 
     /// Records the anomaly for which the run ends early, if there is one.
@@ -84,8 +88,28 @@ impl LiveCluster {
     }
 }
 
-/// Waits for the replicas, and runs the final reads. `unready`: the nodes for which the run has already waited in vain.
-async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunError> {
+/// The nodes for which the run waits no longer.
+#[derive(Default)]
+struct Absent {
+    /// It has waited for them in vain.
+    unready: Vec<usize>,
+    /// They have reported that they wait for an operator.
+    given_up: Vec<usize>,
+}
+
+/// How the wait for the replicas has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CaughtUp {
+    /// They agree, and have all that was acknowledged.
+    Wholly,
+    /// They lack something, and have stopped making progress.
+    Partly,
+    /// The time was up while their reads were still growing.
+    NotYet,
+}
+
+/// Waits for the replicas, and runs the final reads.
+async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> Result<(), RunError> {
     let (config, plan, has_processes) = (&cluster.config, &cluster.clients.plan, cluster.driver.is_some());
     let asker = Ask { process: 0, thread: 0, node: 0 };
     let has_final_reads =
@@ -104,22 +128,57 @@ async fn observe(cluster: &LiveCluster, unready: &[usize]) -> Result<(), RunErro
     if !has_final_reads {
         return Ok(());
     }
+    let mut unready = [&absent.unready[..], &absent.given_up].concat();
     if has_processes {
-        copies::compare(cluster, unready).await?;
+        copies::compare(cluster, &unready).await?;
     }
+    if have_most_exited(cluster) {
+        unready = Vec::from_iter(0..config.plan.all_nodes());
+    }
+    let round = Round {
+        deadline: healing.renewed(cluster.recovery_limit),
+        only_primary: plan.only_primary_answers(),
+        unready,
+        stop: config.interrupt.clone(),
+        refused: Arc::default(),
+    };
     let if_needed = Duration::from_millis(if_needed_ms);
-    let deadline = Instant::now() + cluster.plan.ready_timeout() + if_needed;
     let patience = if has_processes { CATCH_UP_TIMEOUT + if_needed } else { Duration::ZERO };
-    let unready =
-        if have_most_exited(cluster) { Vec::from_iter(0..config.plan.all_nodes()) } else { unready.to_vec() };
-    let (only_primary, stop) = (plan.only_primary_answers(), config.interrupt.clone());
-    let round = Round { deadline, only_primary, unready, stop, refused: Arc::default() };
-    read_until_settled(cluster, patience, &round).await?;
+    let limit = TimeLimit::chosen(cluster.plan.ready_timeout() + if_needed);
+    let settling = read_until_settled(cluster, patience, limit, &round).await?;
     if *config.interrupt.borrow() {
         return Ok(());
     }
+    if let Some(refused) = round.refused.get() {
+        note_progress(&cluster.journal, &round.deadline, refused.awaited()).await?;
+    }
+    let starting = starting_nodes(cluster, absent, &round);
+    let may_come = match settling.caught_up {
+        CaughtUp::Wholly => false,
+        CaughtUp::Partly => !starting.is_empty(),
+        CaughtUp::NotYet => true,
+    };
+    if may_come {
+        // Without final reads, no checker concludes anything from what is missing.
+        let starting = starting.into_iter().map(names::node).collect();
+        let after_ms = settling.after_ms;
+        return Ok(cluster.journal.note_run(RunEvent::Unsettled { after_ms, starting }).await?);
+    }
+    settling.record(cluster).await?;
     cluster.enter(Phase::FinalReads).await?;
-    read(cluster, &Round { deadline: deadline.max(Instant::now() + LAST_ROUND), ..round }).await
+    let left = round.deadline.end(Awaited::Programs(&[])) - Instant::now();
+    read(cluster, &Round { deadline: Deadline::fixed(left.max(LAST_ROUND)), ..round }).await
+}
+
+/// The nodes that run, but do not serve yet. They may hold what the others lack.
+fn starting_nodes(cluster: &LiveCluster, absent: &Absent, round: &Round) -> Vec<usize> {
+    let Some(driver) = &cluster.driver else { return Vec::new() };
+    let refusing = round.refused.get().and_then(RefusedRead::node);
+    let exited = driver.cluster.0.exited();
+    let mut nodes = driver.cluster.0.members();
+    nodes.retain(|node| absent.unready.contains(node) || refusing == Some(*node));
+    nodes.retain(|node| !exited.contains(node) && !absent.given_up.contains(node));
+    nodes
 }
 
 /// Whether most nodes have exited for good. The others cannot be expected to serve clients, however long the run waits.
@@ -128,41 +187,68 @@ fn have_most_exited(cluster: &LiveCluster) -> bool {
     nodes.is_some_and(|nodes| 2 * nodes.exited().len() > nodes.members().len())
 }
 
-/// Reads at least once, because a write that timed out may remain half-finished until a read completes it.
+/// The rounds of reads before the final one.
+pub(super) struct Settling {
+    pub(super) caught_up: CaughtUp,
+    after_ms: u64,
+    rounds: u64,
+    outstanding: u64,
+}
+
+impl Settling {
+    /// Checkers take the event for proof that replicas have had their time.
+    pub(super) async fn record(&self, cluster: &LiveCluster) -> Result<(), RunError> {
+        let Settling { after_ms, rounds, outstanding, .. } = *self;
+        Ok(cluster.journal.note_run(RunEvent::Settled { after_ms, rounds, outstanding }).await?)
+    }
+}
+
+/// Reads at least once, because a write that timed out may remain half-finished until a read completes it. Only reads
+/// that lack less than before are progress here. `patience`: the longest time without any.
 pub(super) async fn read_until_settled(
     cluster: &LiveCluster,
     patience: Duration,
+    limit: TimeLimit,
     round: &Round,
-) -> Result<(), RunError> {
-    let deadline = round.deadline;
-    let (config, clients, begun) = (&cluster.config, &cluster.clients, Instant::now());
-    let (mut rounds, mut fewest, mut limit) = (0, u64::MAX, deadline);
-    let mut wait = None;
-    let outstanding = loop {
+) -> Result<Settling, RunError> {
+    let config = &cluster.config;
+    let lacking = || cluster.clients.end_state().map_or(0, |state| state.outstanding());
+    let begun = Instant::now();
+    read(cluster, round).await?;
+    // The first round waits for nodes that refuse reads, and only then can the others catch up with them.
+    let served = Instant::now();
+    let mut rounds = 1;
+    let mut outstanding = lacking();
+    let mut fewest = outstanding;
+    let mut grown_at = None;
+    let what = format!("the system to catch up, or {} s without progress", patience.as_secs());
+    let wait = config.progress.waits.begin(what, limit.timeout());
+    loop {
+        wait.extend(limit.end(grown_at));
+        let end = served + limit.end(grown_at).min(grown_at.unwrap_or_default() + patience);
+        if outstanding == 0 || Instant::now() >= end {
+            break;
+        }
+        let pause = (served.elapsed() / 4).min(limit.window() / 4).max(PAUSE_MIN);
+        if wait_until(end.min(Instant::now() + pause), &mut config.interrupt.clone()).await {
+            break;
+        }
         read(cluster, round).await?;
         rounds += 1;
-        let outstanding = clients.end_state().map_or(0, |state| state.outstanding());
+        outstanding = lacking();
         if outstanding < fewest {
-            (fewest, limit) = (outstanding, deadline.min(Instant::now() + patience));
+            fewest = outstanding;
+            grown_at = Some(served.elapsed());
         }
-        if outstanding == 0 || Instant::now() >= limit {
-            break outstanding;
-        }
-        wait.get_or_insert_with(|| {
-            let what = format!("the system to catch up, or {} s without progress", patience.as_secs());
-            config.progress.waits.begin(what, deadline - begun)
-        });
-        let next = limit.min(Instant::now() + PAUSE_MIN.max(begun.elapsed() / 4));
-        if wait_until(next, &mut config.interrupt.clone()).await {
-            break outstanding;
-        }
-    };
-    // Checkers take the event for proof that replicas have had their time.
-    if *config.interrupt.borrow() {
-        return Ok(());
     }
-    let after_ms = begun.elapsed().as_millis() as u64;
-    Ok(cluster.journal.note_run(RunEvent::Settled { after_ms, rounds, outstanding }).await?)
+    let caught_up = if outstanding == 0 {
+        CaughtUp::Wholly
+    } else if served.elapsed() >= limit.bound() && limit.cuts_off(grown_at) {
+        CaughtUp::NotYet
+    } else {
+        CaughtUp::Partly
+    };
+    Ok(Settling { caught_up, after_ms: begun.elapsed().as_millis() as u64, rounds, outstanding })
 }
 
 /// Runs one round of final reads.
@@ -176,15 +262,13 @@ pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), Run
 
 /// Tries the workload's final write on one node after another, until it succeeds or the time is up. Returns the number
 /// of attempts, or why the last one has failed.
-pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, RunError> {
+pub(super) async fn write(
+    cluster: &LiveCluster,
+    deadline: &Deadline,
+) -> Result<Result<u64, String>, RunError> {
     let (config, plan, clients) = (&cluster.config, &cluster.clients.plan, &cluster.clients);
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
-    let limit = if have_most_exited(cluster) {
-        LAST_ROUND.min(cluster.plan.ready_timeout())
-    } else {
-        cluster.plan.ready_timeout()
-    };
-    let _wait = config.progress.waits.begin("the healed system to accept a write", limit);
+    let wait = config.progress.waits.begin("the healed system to accept a write", deadline.limit().timeout());
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {
         let Some(op) = config.workload.final_write(plan, attempt).filter(|_| cluster.is_opened()) else {
             break;
@@ -197,7 +281,11 @@ pub(super) async fn write(cluster: &LiveCluster) -> Result<Result<u64, String>, 
             None => Some(no_answer(clients.op_timeout)),
         };
         let after_ms = begun.elapsed().as_millis() as u64;
-        if error.is_none() || begun.elapsed() >= limit || *config.interrupt.borrow() {
+        wait.extend(deadline.end(Awaited::System) - begun);
+        if error.is_none() || deadline.has_passed(Awaited::System) || *config.interrupt.borrow() {
+            if error.is_some() {
+                note_progress(&cluster.journal, deadline, Awaited::System).await?;
+            }
             let operation = clients.name(&op, place);
             let written = error.as_ref().map_or(Ok(attempt + 1), |why| Err(format!("{operation}: {why}")));
             cluster.journal.note_run(RunEvent::FinalWrite { operation, after_ms, error }).await?;

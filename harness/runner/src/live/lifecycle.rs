@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::{Nemesis, SetupStage, TypedPlan, nemesis_of};
+use ordeal_core::internal::{Nemesis, SetupStage, TimeLimit, TypedPlan, nemesis_of};
 use ordeal_core::{Cluster, ClusterSpec, Fabric, HarnessEvent, LinkRule, Regions, Rng, Role, names};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::slowness::note_progress;
+use crate::advance::{Awaited, Deadline};
 use crate::cluster::{Handle, LocalCluster, OnExit, SharedState};
 use crate::drive::Driver;
 use crate::load::Clients;
@@ -69,11 +71,11 @@ pub(super) async fn set_up_faults(driver: &Driver, stage: SetupStage) -> Result<
     Ok(())
 }
 
-/// Starts the nodes role by role, and sets the system up. `timeout`: for the nodes of a role to become ready.
+/// Starts the nodes role by role, and sets the system up. `limit`: for the nodes of a role to become ready.
 pub(super) async fn start(
     config: &RunConfig,
     driver: &Driver,
-    timeout: Duration,
+    limit: TimeLimit,
     setup: AtSetup<'_>,
 ) -> Result<(), RunError> {
     let handle = &driver.cluster;
@@ -85,15 +87,15 @@ pub(super) async fn start(
         |roles: Vec<&str>| RunError::Plan(format!("the roles {} wait for one another", roles.join(", ")));
     let mut stages = topology.stages().map_err(stuck)?;
     if stages.is_empty() {
-        start_nodes(config, cluster, timeout, (0..spec.founders).collect()).await?;
+        start_nodes(config, cluster, limit, (0..spec.founders).collect()).await?;
     }
     let is_service = |node| handle.container(node).is_some_and(|it| it.details.service.is_some());
     if (0..spec.founders).all(is_service) {
-        start_services(config, cluster, timeout, std::mem::take(&mut stages).concat(), setup).await?;
+        start_services(config, cluster, limit, std::mem::take(&mut stages).concat(), setup).await?;
     }
     for stage in stages {
         let nodes = stage.iter().flat_map(|role| &role.nodes).copied();
-        start_nodes(config, cluster, timeout, nodes.filter(|&node| node < spec.founders).collect()).await?;
+        start_nodes(config, cluster, limit, nodes.filter(|&node| node < spec.founders).collect()).await?;
         for role in stage {
             match setup() {
                 Setup::Run => set_up(config, Some(role), spec).await?,
@@ -102,10 +104,12 @@ pub(super) async fn start(
             }
         }
     }
-    if setup() != Setup::Run {
-        return Ok(());
+    match setup() {
+        Setup::Run => set_up(config, None, spec).await?,
+        Setup::Skip => return until_formed(config, cluster, limit).await,
+        Setup::Stop => return Ok(()),
     }
-    set_up(config, None, spec).await?;
+    until_formed(config, cluster, limit).await?;
     set_up_faults(driver, SetupStage::AfterStart).await?;
     // A target learns from this query how long its probe takes on a healthy cluster.
     let primaries = handle.primaries().await;
@@ -117,7 +121,7 @@ pub(super) async fn start(
 async fn start_services(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
-    timeout: Duration,
+    limit: TimeLimit,
     mut waiting: Vec<&Role>,
     setup: AtSetup<'_>,
 ) -> Result<(), RunError> {
@@ -132,8 +136,7 @@ async fn start_services(
             // One after another, because they may fill the same volume.
             cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
             let (config, cluster) = (config.clone(), Arc::clone(cluster));
-            starting
-                .spawn(async move { until_ready(&config, &cluster, timeout, nodes).await.map(|()| role) });
+            starting.spawn(async move { until_ready(&config, &cluster, limit, nodes).await.map(|()| role) });
         }
         let Some(started) = starting.join_next().await else { return Ok(()) };
         let role = started.map_err(|e| RunError::Harness(e.to_string()))??;
@@ -160,22 +163,48 @@ async fn set_up(config: &RunConfig, role: Option<&Role>, spec: &ClusterSpec) -> 
 async fn start_nodes(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
-    timeout: Duration,
+    limit: TimeLimit,
     nodes: Vec<usize>,
 ) -> Result<(), RunError> {
     cluster.start_nodes(&nodes).await.map_err(RunError::Start)?;
-    until_ready(config, cluster, timeout, nodes).await
+    until_ready(config, cluster, limit, nodes).await
+}
+
+/// Waits until the nodes have joined each other, if the target can tell. From now on, that is part of being ready.
+async fn until_formed(
+    config: &RunConfig,
+    cluster: &Arc<LocalCluster>,
+    limit: TimeLimit,
+) -> Result<(), RunError> {
+    cluster.end_setup();
+    let mut nodes = cluster.members();
+    nodes.retain(|&node| config.target.formed(&cluster.spec().nodes[node]).is_some());
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    until_ready(config, cluster, limit, nodes).await
 }
 
 async fn until_ready(
     config: &RunConfig,
     cluster: &Arc<LocalCluster>,
-    timeout: Duration,
+    limit: TimeLimit,
     nodes: Vec<usize>,
 ) -> Result<(), RunError> {
+    let deadline = cluster.deadline(limit);
     let unready =
-        cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
-    cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(RunError::Start(why)))
+        cluster.wait_ready(nodes, &deadline, OnExit::GiveUp, &config.interrupt, &config.progress).await;
+    let Some(why) = cluster.explain_unready(&unready).await else { return Ok(()) };
+    match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
+        Some((node, sign)) if cluster.exited().is_empty() && !*config.interrupt.borrow() => {
+            cluster.note_slow_start(node);
+            let name = cluster.name(node);
+            Err(RunError::Start(format!(
+                "{why}\n  {name} was still making progress ({sign}): raise `--ready-timeout`."
+            )))
+        }
+        _ => Err(RunError::Start(why)),
+    }
 }
 
 /// Chooses the kernel's bridge, unless something needs the user-space switch, which is slower.
@@ -198,18 +227,20 @@ pub(super) async fn settle(
     plan: &TypedPlan,
     journal: &Journal,
     given_up: &[usize],
+    deadline: &Deadline,
 ) -> Result<Vec<usize>, RunError> {
     let restarted = cluster.start_nodes(&cluster.started()).await;
     restarted.map_err(|why| RunError::Start(format!("when it was restarted after the faults: {why}")))?;
-    let timeout = plan.ready_timeout();
+    let begun = Instant::now();
+    let mut unready = cluster.members();
+    unready.retain(|node| !given_up.contains(node));
     // A node that misses the promised time may still become ready for the final reads.
     let promised = plan.settings().recovery_ms.map(Duration::from_millis);
-    let (begun, mut unready) = (Instant::now(), cluster.members());
-    unready.retain(|node| !given_up.contains(node));
-    for limit in promised.filter(|promised| *promised < timeout).into_iter().chain([timeout]) {
-        let left = limit.saturating_sub(begun.elapsed());
+    let earlier = promised.filter(|promised| *promised < plan.ready_timeout()).map(Deadline::fixed);
+    let last = deadline.renewed(deadline.limit());
+    for deadline in earlier.iter().chain([&last]) {
         unready = cluster
-            .wait_ready(unready, left, OnExit::WaitForOthers, &config.interrupt, &config.progress)
+            .wait_ready(unready, deadline, OnExit::WaitForOthers, &config.interrupt, &config.progress)
             .await;
         if *config.interrupt.borrow() {
             break;
@@ -220,6 +251,7 @@ pub(super) async fn settle(
             journal.note(&late).await?;
         }
     }
+    note_progress(journal, deadline, Awaited::Programs(&unready)).await?;
     Ok(unready)
 }
 

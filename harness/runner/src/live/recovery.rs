@@ -6,12 +6,15 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ordeal_core::internal::TimeLimit;
 use ordeal_core::{BoxFuture, CheckTime, Event, HarnessEvent, Phase, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
+pub use super::end_state::CaughtUp;
 use super::end_state::{self, CATCH_UP_TIMEOUT};
 use super::lifecycle::Setup;
+use crate::advance::{Awaited, Deadline};
 use crate::cluster::OnExit;
 use crate::final_reads::Round;
 use crate::{RunConfig, RunError};
@@ -39,6 +42,8 @@ pub enum Start {
     Ready(u64),
     /// A node was not ready in time.
     Late(String),
+    /// The same while it was making progress.
+    Slow(String),
     /// A node has exited, or could not be started.
     Failed(String),
 }
@@ -54,7 +59,7 @@ pub async fn start_timing_setup(cluster: &LiveCluster, began_ns: &OnceLock<u64>)
         time();
         Setup::Run
     };
-    cluster.start_with(&at_setup).await.map(|()| time())
+    cluster.start_with(cluster.first_start_limit(), &at_setup).await.map(|()| time())
 }
 
 /// Runs the workload's opening operations.
@@ -80,15 +85,24 @@ pub enum Refusal {
     /// The final write.
     #[error("it can be read, but accepts no write: {0}")]
     Write(String),
+    /// One of these, while it was making progress and had promised no time.
+    #[error("it is ready and making progress, but does not serve yet: {0}")]
+    Slow(String),
 }
 
 type Step<'a, T> = BoxFuture<'a, Result<Result<T, Refusal>, RunError>>;
 
 #[allow(clippy::missing_errors_doc, reason = "each step fails if the harness does")]
 impl Recovery {
-    /// `past`: the history until the nodes are started again.
-    pub async fn create(config: RunConfig, past: Vec<Event>, stage: Stage) -> Result<Self, RunError> {
-        Ok(Recovery { cluster: LiveCluster::continuing(config, past).await?, stage })
+    /// `past`: the history until the nodes are started again. `limit`: that of each step.
+    pub async fn create(
+        config: RunConfig,
+        past: Vec<Event>,
+        stage: Stage,
+        limit: TimeLimit,
+    ) -> Result<Self, RunError> {
+        let cluster = LiveCluster { recovery_limit: limit, ..LiveCluster::continuing(config, past).await? };
+        Ok(Recovery { cluster, stage })
     }
 
     /// The cluster, which the caller must stop.
@@ -106,12 +120,18 @@ impl Recovery {
             let setup = if self.stage == Stage::SettingUp { Setup::Stop } else { Setup::Skip };
             let started = match self.stage {
                 Stage::Starting => start_timing_setup(cluster, &OnceLock::new()).await,
-                _ => cluster.start_with(&|| setup).await.map(|()| cluster.journal.now()),
+                _ => cluster
+                    .start_with(cluster.recovery_limit, &|| setup)
+                    .await
+                    .map(|()| cluster.journal.now()),
             };
             let is_late = began.elapsed() >= cluster.plan.ready_timeout();
             match started {
                 Err(RunError::Start(why)) if is_late => {
-                    self.note_unready(began).await.map(|()| Start::Late(why))
+                    self.note_unready(began).await?;
+                    let is_slow =
+                        cluster.driver()?.cluster.0.had_slow_start() && !cluster.recovery_limit.is_promised();
+                    Ok(if is_slow { Start::Slow(why) } else { Start::Late(why) })
                 }
                 Err(RunError::Start(why)) => Ok(Start::Failed(why)),
                 started => started.map(Start::Ready),
@@ -124,7 +144,13 @@ impl Recovery {
         let RunConfig { interrupt, progress, .. } = &self.cluster.config;
         let after_ms = Some(began.elapsed().as_millis() as u64);
         for node in nodes
-            .wait_ready(nodes.members(), Duration::ZERO, OnExit::WaitForOthers, interrupt, progress)
+            .wait_ready(
+                nodes.members(),
+                &Deadline::fixed(Duration::ZERO),
+                OnExit::WaitForOthers,
+                interrupt,
+                progress,
+            )
             .await
         {
             self.cluster
@@ -158,7 +184,7 @@ impl Recovery {
                 Err(RunError::NoContact(why)) => return Ok(Err(Refusal::Read(why))),
                 opened => opened?,
             }
-            let round = self.round(cluster.plan.ready_timeout());
+            let round = self.round(cluster.deadline());
             let refusal = async {
                 while round.refused.get().is_none() {
                     tokio::time::sleep(POLL).await;
@@ -168,15 +194,27 @@ impl Recovery {
                 read = end_state::read(cluster, &round) => read?,
                 () = refusal => {}
             }
-            Ok(round.refused.get().cloned().map(Refusal::Read).map_or(Ok(self.is_complete()), Err))
+            let Some(refused) = round.refused.get() else { return Ok(Ok(self.is_complete())) };
+            let why = refused.why.clone();
+            Ok(Err(if round.deadline.excuses(refused.awaited()) {
+                Refusal::Slow(why)
+            } else {
+                Refusal::Read(why)
+            }))
         })
     }
 
-    /// Reads until the replicas have caught up, for at most `timeout`. Returns whether they have.
-    pub fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<bool, RunError>> {
+    /// Reads until the replicas have caught up, for `timeout` unless their reads are growing.
+    pub fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<CaughtUp, RunError>> {
         Box::pin(async move {
-            end_state::read_until_settled(&self.cluster, CATCH_UP_TIMEOUT, &self.round(timeout)).await?;
-            Ok(self.is_complete())
+            let round = self.round(Deadline::fixed(timeout));
+            let limit = TimeLimit::chosen(timeout);
+            let settling =
+                end_state::read_until_settled(&self.cluster, CATCH_UP_TIMEOUT, limit, &round).await?;
+            if settling.caught_up != CaughtUp::NotYet && !*round.stop.borrow() {
+                settling.record(&self.cluster).await?;
+            }
+            Ok(settling.caught_up)
         })
     }
 
@@ -199,16 +237,24 @@ impl Recovery {
 
     /// Tries the workload's final write, and returns the number of attempts.
     pub fn write(&self) -> Step<'_, u64> {
-        Box::pin(async move { Ok(end_state::write(&self.cluster).await?.map_err(Refusal::Write)) })
+        Box::pin(async move {
+            let deadline = self.cluster.deadline();
+            let written = end_state::write(&self.cluster, &deadline).await?;
+            Ok(written.map_err(if deadline.excuses(Awaited::System) {
+                Refusal::Slow
+            } else {
+                Refusal::Write
+            }))
+        })
     }
 
     fn is_complete(&self) -> bool {
         self.cluster.clients.end_state().is_none_or(|state| state.outstanding() == 0)
     }
 
-    fn round(&self, timeout: Duration) -> Round {
+    fn round(&self, deadline: Deadline) -> Round {
         Round {
-            deadline: Instant::now() + timeout,
+            deadline,
             only_primary: self.cluster.clients.plan.only_primary_answers(),
             unready: Vec::new(),
             stop: self.cluster.config.interrupt.clone(),

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use ordeal_core::internal::TimeLimit;
 use ordeal_core::{BoxFuture, Cluster, Container, InjectionId};
 
 use super::LiveCluster;
 use super::lifecycle::{self, Setup};
+use super::slowness::progress_when_idle;
 use crate::cluster::OnExit;
 use crate::listening::{listening, peers};
 use crate::{Phase, RunError};
@@ -20,7 +22,8 @@ pub async fn enter(cluster: &LiveCluster, phase: Phase) -> Result<(), RunError> 
     cluster.enter(phase).await
 }
 
-/// Starts the nodes that have exited, and waits up to `timeout` until all are ready. No fault may be active.
+/// Starts the nodes that have exited, and waits until all are ready, for `timeout` unless they make progress.
+/// No fault may be active.
 ///
 /// # Errors
 /// If a node cannot be started.
@@ -29,9 +32,17 @@ pub fn revive(cluster: &LiveCluster, timeout: Duration) -> BoxFuture<'_, Result<
         let (nodes, config) = (&cluster.driver()?.cluster.0, &cluster.config);
         nodes.start_nodes(&nodes.exited()).await.map_err(RunError::Start)?;
         let unshown = crate::Progress::default();
-        nodes.wait_ready(nodes.members(), timeout, OnExit::WaitForOthers, &config.interrupt, &unshown).await;
+        let deadline = nodes.deadline(TimeLimit::chosen(timeout));
+        nodes
+            .wait_ready(nodes.members(), &deadline, OnExit::WaitForOthers, &config.interrupt, &unshown)
+            .await;
         Ok(())
     })
+}
+
+/// Whether the stack makes progress while no suite runs.
+pub async fn is_progressing(cluster: &LiveCluster) -> bool {
+    !progress_when_idle(cluster).await.is_empty()
 }
 
 /// Stops all nodes, deletes their data, and starts the system as at the beginning. No fault may be active.
@@ -51,7 +62,7 @@ pub fn renew(cluster: &LiveCluster) -> BoxFuture<'_, Result<(), RunError>> {
             let failed = |e| RunError::Harness(format!("cannot delete {}: {e}", folder.display()));
             tokio::fs::remove_dir_all(&folder).await.map_err(failed)?;
         }
-        lifecycle::start(config, cluster.driver()?, cluster.plan.ready_timeout(), &|| Setup::Run).await?;
+        lifecycle::start(config, cluster.driver()?, cluster.first_start_limit(), &|| Setup::Run).await?;
         // Their stop was no fault, so it excuses no later exit.
         nodes.0.end_tolerance();
         Ok(())

@@ -4,10 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ordeal_core::Cluster;
+use ordeal_core::internal::TimeLimit;
 
 use super::LiveCluster;
 use crate::CallError;
+use crate::advance::{Awaited, Deadline, Sign};
 use crate::cluster::OnExit;
+use crate::log_tail;
 
 /// A node at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,8 +60,9 @@ impl LiveCluster {
     /// Those that are down, or not ready within the timeout.
     pub async fn wait_ready(&self, nodes: Vec<usize>, timeout: Duration) -> Result<(), CallError> {
         let (cluster, config) = (&self.driver()?.cluster.0, &self.config);
-        let mut unready =
-            cluster.wait_ready(nodes, timeout, OnExit::GiveUp, &config.interrupt, &config.progress).await;
+        let mut unready = cluster
+            .wait_ready(nodes, &Deadline::fixed(timeout), OnExit::GiveUp, &config.interrupt, &config.progress)
+            .await;
         // After an exit, the others may only not have answered yet.
         let exited = cluster.exited();
         if unready.iter().any(|node| exited.contains(node)) {
@@ -66,4 +70,54 @@ impl LiveCluster {
         }
         cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
     }
+}
+
+/// How a wait for all members has ended.
+#[derive(Debug)]
+pub enum Readiness {
+    /// All are ready.
+    Ready,
+    /// This one has exited by itself, and nothing starts it again.
+    Exited(usize),
+    /// This one is not ready, with its latest sign of progress if it is making any.
+    Late(usize, Option<Sign>),
+}
+
+/// Begins a wait during which the nodes are watched for progress.
+pub fn deadline(cluster: &LiveCluster, limit: TimeLimit) -> Deadline {
+    match &cluster.driver {
+        Some(driver) => driver.cluster.0.deadline(limit),
+        None => Deadline::fixed(limit.timeout()),
+    }
+}
+
+/// Waits until all members are ready, or one has exited.
+pub async fn until_ready(cluster: &LiveCluster, limit: TimeLimit) -> Readiness {
+    let Some(driver) = &cluster.driver else { return Readiness::Ready };
+    let nodes = &driver.cluster.0;
+    let config = &cluster.config;
+    let deadline = nodes.deadline(limit);
+    let unready = nodes
+        .wait_ready(nodes.members(), &deadline, OnExit::GiveUp, &config.interrupt, &config.progress)
+        .await;
+    if let Some(node) = nodes.exited().into_iter().find(|&node| !nodes.stays_idle(node)) {
+        return Readiness::Exited(node);
+    }
+    match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
+        Some((node, sign)) => Readiness::Late(node, Some(sign)),
+        None => unready.first().map_or(Readiness::Ready, |&node| Readiness::Late(node, None)),
+    }
+}
+
+/// How a node has ended that stays down, unless it is a job that is done.
+pub fn exit_status(cluster: &LiveCluster, node: usize) -> Option<String> {
+    let nodes = &cluster.driver.as_ref()?.cluster.0;
+    if nodes.stays_idle(node) { None } else { nodes.exit_status(node) }
+}
+
+/// The lines of a node's logs that best explain a failure.
+pub fn telling_lines(cluster: &LiveCluster, node: usize) -> Vec<String> {
+    let logs = cluster.node_status(node).map(|status| status.logs).unwrap_or_default();
+    let of_clients = cluster.config.dir.node(&cluster.spec().nodes[node].id).join("clients.log");
+    log_tail::telling_lines(logs.into_iter().chain([of_clients]))
 }

@@ -3,13 +3,13 @@
 //! That one takes a fresh key, and reads need no lock. So neither shows a key that stays locked, as by a transaction
 //! that nobody decides.
 
-use std::time::Duration;
-
 use ordeal_core::{Op, Outcome, RunEvent};
 use tokio::time::Instant;
 
 use super::LiveCluster;
+use super::slowness::note_progress;
 use crate::RunError;
+use crate::advance::Awaited;
 use crate::load::{answer, is_unanswered, no_answer, shortened};
 use crate::pause::Backoff;
 
@@ -24,21 +24,18 @@ pub(super) async fn write_again(cluster: &LiveCluster) -> Result<(), RunError> {
     }
     let _wait = cluster.config.progress.waits.begin("each key to accept writes again", timeout);
     for write in writes {
-        if let Some(stuck) = until_answered(cluster, &write, timeout).await? {
+        if let Some(stuck) = until_answered(cluster, &write).await? {
             return Ok(cluster.journal.note_run(stuck).await?);
         }
     }
     Ok(())
 }
 
-/// Tries one node after another. Returns the event of a write that none has answered in this time.
-async fn until_answered(
-    cluster: &LiveCluster,
-    write: &Op,
-    timeout: Duration,
-) -> Result<Option<RunEvent>, RunError> {
+/// Tries one node after another. Returns the event of a write that none has answered in time.
+async fn until_answered(cluster: &LiveCluster, write: &Op) -> Result<Option<RunEvent>, RunError> {
     let clients = &cluster.clients;
     let begun = Instant::now();
+    let deadline = cluster.deadline();
     let mut backoff = Backoff::default();
     for place in (0..clients.serving.len()).cycle().map(|place| clients.stand_in(place)) {
         let error = match answer(&mut *clients.connect(place)?, write, clients.op_timeout).await {
@@ -50,7 +47,8 @@ async fn until_answered(
         if *cluster.config.interrupt.borrow() {
             break;
         }
-        if begun.elapsed() >= timeout {
+        if deadline.has_passed(Awaited::System) {
+            note_progress(&cluster.journal, &deadline, Awaited::System).await?;
             let key = write.key.as_ref().map(|key| format!(" on the key {key}"));
             let operation = clients.name(write, place) + &key.unwrap_or_default();
             let after_ms = begun.elapsed().as_millis() as u64;

@@ -34,6 +34,7 @@ use nix::unistd::{
 use ordeal_core::{Container, Home, Launch};
 use ordeal_os::pids::{EARLIER_STARTS, skip_used_pids};
 use ordeal_os::program::{CANNOT_START, spawn};
+use ordeal_os::snapshot::SetupWrites;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 
@@ -257,6 +258,7 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
         command.args(&launch.args).env_clear().envs(launch.env.iter().map(|(name, value)| (name, value)));
         prepared(command)
     };
+    let written = if home.before.is_empty() { None } else { SetupWrites::begin(Path::new("data")) };
     for launch in &home.before {
         let status = launched(other(launch))?.wait().map_err(|e| e.to_string())?;
         if !status.success() {
@@ -266,6 +268,9 @@ fn start(program: &OsStr, args: &[OsString]) -> Result<Vec<Pid>, String> {
                 launch.program.display()
             ));
         }
+    }
+    if let Some(written) = written {
+        written.sync();
     }
     let mut main = Command::new(program);
     if program == THIS_PROGRAM {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{ClusterSpec, Launch, NodeSpec, TargetError, names};
 use ordeal_images::Image;
-use ordeal_os::{SETUP_TIMEOUT, assertions};
+use ordeal_os::snapshot::SetupWrites;
+use ordeal_os::{SETUP_TIMEOUT, assertions, threads};
 
 use super::ManifestTarget;
 use crate::manifest::client::{PROTOCOL, Program};
@@ -88,7 +89,13 @@ impl ManifestTarget {
     ) -> Result<(), String> {
         let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
         let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
-        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`{key}` of {owner}: {why}"))
+        let folders = Vec::from_iter(cluster.nodes.iter().map(|node| node.data_dir.clone()));
+        let begin = move || Vec::from_iter(folders.iter().filter_map(|folder| SetupWrites::begin(folder)));
+        let written = threads::blocking(begin).await.map_err(|e| e.to_string())?;
+        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`{key}` of {owner}: {why}"))?;
+        threads::blocking(move || written.into_iter().for_each(SetupWrites::sync))
+            .await
+            .map_err(|e| e.to_string())
     }
 
     /// A command that the harness runs for a node.

@@ -137,7 +137,8 @@ fn a_loss_says_what_was_acknowledged_and_where_the_element_still_is() {
         let reads = [read(30, &[1, 2]), read(910, at_n1), read(920, &[1]).at("n2")];
         let found = findings(&[], &[&adds[..], &reads].concat(), &[]);
         assert!(found.iter().all(|finding| !finding.summary.contains("nothing lost")), "{found:#?}");
-        let lost = found.iter().flat_map(|finding| &finding.anomalies).filter(|it| it.name == "lost-element");
+        let name = if at_n1.contains(&2) { "missing-element" } else { "lost-element" };
+        let lost = found.iter().flat_map(|finding| &finding.anomalies).filter(|it| it.name == name);
         let says = |words| lost.clone().map(|anomaly| anomaly.sentence().contains(words)).collect::<Vec<_>>();
         (says("never acknowledged (`--promise unacknowledged=may-vanish`"), says("still on n1"))
     };

@@ -109,7 +109,7 @@ fn transactions_that_are_forgotten_in_the_end_are_lost_unless_durability_is_not_
         let findings = check(&plan, &history);
         findings.iter().for_each(says_what_is_wrong);
         let found = findings.iter().find(|finding| finding.checker == "durability").unwrap();
-        assert_eq!(found.anomalies.iter().any(|found| found.name == "lost-write"), is_lost, "{found:?}");
+        assert_eq!(found.anomalies.iter().any(|found| found.name == "missing-write"), is_lost, "{found:?}");
         assert_eq!(found.summary.contains("not looked for"), !is_lost, "{found:?}");
     }
 }

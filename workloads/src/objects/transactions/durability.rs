@@ -4,7 +4,7 @@
 //! Levels below snapshot isolation allow lost updates. There an element may be missing from a list that has the element
 //! of a concurrent transaction, which may have overwritten it.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::internal::at_time;
@@ -25,9 +25,13 @@ const BATCH: usize = 64;
 /// The number of keys that get an anomaly; the rest are only counted.
 const REPORTED: usize = 20;
 
+const LOST: &str = "lost-write";
+/// The anomaly if only one final read lacks the write.
+const MISSING: &str = "missing-write";
+
 const DURABLE: Rule = Rule {
     sentence: "A committed write is there in the end",
-    anomalies: &["lost-write"],
+    anomalies: &[LOST, MISSING],
     cause: "a commit is acknowledged before it is synced or replicated",
     evidence: "committed write(s)",
 };
@@ -147,6 +151,15 @@ struct Check {
 }
 
 impl Check {
+    /// Whether one node lacks this write, and the others that were read have it.
+    fn is_missing_once(&self, key: &Key, write: &Write) -> bool {
+        let of_key = self.reads.iter().filter(|(_, result, _)| steps(result).any(|(read, _)| read == *key));
+        let is_this = |(other, missing): (Key, &Write)| other == *key && missing.value == write.value;
+        let (lacking, having): (Vec<_>, Vec<_>) =
+            of_key.partition(|(_, result, _)| self.committed.missing(result).any(is_this));
+        lacking.len() == 1 && !having.is_empty()
+    }
+
     /// Whether the list of this key in `reads` has an element that was appended concurrently with this write.
     fn may_be_overwritten(&self, write: &Write, key: &Key, reads: &Value) -> bool {
         let Some((call, ret)) = self.appenders.get(&write.value) else { return false };
@@ -194,19 +207,29 @@ impl Intake for Check {
         let (mut unread, mut lost, mut anomalies) =
             (self.committed.0.keys().cloned().collect::<HashSet<_>>(), HashSet::new(), Vec::new());
         let mut overwritten = HashSet::new();
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (read, result, events) in &self.reads {
             steps(result).for_each(|(key, _)| _ = unread.remove(&key));
             for (key, write) in self.committed.missing(result) {
                 if self.may_be_overwritten(write, &key, result) {
                     overwritten.insert(write.value);
-                } else if lost.insert(key.clone()) && anomalies.len() < REPORTED {
+                } else if lost.insert(key.clone()) {
                     let value = write.value;
                     let when = at_time(write.committed_ns);
-                    let mark = format!("key {key} lacks {value}");
+                    let (name, mark, others) = if self.is_missing_once(&key, write) {
+                        (
+                            MISSING,
+                            format!("{value} is missing from key {key} only on this node"),
+                            "; the other nodes have it",
+                        )
+                    } else {
+                        (LOST, format!("key {key} lacks {value}"), "")
+                    };
+                    *counts.entry(name).or_default() += 1;
                     let anomaly = Anomaly {
-                        name: "lost-write".to_owned(),
+                        name: name.to_owned(),
                         message: format!(
-                            "key {key}: `{value}` was committed{when}, but the final {read} misses it."
+                            "key {key}: `{value}` was committed{when}, but the final {read} misses it{others}."
                         ),
                         key: Some(key),
                         events: [write.events, *events].concat(),
@@ -216,6 +239,7 @@ impl Intake for Check {
                 }
             }
         }
+        anomalies.truncate(REPORTED);
         let keys = count(self.committed.0.len(), "key");
         let judged = match (lost.len(), unread.len()) {
             (0, 0) => {
@@ -231,8 +255,8 @@ impl Intake for Check {
             }
             (lost, _) => Finding {
                 anomalies,
-                ..finding(Verdict::Invalid, &format!("{lost} of {keys} lost committed writes"))
-                    .with(COUNTS, json!({ "lost-write": lost }))
+                ..finding(Verdict::Invalid, &format!("{lost} of {keys} lack committed writes"))
+                    .with(COUNTS, json!(counts))
             },
         };
         judged.tested(&DURABLE, self.committed.0.values().map(Vec::len).sum())
@@ -243,6 +267,21 @@ impl Intake for Check {
 mod tests {
     use super::*;
     use crate::by_hand::{Line, checked, with_final_reads};
+
+    #[test]
+    fn a_write_that_only_one_node_lacks_is_missing_there() {
+        let append = Line::new(0, "txn", json!([["append", 0, 1]]), json!([["append", 0, 1]]));
+        for (on_n2, expected) in [(json!([1]), MISSING), (json!([]), LOST)] {
+            let read = |from, list| Line::new(from, "txn", json!([["r", 0, null]]), json!([["r", 0, list]]));
+            let lines = [append.clone(), read(910, json!([])).at("n1"), read(920, on_n2).at("n2")];
+            let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(800_000_000);
+            let checker = Durability { is_promised: true, allows_lost_updates: false };
+            assert_eq!(
+                checked(&checker, &with_final_reads(&lines, vec![settled])).anomalies[0].name,
+                expected
+            );
+        }
+    }
 
     #[test]
     fn only_a_concurrent_append_at_a_weak_level_excuses_a_missing_element() {

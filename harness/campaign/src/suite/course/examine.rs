@@ -1,8 +1,10 @@
 //! Examines a failure: whether the stack recovers, and whether the failure recurs on a fresh one.
 
+use std::time::Duration;
+
 use ordeal_core::Rng;
-use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placement, Purpose, SuiteEvent};
+use ordeal_core::internal::{Settings, TimeLimit};
 
 use super::{Course, RECURRENCES_MIN, Stack, WRONG_IN_A_ROW};
 use crate::suite::difference::Cause;
@@ -20,9 +22,20 @@ pub(super) const WRONG_FOR_MS: u64 = 10_000;
 /// The pause between repetitions while a stack does not recover.
 const RECOVERY_PAUSE_MS: u64 = 1_000;
 
+/// How the repetitions on a healed stack have ended.
+enum Recovery {
+    Passed,
+    /// With the last failure.
+    Failed(Box<Outcome>),
+    /// The suite still failed in this repetition, but the stack was making progress.
+    Slow {
+        last: u32,
+    },
+}
+
 impl<S: Stack> Course<'_, S> {
-    /// Repeats the suite on the healed stack until it passes. Otherwise, returns its last failure.
-    async fn recover(&mut self) -> Result<Option<Outcome>, S::Error> {
+    /// Repeats the suite on the healed stack until it passes.
+    async fn recover(&mut self) -> Result<Recovery, S::Error> {
         let began_ms = self.stack.elapsed_ms();
         let first = self.repetitions + 1;
         let mut wrong = 0;
@@ -30,14 +43,20 @@ impl<S: Stack> Course<'_, S> {
             let outcome = self.repeat(Script::new(Purpose::Healed, &[])).await?;
             if outcome.record.has_passed() {
                 self.recurrences = (self.recurrences + wrong.min(1)).min(RECURRENCES_MAX);
-                return Ok(None);
+                return Ok(Recovery::Passed);
             }
             wrong = if outcome.is_wrong() { wrong + 1 } else { 0 };
             let waited_ms = self.stack.elapsed_ms() - began_ms;
             let is_over = waited_ms >= self.recovery_ms()
                 && (outcome.ran.exit_code.is_none() || self.repetitions + 1 - first >= WRONG_IN_A_ROW);
             if is_over || (wrong >= WRONG_IN_A_ROW && waited_ms >= WRONG_FOR_MS) {
-                return Ok(Some(outcome));
+                if !self.is_only_slow().await {
+                    return Ok(Recovery::Failed(Box::new(outcome)));
+                }
+                let limit = TimeLimit::chosen(Duration::from_millis(self.recovery_ms()));
+                if Duration::from_millis(waited_ms) >= limit.bound() {
+                    return Ok(Recovery::Slow { last: outcome.record.number });
+                }
             }
             self.stack.sleep(RECOVERY_PAUSE_MS.max(waited_ms / 4)).await;
         }
@@ -73,7 +92,15 @@ impl<S: Stack> Course<'_, S> {
     pub(super) async fn examine(&mut self, failed: Option<&Outcome>) -> Result<(), S::Error> {
         let unchecked = std::mem::take(&mut self.unchecked);
         let failed = failed.filter(|failed| !failed.ran.struck.is_empty());
-        let lasting = self.recover().await?.map(|last| last.record.number);
+        let lasting = match self.recover().await? {
+            Recovery::Passed => None,
+            Recovery::Failed(last) => Some(last.record.number),
+            Recovery::Slow { last } => {
+                let repetition = failed.or(unchecked.last()).map_or(last, |it| it.record.number);
+                let result = Examination::StillRecovering { last };
+                return self.stack.record(SuiteEvent::Examined { repetition, result }).await;
+            }
+        };
         if lasting.is_some() {
             self.is_fragile = true;
             // A test that was cut short may have left something behind, so its faults are tried without it.
@@ -132,6 +159,9 @@ impl<S: Stack> Course<'_, S> {
                 match self.probe(failed, &strikes, &difference.call, is_spoilt).await? {
                     None | Some(Probed::Answered) => return Ok(false),
                     Some(Probed::Unclear) => Examination::Unproven,
+                    Some(Probed::StillRefused) if self.is_only_slow().await => {
+                        Examination::StillRecovering { last: self.repetitions }
+                    }
                     Some(Probed::StillRefused) => self.confirm(failed, &strikes).await?,
                 }
             }
@@ -218,7 +248,7 @@ impl<S: Stack> Course<'_, S> {
         if ran.struck.is_empty() || (record.has_passed() == is_alone && !is_at_call) {
             return Ok(None);
         }
-        let Some(last) = self.recover().await? else { return Ok(None) };
+        let Recovery::Failed(last) = self.recover().await? else { return Ok(None) };
         let has_written = ran.requests.iter().any(|it| !it.is_read() && matches!(it.status, Some(200..300)));
         let was_cut_short = (record.inconclusive.is_some() || (is_at_call && !record.has_passed()))
             && (has_written || !ran.connections.is_empty());

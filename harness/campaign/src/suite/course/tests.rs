@@ -26,6 +26,8 @@ struct Simulated<F> {
     answer: F,
     life: Life,
     now_ms: u64,
+    /// Whether its last answer says so.
+    is_progressing: bool,
     events: Vec<SuiteEvent>,
 }
 
@@ -37,6 +39,7 @@ impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F>
         self.life.faults += script.strikes.len() as u32;
         self.now_ms += 1_000;
         let (code, sent) = (self.answer)(&script, &self.life);
+        self.is_progressing = sent.as_ref().contains("replaying");
         let injection = |strike: &PlacedFault| Injection {
             words: strike.step.fault.clone(),
             stops: true,
@@ -77,6 +80,10 @@ impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F>
 
     async fn sleep(&mut self, ms: u64) {
         self.now_ms += ms;
+    }
+
+    async fn is_progressing(&mut self) -> bool {
+        self.is_progressing
     }
 
     async fn begin_faults(&mut self) -> Result<Services, ()> {
@@ -123,7 +130,8 @@ fn run<T: AsRef<str>>(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life)
         faults,
         ..Plan::nothing("suite", "")
     };
-    let mut stack = Simulated { answer, life: Life::default(), now_ms: 0, events: Vec::new() };
+    let mut stack =
+        Simulated { answer, life: Life::default(), now_ms: 0, is_progressing: false, events: Vec::new() };
     let ended = pin!(conduct(&mut stack, &plan)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
     let verdict =
@@ -185,6 +193,12 @@ fn a_wrong_answer_that_spoils_the_stack_is_confirmed_on_several() {
         if is_spoilt { WRONG } else { PASSES }
     });
     assert_eq!(found.results, [Examination::WrongAnswer { recurred: 3 }]);
+}
+
+#[test]
+fn a_stack_that_makes_progress_is_not_accused() {
+    let slow = run(Vec::new(), |_, life| if life.faults > 0 { (1, "PUT /a 503 =replaying") } else { PASSES });
+    assert!(!slow.accuses() && matches!(slow.results[0], Examination::StillRecovering { .. }));
 }
 
 #[test]

@@ -143,7 +143,21 @@ fn a_hang_counts_only_if_it_is_one_when_alone() {
         ))
     };
     with(&format!("! mkdir {} || sleep 1000", dir.path("once").display())).exits(0);
-    with("sleep 1000").exits(1).prints("did not end within").prints("mkdir(lock)");
+    with("flock lock flock lock true").exits(1).prints("did not end within").prints("mkdir(lock)");
+}
+
+#[test]
+#[ignore = "waits for several timeouts"]
+fn a_check_that_sleeps_or_makes_progress_has_only_hung_if_it_breaks_a_promise() {
+    let with = |wait: &str, more: &str| {
+        folder().call(&format!(
+            "crash-test --accept-loss --crash kill {more} --load 'mkdir lock; rmdir lock' \
+             --check 'if [ -e lock ]; then {wait}; fi'"
+        ))
+    };
+    with("sleep 1000", "").exits(3).prints("it was sleeping").prints("--ends-within");
+    with("sleep 1000", "--ends-within 2s").exits(1).prints("did not end within 2 s");
+    with("for n in $(seq 24); do echo repaired $n pages; sleep 0.5; done", "").exits(0);
 }
 
 #[test]

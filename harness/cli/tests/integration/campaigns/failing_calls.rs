@@ -72,7 +72,7 @@ fn a_load_may_wait_for_the_end_of_the_errors_and_use_random_names() {
 #[ignore = "waits for several timeouts"]
 fn a_load_that_hangs_after_the_errors_is_a_violation() {
     crash_test(&format!(
-        "{ERRORS} --jobs 1 --budget 20s --setup 'mkdir a' --load 'rmdir a || sleep 1000' --check true"
+        "{ERRORS} --jobs 1 --budget 20s --setup 'mkdir a' --load 'rmdir a || flock /tmp flock /tmp true' --check true"
     ))
     .exits(1)
     .prints("after the errors had ended");

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::future::{pending, ready};
 use std::io::PipeWriter;
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::TimeLimit;
 use ordeal_nemesis::internal::disk::{Observers, Probe, Recorder};
 use ordeal_os::mutex::lock;
 
@@ -57,6 +59,7 @@ impl Load {
         step: Step,
         script: &str,
         is_over: impl Fn() -> bool,
+        timed: impl Future<Output = TimeLimit>,
     ) -> Result<Loaded> {
         let Load { printed, writer } = self;
         let stop = async {
@@ -65,7 +68,7 @@ impl Load {
                 lock(&printed).catch_up();
             }
         };
-        let mut ran = shell.run(step, script, Stdio::null(), Some(writer.into()), stop).await?;
+        let mut ran = shell.run(step, script, (Stdio::null(), Some(writer.into())), stop, timed).await?;
         let mut printed = lock(&printed);
         let whole = printed.catch_up() as usize;
         if ran.log.is_empty() {
@@ -82,11 +85,9 @@ impl Load {
 }
 
 impl Loaded {
-    fn expect_end(&mut self, timeout: Duration, when: &str) {
-        if self.ran.code.is_none() {
-            let detail =
-                format!("--load did not end within {} s {when}{}", timeout.as_secs(), self.ran.quoted());
-            self.result.get_or_insert(TrialResult::Hung { detail });
+    fn expect_end(&mut self, when: &str) {
+        if let Some(overdue) = &self.ran.overdue {
+            self.result.get_or_insert(overdue.result("--load", when, &self.ran.quoted()));
         }
     }
 }
@@ -100,7 +101,7 @@ pub(super) async fn record(mut shell: Shell<'_>, script: &str) -> Result<Recorde
     let disk = shell.mount(Observers { probe: Arc::clone(&probe), recorder: Some(Arc::clone(&recorder)) })?;
     let began = Instant::now();
     let Loaded { ran, printed, result } =
-        load.run(&shell, Step::Load, &noting_background(script), || recorder.has_failed()).await?;
+        load.run(&shell, Step::Load, &noting_background(script), || recorder.has_failed(), pending()).await?;
     let load_time = began.elapsed();
     let unmounted = disk.unmount();
     discard(&data(dir));
@@ -168,30 +169,34 @@ pub(super) async fn disrupt(
     shell: &Shell<'_>,
     script: &str,
     call: &FailingCall,
+    limit: TimeLimit,
 ) -> Result<Option<(Loaded, Disruption)>> {
     let load = Load::new()?;
     let probe = Probe::new(Some(call.fault.clone()), load.mark());
     let disk = shell.mount(Observers { probe: Arc::clone(&probe), recorder: None })?;
     let began = Instant::now();
     let is_over =
-        || call.is_over(&probe) || (probe.since_hit().is_none() && began.elapsed() >= call.load_timeout);
-    let mut loaded = load.run(shell, Step::Load, script, is_over).await?;
+        || probe.awaits_kill() || (probe.since_hit().is_none() && began.elapsed() >= call.load_timeout);
+    let timed = async {
+        while call.time_without_errors(&probe).is_none() {
+            tokio::time::sleep(POLL).await;
+        }
+        limit
+    };
+    let mut loaded = load.run(shell, Step::Load, script, is_over, timed).await?;
     if probe.power_loss().is_some() {
         disk.cut_power()?;
     }
     disk.unmount().map_err(Error::Aborted)?;
     let Some(hit) = probe.hit() else { return Ok(None) };
-    if !probe.awaits_kill() {
-        loaded.expect_end(call.load_timeout, "after the errors had ended");
-    }
+    loaded.expect_end(" after the errors had ended");
     let later = loaded.printed.get(hit.point.mark as usize..).unwrap_or_default();
     let reaction = Reaction::Load { printed: last_line(later), code: loaded.ran.code };
     Ok(Some((loaded, Disruption { hit, reaction })))
 }
 
-pub(super) async fn repeat(shell: &Shell<'_>, script: &str, timeout: Duration) -> Result<Loaded> {
-    let began = Instant::now();
-    let mut loaded = Load::new()?.run(shell, Step::LoadAgain, script, || began.elapsed() >= timeout).await?;
-    loaded.expect_end(timeout, "when it ran again");
+pub(super) async fn repeat(shell: &Shell<'_>, script: &str, limit: TimeLimit) -> Result<Loaded> {
+    let mut loaded = Load::new()?.run(shell, Step::LoadAgain, script, || false, ready(limit)).await?;
+    loaded.expect_end(" when it ran again");
     Ok(loaded)
 }

@@ -3,16 +3,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::{Signal, kill};
-use ordeal_core::internal::DATA_MOUNT;
+use ordeal_core::internal::{DATA_MOUNT, TimeLimit};
 use ordeal_nemesis::internal::disk::{MountedFolder, Observers};
 use ordeal_os::program::exit_code;
 use ordeal_os::tail::Tail;
+use ordeal_runner::internal::{Deadline, Watched};
 use ordeal_runner::sandbox::{self, Entered};
+use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
+use super::overdue::Overdue;
 use super::watch::Watch;
 use crate::crash_test::outside::{Accesses, Paths};
 use crate::error::{Context, Error, Result};
@@ -20,7 +23,9 @@ use crate::outcome::discard;
 use crate::{folder, signals};
 
 const LOG_BYTES: usize = 64 << 10;
-/// How much of that a message quotes.
+/// How much of it is read at a time.
+const PART_BYTES: usize = 8 << 10;
+/// How much of the log a message quotes.
 const QUOTED_LINES: usize = 5;
 const QUOTED_LINE_CHARS: usize = 300;
 /// In the `/tmp` of a command: the names of the processes that have outlived it.
@@ -90,33 +95,55 @@ impl<'a> Shell<'a> {
         Ok(disk)
     }
 
-    /// Runs a script until its end or `stop`. Without `stdout`, that is logged too.
+    /// Runs a script until its end, until `stop`, or until the limit is over that begins with the end of `timed`. Without
+    /// `stdout`, that is logged too.
     pub(super) async fn run(
         &self,
         step: Step,
         script: &str,
-        stdin: Stdio,
-        stdout: Option<Stdio>,
+        (stdin, stdout): (Stdio, Option<Stdio>),
         stop: impl Future<Output = ()>,
+        timed: impl Future<Output = TimeLimit>,
     ) -> Result<Ran> {
-        let (writer, reader) = pipe::pipe()?;
+        let (writer, mut reader) = pipe::pipe()?;
         let writer = writer.into_blocking_fd()?;
         let streams = [stdin, stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
         let started = sandbox::start_shell(script, self.dir, step as u64, self.mirrored, streams).await;
         let (mut child, init) = started.context("cannot start a shell")?;
-        let mut log = Tail::new(LOG_BYTES);
+        let deadline = OnceLock::new();
+        let time_up = async {
+            let limit = timed.await;
+            let command = Watched {
+                data: data(self.dir),
+                logs: Vec::new(),
+                init: Box::new(move || Some(init.as_raw())),
+            };
+            Overdue::wait(deadline.get_or_init(|| Deadline::watching(limit, vec![command])), init.as_raw())
+                .await
+        };
+        let mut overdue = None;
         let ended = async {
             tokio::select! {
                 biased;
-                status = child.wait() => status.map(exit_code).map(Some),
-                () = stop => {
-                    // It ends last, so no process writes after that. An error means that it has just ended.
-                    let _ = kill(init, Signal::SIGKILL);
-                    child.wait().await.map(|_| None)
+                status = child.wait() => return status.map(exit_code).map(Some),
+                () = stop => {}
+                how = time_up => overdue = Some(how),
+            }
+            // It ends last, so no process writes after that. An error means that it has just ended.
+            let _ = kill(init, Signal::SIGKILL);
+            child.wait().await.map(|_| None)
+        };
+        let mut log = Tail::new(LOG_BYTES);
+        let logged = async {
+            let mut part = vec![0; PART_BYTES];
+            while let Ok(read @ 1..) = reader.read(&mut part).await {
+                log.push(&part[..read]);
+                if let Some(deadline) = deadline.get() {
+                    deadline.take_output(0, &part[..read]);
                 }
             }
         };
-        let (code, ()) = tokio::join!(ended, log.read(Some(reader)));
+        let (code, ()) = tokio::join!(ended, logged);
         let tmp = self.dir.join("tmp");
         let background = folder::read(&tmp, BACKGROUND).ok().flatten().unwrap_or_default();
         discard(&tmp);
@@ -125,7 +152,12 @@ impl<'a> Shell<'a> {
             // If it is one, this process ends too, and accuses nobody.
             tokio::time::sleep(signals::EVICTION_TIME).await;
         }
-        Ok(Ran { code, log: log.text(), background: background.lines().map(str::to_owned).collect() })
+        Ok(Ran {
+            code,
+            overdue,
+            log: log.text(),
+            background: background.lines().map(str::to_owned).collect(),
+        })
     }
 }
 
@@ -161,6 +193,8 @@ pub(crate) fn misplaced_file(script: &str) -> String {
 pub(super) struct Ran {
     /// `None` if it was stopped.
     pub(super) code: Option<i32>,
+    /// Set if that was because its time was up.
+    pub(super) overdue: Option<Overdue>,
     pub(super) log: String,
     /// The processes that were killed at its end.
     pub(super) background: Vec<String>,

@@ -70,8 +70,8 @@ pub(crate) fn plan(run: &RunCommand, seed: u64, events: &Events) -> Result<Plan>
     }
     plan.rate = given.rate.unwrap_or(Some(plan.rate.map_or(RATE_MAX, |rate| rate.min(RATE_MAX))));
     Settings::edit(&mut plan, |settings| settings.disk = given.disk.or(named_disk(&resolved)));
-    let recovery_ms = recovery_ms(&resolved, given);
-    Settings::edit(&mut plan, |settings| settings.recovery_ms = settings.recovery_ms.or(recovery_ms));
+    let hang_ms = hang_ms(&resolved, given);
+    Settings::edit(&mut plan, |settings| settings.hang_ms = hang_ms);
     plan.max_outage_ms = None;
     plan.checks.retain(|check| check.when == CheckTime::Healed);
     request.faults = given.faults.clone();
@@ -92,7 +92,7 @@ pub(super) fn shortened(mut plan: Plan) -> Plan {
 }
 
 /// The time that a system without a promise has for its recovery, however fast it usually starts.
-fn recovery_ms(Resolved { plan, target, .. }: &Resolved, given: &RunRequest) -> Option<u64> {
+fn hang_ms(Resolved { plan, target, .. }: &Resolved, given: &RunRequest) -> Option<u64> {
     let is_named = given.ready_timeout.is_some() || plan.ready_timeout_ms != USUAL_READY_TIMEOUT_MS;
     let of_cluster = (plan.nodes > 1).then_some(CLUSTER_HANG_MS_MIN);
     is_named.then_some(plan.ready_timeout_ms).max(target.failover_ms()).max(of_cluster)

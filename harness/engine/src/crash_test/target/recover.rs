@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::internal::only_stores;
 use ordeal_core::{ActionPart, EventKind, Key};
-use ordeal_runner::internal::{Recovery, Stage, Start};
+use ordeal_runner::internal::{CaughtUp, Recovery, Refusal, Stage, Start};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
 use crate::crash_test::system::CatchUp;
@@ -40,8 +40,19 @@ pub(super) enum End {
     Violated,
     /// The system did not start or serve in time.
     Stuck(String),
+    /// It has run out of a time that it has not promised, while it was making progress.
+    Slow(String),
     /// A node has exited, or could not be started.
     Down(String),
+}
+
+impl End {
+    fn of(refusal: &Refusal) -> End {
+        match refusal {
+            Refusal::Slow(_) => End::Slow(refusal.to_string()),
+            Refusal::Read(_) | Refusal::Write(_) => End::Stuck(refusal.to_string()),
+        }
+    }
 }
 
 #[derive(Default)]
@@ -65,6 +76,7 @@ pub(super) async fn recover(
         Start::Ready(_) if steps.stage == Stage::SettingUp => return Ok(End::Complete),
         Start::Ready(setup_ns) => times.disturbed_ns = (steps.stage == Stage::Starting).then_some(setup_ns),
         Start::Late(why) => return Ok(End::Stuck(why)),
+        Start::Slow(why) => return Ok(End::Slow(why)),
         Start::Failed(why) => return Ok(End::Down(why)),
     }
     tokio::select! {
@@ -91,7 +103,7 @@ async fn serve(
     tokio::time::sleep(settle).await;
     let mut is_complete = match recovery.read().await? {
         Ok(is_complete) => is_complete,
-        Err(refusal) => return Ok(End::Stuck(refusal.to_string())),
+        Err(refusal) => return Ok(End::of(&refusal)),
     };
     times.until_served = began.elapsed().saturating_sub(settle);
     // Before the load, nothing was written that could arrive late.
@@ -105,25 +117,29 @@ async fn serve(
         let whole = if is_alone { steps.catch_up_alone } else { steps.catch_up };
         let short = steps.short_wait.filter(|short| *short < whole);
         let since = Instant::now();
-        is_complete = recovery.catch_up(short.unwrap_or(whole)).await?;
+        let caught_up = recovery.catch_up(short.unwrap_or(whole)).await?;
+        is_complete = caught_up == CaughtUp::Wholly;
         times.catch_up = match (is_complete, short) {
             (true, _) => CatchUp::Took(since.elapsed()),
             (false, None) => CatchUp::TimedOut,
             (false, Some(_)) => CatchUp::CutShort,
         };
+        if caught_up == CaughtUp::NotYet {
+            return Ok(End::Slow("its reads lack some writes, but were still growing".to_owned()));
+        }
     }
     let is_unsettled = steps.is_hasty && is_complete && Instant::now() < settled;
     if !is_unsettled {
         tokio::time::sleep_until(settled.into()).await;
     }
     if let Err(refusal) = recovery.final_reads().await? {
-        return Ok(End::Stuck(refusal.to_string()));
+        return Ok(End::of(&refusal));
     }
     let read_ns = cluster.journal().now();
     recovery.check().await;
     let attempts = match recovery.write().await? {
         Ok(attempts) => attempts,
-        Err(refusal) => return Ok(End::Stuck(refusal.to_string())),
+        Err(refusal) => return Ok(End::of(&refusal)),
     };
     // Count an unread final write as part of the recovery: an append after a torn record can break the next start.
     let is_unread = |attempt| {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
 use ordeal_core::EventKind;
+use ordeal_core::internal::TimeLimit;
 use ordeal_nemesis::internal::disk::Files;
 use ordeal_planner::Resolved;
 use ordeal_runner::internal::Recovery;
@@ -24,12 +25,13 @@ use crate::recording::Recording;
 /// The recorded run, a recorded recovery and any other start each have their own process ids.
 const EARLIER_STARTS: u64 = 100;
 
-/// `catch_up`: the longest wait for replicas that make progress.
+/// `limit`: that of each step of the recovery. `catch_up`: that of the wait for replicas.
 pub(super) fn execute(
     trial: &Trial<'_>,
     run: &Recording<'_>,
     resolved: &Resolved,
     Surroundings { past, folders }: Surroundings,
+    limit: TimeLimit,
     catch_up: Duration,
 ) -> Result<Outcome> {
     // Only a recorded run with a violation has a verdict. The state is about to be mounted over it.
@@ -62,7 +64,7 @@ pub(super) fn execute(
     };
     let mut times = Times::default();
     let end = runtime.block_on(async {
-        let recovery = Recovery::create(config.clone(), events, stage).await?;
+        let recovery = Recovery::create(config.clone(), events, stage, limit).await?;
         disks.as_ref().inspect(|disks| disks.use_clock_of(recovery.cluster()));
         let end = recover(&recovery, &steps, &mut times).await;
         recovery.cluster().stop(Ok(())).await.and(end)

@@ -85,6 +85,11 @@ fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> 
                 "{why}{hint}\nIf it only needs more time, say so, as with `-- --promise recovery=2m`."
             ),
         },
+        (None, End::Slow(why)) => TrialResult::Undecided {
+            why: format!(
+                "{why}\nGive it more time with `-- --ready-timeout`, or promise one with `-- --promise recovery=2m`."
+            ),
+        },
         (None, End::Down(why)) if has_excused_exit(judgement) => TrialResult::Undecided { why: why.clone() },
         // A command of the start has failed. Like a hang, that counts if it happens again alone.
         (None, End::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
