@@ -22,6 +22,8 @@ use crate::error::Result;
 
 /// How long the others get to take over, as in a run.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(45);
+/// How long a cluster is left alone before they get a second try.
+const FORMING_TIME: Duration = Duration::from_secs(15);
 /// The pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// With fewer nodes and no primary, the others are no majority.
@@ -83,6 +85,8 @@ impl Rehearsal<'_> {
             slowest_start: Duration::ZERO,
             is_broken: false,
         };
+        // A run begins its faults no sooner.
+        tokio::time::sleep(Duration::from_millis(self.cluster.config().plan.warmup_ms)).await;
         let has_taken_over = course.take_primary_away().await?;
         course.restart_one().await?;
         course.restart_all().await?;
@@ -201,6 +205,10 @@ impl Course<'_> {
 
     /// Tells a system that had not formed at first from one that never fails over.
     async fn fail_over_again(&mut self) -> Result<()> {
+        if self.is_broken {
+            return Ok(());
+        }
+        tokio::time::sleep(FORMING_TIME).await;
         match self.take_primary_away().await? {
             Some(true) => self.advise(Advice::NotFormed),
             Some(false) | None => self.advise(Advice::NoFailover),

@@ -327,7 +327,7 @@ impl LocalCluster {
         for &index in nodes {
             let start = Arc::clone(self).start_node(index);
             if self.has_preparations(index) {
-                preparing.spawn(start);
+                preparing.spawn(async move { (index, start.await) });
             } else {
                 start.await?;
             }
@@ -337,13 +337,22 @@ impl LocalCluster {
         }
         let all = preparing.len();
         let wait = self.progress.waits.begin("the nodes' `before` commands", REPORT_TIMEOUT);
-        let mut started = Ok(());
+        let mut failed = BTreeMap::new();
         // A start that is cancelled could leave a process that nothing waits for.
         while let Some(ended) = preparing.join_next().await {
-            started = started.and(ended.unwrap_or_else(|error| Err(error.to_string())));
+            if let (index, Err(why)) = ended.map_err(|error| error.to_string())? {
+                failed.insert(index, why);
+            }
             wait.explain(format!("{} of {all} nodes are done", all - preparing.len()));
         }
-        started
+        for (index, why) in failed {
+            if nodes.first() == Some(&index) {
+                return Err(why);
+            }
+            // It may need what an earlier node has prepared.
+            Arc::clone(self).start_node(index).await?;
+        }
+        Ok(())
     }
 
     async fn start_node(self: Arc<Self>, index: usize) -> Result<(), String> {

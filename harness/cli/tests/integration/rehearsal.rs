@@ -80,6 +80,9 @@ fn nodes_are_prepared_side_by_side() {
         "touch {data_dir}/here; until test -e ../n1/data/here -a -e ../n2/data/here; do sleep 0.1; done";
     add_key(&dir, &format!("before = [['timeout', '60', 'sh', '-c', '{meet}']]"));
     dir.call("up --target ./mine --nodes 2 --prepare none -- true").exits(0);
+    let in_turn = "if test {id} = n1; then sleep 1; touch data/here; fi; test -e ../n1/data/here";
+    dir.replace("mine/target.toml", meet, in_turn);
+    dir.call("up --target ./mine --nodes 2 --prepare none -- true").exits(0);
 }
 
 #[test]

@@ -31,6 +31,8 @@ pub(super) struct Probe<'a> {
     writes: u64,
     /// Whether the healthy system has accepted the writes.
     can_write: bool,
+    /// Whether they go to a key of the load, because the system has no others.
+    reuses_keys: bool,
     /// A read that a healthy node has answered.
     read: Option<Op>,
     /// The nodes that refused it while the system was healthy.
@@ -54,13 +56,15 @@ impl<'a> Probe<'a> {
             clients: BTreeMap::new(),
             writes: 0,
             can_write: workload.final_write(plan, 0).is_some(),
+            reuses_keys: false,
             read: None,
             refusing: Vec::new(),
             slowest_answer: Duration::ZERO,
         };
         let began = Instant::now();
         while probe.write_without(None).await?.is_err() {
-            probe.can_write = began.elapsed() < HEALTHY_TIMEOUT;
+            probe.can_write = !probe.reuses_keys || began.elapsed() < HEALTHY_TIMEOUT;
+            probe.reuses_keys = !probe.reuses_keys;
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         let Next::Op(read) = workload.final_generator(plan).next(Ask { process: 0, thread: 0, node: 0 })
@@ -166,7 +170,10 @@ impl<'a> Probe<'a> {
 
     /// Returns the key of the write.
     async fn write(&mut self, node: usize) -> Result<Answer<Option<Key>>> {
-        let Some(write) = self.workload.final_write(self.plan, self.writes) else { return Ok(Ok(None)) };
+        // The attempts at a final write take fresh keys in one pass over the nodes, and one of the load in the next.
+        let pass = 2 * self.writes + u64::from(self.reuses_keys);
+        let attempt = pass * self.plan.all_nodes().max(1) as u64;
+        let Some(write) = self.workload.final_write(self.plan, attempt) else { return Ok(Ok(None)) };
         self.writes += 1;
         Ok(self.invoke(node, &write).await?.map(|_| write.key))
     }

@@ -68,10 +68,12 @@ impl Course<'_> {
 
     async fn recover(&mut self, step: &str, nodes: &[usize], began: Instant) -> Result<Recovery> {
         let cluster = self.rehearsal.cluster;
-        let limit = TimeLimit::chosen(cluster.config().plan.ready_timeout());
         let members = self.members().len();
-        let operator =
-            Advice::NeedsOperator { survives_minority: nodes.len() == members && members >= REPLICAS_MIN };
+        let is_last_step = nodes.len() == members;
+        let timeout = cluster.config().plan.ready_timeout();
+        // Over half of it gets a warning in any case. Only further steps need the nodes after that.
+        let limit = TimeLimit::chosen(if is_last_step { timeout / 2 } else { timeout });
+        let operator = Advice::NeedsOperator { survives_minority: is_last_step && members >= REPLICAS_MIN };
         // It only holds if starting a node again has helped.
         let mut after_exits = Vec::new();
         loop {

@@ -118,6 +118,5 @@ pub fn exit_status(cluster: &LiveCluster, node: usize) -> Option<String> {
 /// The lines of a node's logs that best explain a failure.
 pub fn telling_lines(cluster: &LiveCluster, node: usize) -> Vec<String> {
     let logs = cluster.node_status(node).map(|status| status.logs).unwrap_or_default();
-    let of_clients = cluster.config.dir.node(&cluster.spec().nodes[node].id).join("clients.log");
-    log_tail::telling_lines(logs.into_iter().chain([of_clients]))
+    log_tail::telling_lines(logs.into_iter())
 }
