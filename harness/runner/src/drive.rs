@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use ordeal_core::internal::{
-    Aimed, Expectation, Nemesis, Outage, Reach, Step, TrialPart, TypedPlan, outage_ms_min,
+    Aimed, Expectation, LONG_FAULT_MS, Nemesis, Outage, Reach, Step, TrialPart, TypedPlan, outage_ms_min,
 };
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
@@ -225,13 +225,15 @@ impl Driver {
         if step.marks.until == Some(Condition::NewPrimary) && !self.injections.have_begun() {
             self.count_primaries().await;
         }
+        let is_long_outage = step.marks.after == Some(Condition::Ready) && step.for_ms >= LONG_FAULT_MS;
         let step = step.without_conditions();
         let mark = step.marks.scenario.clone().unwrap_or_default();
         // It may wait for an operation, or need one for its proof.
         let _load = (!mark.armed).then(|| self.clients.bursts.demand());
         let finished =
             |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
-        let due = start + Duration::from_millis(step.at_ms);
+        let lull = if is_long_outage && held.is_none() { self.clients.lull(&mut stop).await } else { None };
+        let due = if lull.is_some() { Instant::now() } else { start + Duration::from_millis(step.at_ms) };
         let planned = Duration::from_millis(step.for_ms);
         let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
         let turn = match &step.trigger {
@@ -257,6 +259,7 @@ impl Driver {
             Some(held) => held.inject(&self.injections, &fault, &step, permit, stop.clone()).await,
             None => self.injections.inject(&fault, &step, permit, None).await,
         };
+        drop(lull);
         let Some(mut attempt) = attempt? else {
             return Ok(vec![finished(false, false)]);
         };

@@ -3,13 +3,14 @@
 //! A *place* is a position among the nodes that serve clients. Generators know only places.
 
 mod bursts;
+mod lull;
 mod source;
 mod unanswered;
 mod worker;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -52,6 +53,7 @@ pub(crate) struct Clients {
     pub(crate) op_timeout: Duration,
     pub(crate) progress: Arc<Progress>,
     pub(crate) bursts: Bursts,
+    is_in_lull: AtomicBool,
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
     next_process: AtomicU64,
     shared: Arc<SharedState>,
@@ -94,6 +96,7 @@ impl Clients {
             op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
             progress: Arc::clone(&config.progress),
             bursts: Bursts::default(),
+            is_in_lull: AtomicBool::new(false),
             next_process: AtomicU64::new(0),
             shared,
             parked: Mutex::default(),

@@ -40,6 +40,9 @@ def in_store(f, key, value):
     return ok()
 
 
+held_queues = set()
+
+
 def has_given_up():
     if longest_failure is None:
         return False
@@ -55,6 +58,10 @@ def has_given_up():
 def in_front(op):
     global failing_since, longest_failure, failed_at
     if op["f"] == "take" and has_given_up():
+        return ok()
+    if flaw == "one-slot" and op["f"] == "put" and op["key"] != 0:
+        held_queues.add(op["key"])
+    if op["f"] == "take" and flaw == "one-slot" and longest_failure is not None and op["key"] not in held_queues:
         return ok()
     if op["f"] == "add" and flaw == "locked" and op["key"] in failed_keys:
         return {"type": "info", "error": "the key is locked"}
@@ -142,6 +149,11 @@ fn a_default_run_outlasts_the_patience_of_a_worker() {
 }
 
 #[test]
+fn a_consumer_that_holds_the_job_of_the_final_write_has_not_stopped() {
+    run(&format!("jobs --promise acks=advisory {CUT_OFF} -o flaw=one-slot")).exits(0);
+}
+
+#[test]
 #[ignore = "waits for a long outage"]
 fn a_long_outage_waits_until_a_consumer_is_back() {
     let dir = system();
@@ -149,10 +161,11 @@ fn a_long_outage_waits_until_a_consumer_is_back() {
     let history = dir.read("run/history.jsonl");
     let events = history.lines().rev().map(|line| line.parse::<Value>().unwrap());
     let before_outage = events.skip_while(|event| event["f"] != "inject");
-    let mut since_healing = before_outage.take_while(|event| event["f"] != "heal");
-    assert!(
-        since_healing.any(|event| event["f"] == "take" && event["type"] == "ok" && !event["value"].is_null())
-    );
+    let since_healing = Vec::from_iter(before_outage.take_while(|event| event["f"] != "heal"));
+    let takes = since_healing.iter().filter(|event| event["f"] == "take" && event["type"] == "ok");
+    let are_empty = Vec::from_iter(takes.map(|take| take["value"].is_null()));
+    // The latest come first: the queue has delivered again, and has then run empty.
+    assert!(are_empty.contains(&false) && are_empty[..3] == [true; 3], "{are_empty:?}");
 }
 
 #[test]

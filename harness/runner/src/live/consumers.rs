@@ -4,10 +4,11 @@
 //! and then the only one of its role that runs. The workload's other checkers have their evidence by now, so the history
 //! gets only the result.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ordeal_core::internal::{Consumer, ConsumerTrial};
-use ordeal_core::{Client, Op, Outcome, RunEvent, names};
+use ordeal_core::{Client, Key, Op, Outcome, RunEvent, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
@@ -23,6 +24,8 @@ const BESIDE_OTHERS: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(250);
 /// The number of the first job, as an attempt at the final write. The final write itself has fewer.
 const FIRST_JOB: u64 = 1_000_000;
+/// The most attempts at the final write whose jobs are looked for.
+const FINAL_WRITES_MAX: u64 = 4;
 
 /// A consumer that has not taken a job yet.
 struct Silent {
@@ -38,13 +41,22 @@ struct Silent {
 struct Inquiry<'a> {
     cluster: &'a LiveCluster,
     silent: Vec<Silent>,
+    /// Those that have got a job since the final reads. A consumer may hold any of these jobs, and wait for a client.
+    queues: BTreeSet<Option<Key>>,
     next_job: u64,
 }
 
 /// Asks the silent consumers, and records the results. It may stop nodes, so nothing but the end of the run can follow.
-pub(super) async fn ask_the_silent(cluster: &LiveCluster) -> Result<(), RunError> {
+/// `final_writes`: the attempts at the final write.
+pub(super) async fn ask_the_silent(cluster: &LiveCluster, final_writes: u64) -> Result<(), RunError> {
     let Some(driver) = &cluster.driver else { return Ok(()) };
-    let mut inquiry = Inquiry { cluster, silent: silent_consumers(cluster, driver), next_job: FIRST_JOB };
+    let silent = silent_consumers(cluster, driver);
+    let attempts = final_writes.saturating_sub(FINAL_WRITES_MAX)..final_writes;
+    let written =
+        attempts.filter_map(|attempt| cluster.config.workload.final_write(&cluster.clients.plan, attempt));
+    let queues =
+        written.map(|put| put.key).chain(silent.iter().map(|silent| silent.take.key.clone())).collect();
+    let mut inquiry = Inquiry { cluster, silent, queues, next_job: FIRST_JOB };
     while inquiry.until_one_takes(BESIDE_OTHERS).await? {}
     while let Some(others) = inquiry.others() {
         driver.cluster.0.stop_nodes(&others).await;
@@ -162,11 +174,18 @@ impl Inquiry<'_> {
             silent.offered_at.get_or_insert_with(Instant::now);
             silent.trial.offered += 1;
         }
-        let taken = answer(&mut *client, &silent.take, clients.op_timeout).await;
-        silent.trial.for_ms = silent.offered_at.map_or(0, |since| since.elapsed().as_millis() as u64);
-        if let Some(Outcome::Ok(_) | Outcome::Fail(_)) = taken {
-            silent.client = Some(client);
+        let others = self.queues.iter().filter(|queue| **queue != silent.take.key);
+        let takes = others.map(|queue| Op { key: queue.clone(), ..silent.take.clone() });
+        for take in std::iter::once(silent.take.clone()).chain(takes) {
+            let taken = answer(&mut *client, &take, clients.op_timeout).await;
+            silent.trial.for_ms = silent.offered_at.map_or(0, |since| since.elapsed().as_millis() as u64);
+            match taken {
+                Some(Outcome::Ok(job)) if !job.is_null() => return Ok(true),
+                Some(Outcome::Ok(_) | Outcome::Fail(_)) => {}
+                Some(Outcome::Info(_)) | None => return Ok(false),
+            }
         }
-        Ok(matches!(taken, Some(Outcome::Ok(job)) if !job.is_null()))
+        silent.client = Some(client);
+        Ok(false)
     }
 }

@@ -50,9 +50,9 @@ impl LiveCluster {
                 } else {
                     self.deadline()
                 };
-                if write(self, &deadline).await?.is_ok() {
+                if let Ok(attempts) = write(self, &deadline).await? {
                     stuck_keys::write_again(self).await?;
-                    return consumers::ask_the_silent(self).await;
+                    return consumers::ask_the_silent(self, attempts).await;
                 }
                 if !*interrupt.borrow() {
                     return Ok(());

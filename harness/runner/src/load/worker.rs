@@ -130,7 +130,9 @@ impl<'a> Worker<'a> {
             }
             // Taken only when it is due, because the generator relies on every operation being run.
             let Some(op) = self.next(&stop).await else { break };
-            self.invoke(&op).await?;
+            if !self.clients.is_held_back(&op) {
+                self.invoke(&op).await?;
+            }
         }
         Ok(())
     }
