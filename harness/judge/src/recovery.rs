@@ -19,6 +19,7 @@ use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, Timeline,
     Topology, Verdict, Workload, names,
 };
+use ordeal_os::text::without_colours;
 use ordeal_runner::{LogTimes, RunDir};
 use serde_json::Value;
 
@@ -209,7 +210,10 @@ impl<'a> Healed<'a> {
         };
         let mut clauses = Vec::new();
         if let Some(line) = self.last_line(node, symptom) {
-            clauses.push(format!("{node} last printed `{}`", cut(&line, SHOWN).replace('`', "'")));
+            clauses.push(format!(
+                "{node} last printed `{}`",
+                cut(&without_colours(&line), SHOWN).replace('`', "'")
+            ));
         }
         if let Some(change) = last_change_of_files(self.events, node) {
             clauses.push(change.in_words(node));

@@ -36,6 +36,19 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
     text.ok_or_else(|| "it is neither UTF-8 nor UTF-16".to_owned())
 }
 
+/// A line of a log without the sequences that colour it on a terminal.
+pub fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';').strip_prefix('m') {
+            Some(rest) => plain += rest,
+            None => plain += &format!("\u{1b}[{part}"),
+        }
+    }
+    plain
+}
+
 /// Names the first character of a line that looks like a space or like nothing, as a hint for an error about that line:
 /// "column 5 has a no-break space (U+00A0); replace it with a space".
 pub fn invisible(line: &str) -> Option<String> {

@@ -118,7 +118,8 @@ impl<'j> Examples<'j> {
         if requests.is_empty() {
             explanation.extend(sentence::after_sentence(anomaly).into_iter().map(str::to_owned));
         }
-        explanation.extend(anomaly.alternatives().into_iter().map(str::to_owned));
+        let names = format::names(self.judged.history);
+        explanation.extend(anomaly.alternatives().into_iter().map(|text| names.in_message(text)));
         let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
         Example {
             anomaly: anomaly.name.clone(),

@@ -46,12 +46,13 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
 
 /// The last errors of these logs, each kind once; if they have none, their last lines.
 pub(crate) fn telling_lines(logs: impl Iterator<Item = PathBuf>) -> Vec<String> {
-    let texts = Vec::from_iter(logs.filter_map(|log| ordeal_os::tail::of_file(&log, LAST_BYTES).ok()));
+    let ends = logs.filter_map(|log| ordeal_os::tail::of_file(&log, LAST_BYTES).ok());
+    let texts = Vec::from_iter(ends.map(|text| ordeal_os::text::without_colours(&text)));
     let last = |is_wanted: fn(&str) -> bool| {
         let mut shapes = HashSet::new();
         let mut lines = Vec::new();
         for text in &texts {
-            // The frames of a stack trace are indented.
+            // The frames of a stack trace explain little.
             let wanted = text.lines().rev().filter(|line| !line.starts_with("\tat ") && is_wanted(line));
             let newest = Vec::from_iter(wanted.filter(|line| shapes.insert(shape(line))).take(TELLING_LINES));
             lines.extend(newest.into_iter().rev().map(|line| line.trim().to_owned()));

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use ordeal_os::beneath;
 use ordeal_os::snapshot::{FileVersion, Snapshot};
+use ordeal_os::text::without_colours;
 
 use super::lines::{LogLines, is_complaint, without_times};
 
@@ -116,7 +117,7 @@ impl Files {
             }
         }
         Ok(match as_text(&bytes) {
-            Some(text) => self.has_new_line(text),
+            Some(text) => self.has_new_line(&without_colours(text)),
             None => true,
         })
     }

@@ -7,6 +7,8 @@
 use std::cmp::Ordering;
 use std::collections::HashMap;
 
+use ordeal_os::text::without_colours;
+
 /// The words of errors.
 const ERRORS: [&str; 14] = [
     "cannot",
@@ -88,7 +90,8 @@ impl LogLines {
         for &byte in bytes {
             // Progress bars end their lines with a carriage return.
             if matches!(byte, b'\n' | b'\r') {
-                let line = String::from_utf8_lossy(&std::mem::take(&mut self.partial)).trim().to_owned();
+                let line =
+                    without_colours(String::from_utf8_lossy(&std::mem::take(&mut self.partial)).trim());
                 if self.shows_advance(&line) {
                     advancing = Some(line);
                 }
@@ -265,6 +268,7 @@ mod tests {
             r#"10.78.0.254:500@ - "GET /health" 503"#,
             "request 3fa9c@ has no leader",
             "retry @/100",
+            "\u{1b}[1;31mERROR\u{1b}[0m in round @",
             "starting a new election at term @",
             "java.net.ConnectException: peer @",
         ] {
