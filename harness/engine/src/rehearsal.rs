@@ -17,15 +17,14 @@ use ordeal_planner::{FaultParser, Resolved};
 use ordeal_runner::{CallError, LiveCluster};
 
 pub use self::advice::Advice;
-use self::probe::Probe;
+use self::advice::seconds;
+use self::probe::{Probe, RETRY_PAUSE};
 use crate::error::Result;
 
 /// How long the others get to take over, as in a run.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long a cluster is left alone before they get a second try.
 const FORMING_TIME: Duration = Duration::from_secs(15);
-/// The pause between two attempts.
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// With fewer nodes and no primary, the others are no majority.
 const REPLICAS_MIN: usize = 3;
 
@@ -88,7 +87,9 @@ impl Rehearsal<'_> {
         // A run begins its faults no sooner.
         tokio::time::sleep(Duration::from_millis(self.cluster.config().plan.warmup_ms)).await;
         let has_taken_over = course.take_primary_away().await?;
-        course.restart_one().await?;
+        if course.members().len() > 1 {
+            course.restart_one().await?;
+        }
         course.restart_all().await?;
         if has_taken_over == Some(false) {
             course.fail_over_again().await?;
@@ -222,9 +223,7 @@ impl Course<'_> {
         let serving = cluster.topology().serving(cluster.spec().founders);
         let primaries = self.primaries().await.unwrap_or_default();
         let follower = serving.iter().rfind(|node| !primaries.contains(node));
-        let Some(&node) = follower.or(serving.first()).filter(|_| self.members().len() > 1) else {
-            return Ok(());
-        };
+        let Some(&node) = follower.or(serving.first()) else { return Ok(()) };
         let step = format!("restart {} at once", self.name(node));
         if self.kill(&step, &[node]).await? {
             self.restart(&step, &[node]).await?;
@@ -274,8 +273,4 @@ impl Course<'_> {
         }
         self.advice
     }
-}
-
-fn seconds(time: Duration) -> String {
-    format!("{:.1} s", time.as_secs_f64())
 }

@@ -141,10 +141,10 @@ impl Intake for Observed<'_> {
                     }
                     finding.anomalies.push(anomaly);
                 }
-                Err(why) => {
-                    _ = remedy
-                        .get_or_insert_with(|| [healed.circumstances(symptom), vec![why]].concat().join("; "))
+                Err(why) if remedy.is_none() => {
+                    remedy = Some([healed.circumstances(symptom), vec![why]].concat().join("; "));
                 }
+                Err(_) => {}
             }
         }
         sort_by_key(&mut finding.anomalies, Anomaly::is_time_bound);

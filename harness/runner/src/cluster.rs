@@ -16,6 +16,7 @@ mod seeds;
 mod shared_state;
 mod signs;
 pub(crate) mod sleeping;
+mod starting;
 mod supervisor;
 
 use std::collections::BTreeMap;
@@ -36,7 +37,6 @@ use ordeal_core::{
 use ordeal_os::{assertions, beneath, pids, signals};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 pub(crate) use self::handle::Handle;
 use self::host_names::{HostNames, Resolving};
@@ -318,59 +318,6 @@ impl LocalCluster {
     /// The nodes that the system has confirmed as members.
     pub(crate) fn members(&self) -> Vec<usize> {
         (0..self.shared.members()).collect()
-    }
-
-    /// Starts those of these nodes that are down. If a fault left one down (e.g. with damaged files), its exit remains
-    /// expected.
-    pub(crate) async fn start_nodes(self: &Arc<Self>, nodes: &[usize]) -> Result<(), String> {
-        let mut preparing = JoinSet::new();
-        for &index in nodes {
-            let start = Arc::clone(self).start_node(index);
-            if self.has_preparations(index) {
-                preparing.spawn(async move { (index, start.await) });
-            } else {
-                start.await?;
-            }
-        }
-        if preparing.is_empty() {
-            return Ok(());
-        }
-        let all = preparing.len();
-        let wait = self.progress.waits.begin("the nodes' `before` commands", REPORT_TIMEOUT);
-        let mut failed = BTreeMap::new();
-        // A start that is cancelled could leave a process that nothing waits for.
-        while let Some(ended) = preparing.join_next().await {
-            if let (index, Err(why)) = ended.map_err(|error| error.to_string())? {
-                failed.insert(index, why);
-            }
-            wait.explain(format!("{} of {all} nodes are done", all - preparing.len()));
-        }
-        for (index, why) in failed {
-            if nodes.first() == Some(&index) {
-                return Err(why);
-            }
-            // It may need what an earlier node has prepared.
-            Arc::clone(self).start_node(index).await?;
-        }
-        Ok(())
-    }
-
-    async fn start_node(self: Arc<Self>, index: usize) -> Result<(), String> {
-        let exits_expected = self.init_pid(index).is_none() && self.state(index).death_expected;
-        self.spawn(index).await?;
-        if exits_expected {
-            self.tolerate_exit(index);
-        }
-        Ok(())
-    }
-
-    /// Whether a node runs commands before its start that can run beside those of others. Containers may fill the same
-    /// volume.
-    fn has_preparations(&self, index: usize) -> bool {
-        let node = &self.spec.nodes[index];
-        let target = self.versions.target(index);
-        target.home(node, &self.spec).is_ok_and(|home| !home.before.is_empty())
-            && matches!(target.container(node, &self.spec), Ok(None))
     }
 
     /// Starts the next node that has not joined, and returns its index.

@@ -4,6 +4,7 @@
 //! create → start → begin faults → (inject, heal, invoke, start and stop the load, exec)* → finish → stop
 
 pub(crate) mod armed;
+mod catch_up;
 mod consumers;
 mod copies;
 mod damage;
@@ -19,6 +20,7 @@ pub(crate) mod stack;
 pub(crate) mod status;
 mod stuck_keys;
 pub(crate) mod suite_host;
+pub(crate) mod waiting;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;

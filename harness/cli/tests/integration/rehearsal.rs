@@ -62,6 +62,66 @@ fn a_system_that_does_not_come_back_or_keeps_no_data_is_named() {
         .prints("survives = \"pause\"");
 }
 
+/// n1 is the primary while it runs. n2 takes over if the file `votes` exists, which the first restart of n1 creates.
+const CLUSTER: &str = r#"
+name = "cluster"
+workload = "set"
+nodes = 3
+warmup = "0s"
+before = [["sh", "-c", "if test -e data/started; then touch {dir}/votes; fi; touch data/started"]]
+program = "python3"
+args = ["-m", "http.server", "7000"]
+port = 7000
+client = ["./client.py", "{id}"]
+primary = ["bash", "-c", "if (exec 3<>/dev/tcp/{first}/7000); then test {id} = n1; else test {id} = n2 -a -e votes; fi"]
+"#;
+
+/// Keeps the sets in its folder. Only n3 refuses.
+const CLIENT: &str = r#"#!/usr/bin/env python3
+import json, sys
+for line in sys.stdin:
+    op = json.loads(line)
+    with open(f"set-{op['key']}", "a+") as file:
+        if sys.argv[1] == "n3":
+            answer = {"type": "fail", "error": "not the primary"}
+        elif op["f"] == "add":
+            print(op["value"], file=file)
+            answer = {"type": "ok"}
+        else:
+            file.seek(0)
+            answer = {"type": "ok", "value": [int(element) for element in file]}
+    print(json.dumps(answer), flush=True)
+"#;
+
+fn cluster() -> Folder {
+    need_sandbox();
+    Folder::with(&[("target.toml", CLUSTER), ("client.py", CLIENT)])
+}
+
+#[test]
+fn a_failover_is_measured_and_a_node_that_never_answers_is_named() {
+    let dir = cluster();
+    dir.write("votes", "");
+    let printed =
+        dir.call("target check .").exits(0).prints("ok   kill n1, the primary: the others accept writes");
+    printed.prints("\n  failover = \"").prints("reads fail at n3").prints("\n  answers = \"primary\"");
+}
+
+#[test]
+#[ignore = "waits for a failover that does not happen"]
+fn a_cluster_in_which_nobody_can_take_over_yet_is_named() {
+    let printed = cluster().call("target check .").exits(0).prints("no other node became primary");
+    printed.prints("Warning: Nobody can take over yet");
+}
+
+#[test]
+fn the_probe_is_not_blamed_while_the_nodes_are_down() {
+    let faults = "kill(all) at 0s for 4s; partition(primary) at 500ms for 2s";
+    let printed =
+        cluster().call(&format!("run --target . --faults '{faults}' --for 5s --promise answers=primary"));
+    printed.exits(3).says("no primary was found while n1, n2, n3 did not run");
+}
+
 #[test]
 fn the_load_waits_until_the_cluster_has_formed() {
     let dir = service("(until test -e set-up; do sleep 0.1; done; sleep 1; touch joined) & true");

@@ -5,8 +5,6 @@ use std::time::Duration;
 use ordeal_report::internal::wrapped;
 use ordeal_report::{Style, plain};
 
-use super::seconds;
-
 const INDENT: &str = "  ";
 const COMMENT: &str = "  # ";
 /// The width of comments if the output is no terminal.
@@ -153,4 +151,8 @@ impl Advice {
             | Advice::LittleToSearch { .. } => Vec::new(),
         }
     }
+}
+
+pub(super) fn seconds(time: Duration) -> String {
+    format!("{:.1} s", time.as_secs_f64())
 }

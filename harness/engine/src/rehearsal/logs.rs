@@ -41,7 +41,7 @@ pub fn keep(dir: &RunDir, nodes: usize) -> Result<PathBuf> {
 
 /// Leaves out what is no regular file, such as the node's data.
 fn copy(root: &Path, log: &Path, folder: &Path) -> Result<()> {
-    let (Ok(mut from), Some(name)) = (beneath::open(root, log), log.file_name()) else { return Ok(()) };
-    let path = folder.join(name);
+    let Ok(mut from) = beneath::open(root, log) else { return Ok(()) };
+    let path = folder.join(log.file_name().unwrap_or_default());
     fs::File::create(&path).and_then(|mut to| std::io::copy(&mut from, &mut to)).map(drop).at(&path)
 }

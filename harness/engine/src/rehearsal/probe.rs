@@ -8,9 +8,10 @@ use ordeal_core::{Ask, Client, Key, Next, Op, Outcome, Plan, Workload};
 use ordeal_runner::{LiveCluster, answer};
 use serde_json::Value;
 
-use super::RETRY_PAUSE;
 use crate::error::Result;
 
+/// The pause between two attempts.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// One write may succeed by the luck of its key, as in a shard that has lost no node.
 const WRITES_IN_A_ROW: usize = 5;
 /// How long a healthy system gets to answer, and to show a write.

@@ -7,7 +7,9 @@ use ordeal_core::internal::TimeLimit;
 use ordeal_runner::internal::{Awaited, Readiness, deadline, exit_status, revive, until_ready};
 use ordeal_runner::{CallError, RunError};
 
-use super::{Advice, Course, REPLICAS_MIN, RETRY_PAUSE, Report, StepResult, seconds};
+use super::advice::{Advice, seconds};
+use super::probe::RETRY_PAUSE;
+use super::{Course, REPLICAS_MIN, Report, StepResult};
 use crate::error::Result;
 
 /// How long nodes that are ready may refuse requests, unless they make progress.

@@ -12,7 +12,8 @@ use ordeal_core::{Client, Key, Op, Outcome, RunEvent, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
-use super::slowness::{note_signs, progress_when_idle};
+use super::slowness::note_signs;
+use super::waiting::progress_when_idle;
 use crate::RunError;
 use crate::drive::Driver;
 use crate::load::answer;

@@ -7,18 +7,15 @@ use ordeal_core::internal::{TimeLimit, only_stores};
 use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcome, Phase, RunEvent, names};
 use tokio::time::Instant;
 
+use super::catch_up::{CATCH_UP_TIMEOUT, CaughtUp, read, read_until_settled};
 use super::slowness::{note_idle, note_progress};
 use super::{LiveCluster, consumers, copies, damage, lifecycle, stuck_keys};
 use crate::advance::{Awaited, Deadline};
 use crate::final_reads::{RefusedRead, Round};
-use crate::load::{Source, answer, no_answer, shortened};
+use crate::load::{answer, no_answer, shortened};
 use crate::pause::{Backoff, wait_until};
 use crate::{RunConfig, RunError};
 
-/// How long replicas that are behind may make no progress.
-pub(super) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
-/// The shortest pause between two rounds of reads. Later it is a quarter of the time so far.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The time for retries in the last round, if earlier ones have used all of it.
 const LAST_ROUND: Duration = Duration::from_secs(5);
 
@@ -97,20 +94,11 @@ struct Absent {
     given_up: Vec<usize>,
 }
 
-/// How the wait for the replicas has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CaughtUp {
-    /// They agree, and have all that was acknowledged.
-    Wholly,
-    /// They lack something, and have stopped making progress.
-    Partly,
-    /// The time was up while their reads were still growing.
-    NotYet,
-}
-
 /// Waits for the replicas, and runs the final reads.
 async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> Result<(), RunError> {
-    let (config, plan, has_processes) = (&cluster.config, &cluster.clients.plan, cluster.driver.is_some());
+    let config = &cluster.config;
+    let plan = &cluster.clients.plan;
+    let has_processes = cluster.driver.is_some();
     let asker = Ask { process: 0, thread: 0, node: 0 };
     let has_final_reads =
         cluster.is_opened() && config.workload.final_generator(plan).next(asker) != Next::Exhausted;
@@ -187,86 +175,14 @@ fn have_most_exited(cluster: &LiveCluster) -> bool {
     nodes.is_some_and(|nodes| 2 * nodes.exited().len() > nodes.members().len())
 }
 
-/// The rounds of reads before the final one.
-pub(super) struct Settling {
-    pub(super) caught_up: CaughtUp,
-    after_ms: u64,
-    rounds: u64,
-    outstanding: u64,
-}
-
-impl Settling {
-    /// Checkers take the event for proof that replicas have had their time.
-    pub(super) async fn record(&self, cluster: &LiveCluster) -> Result<(), RunError> {
-        let Settling { after_ms, rounds, outstanding, .. } = *self;
-        Ok(cluster.journal.note_run(RunEvent::Settled { after_ms, rounds, outstanding }).await?)
-    }
-}
-
-/// Reads at least once, because a write that timed out may remain half-finished until a read completes it. Only reads
-/// that lack less than before are progress here. `patience`: the longest time without any.
-pub(super) async fn read_until_settled(
-    cluster: &LiveCluster,
-    patience: Duration,
-    limit: TimeLimit,
-    round: &Round,
-) -> Result<Settling, RunError> {
-    let config = &cluster.config;
-    let lacking = || cluster.clients.end_state().map_or(0, |state| state.outstanding());
-    let begun = Instant::now();
-    read(cluster, round).await?;
-    // The first round waits for nodes that refuse reads, and only then can the others catch up with them.
-    let served = Instant::now();
-    let mut rounds = 1;
-    let mut outstanding = lacking();
-    let mut fewest = outstanding;
-    let mut grown_at = None;
-    let what = format!("the system to catch up, or {} s without progress", patience.as_secs());
-    let wait = config.progress.waits.begin(what, limit.timeout());
-    loop {
-        wait.extend(limit.end(grown_at));
-        let end = served + limit.end(grown_at).min(grown_at.unwrap_or_default() + patience);
-        if outstanding == 0 || Instant::now() >= end {
-            break;
-        }
-        let pause = (served.elapsed() / 4).min(limit.window() / 4).max(PAUSE_MIN);
-        if wait_until(end.min(Instant::now() + pause), &mut config.interrupt.clone()).await {
-            break;
-        }
-        read(cluster, round).await?;
-        rounds += 1;
-        outstanding = lacking();
-        if outstanding < fewest {
-            fewest = outstanding;
-            grown_at = Some(served.elapsed());
-        }
-    }
-    let caught_up = if outstanding == 0 {
-        CaughtUp::Wholly
-    } else if served.elapsed() >= limit.bound() && limit.cuts_off(grown_at) {
-        CaughtUp::NotYet
-    } else {
-        CaughtUp::Partly
-    };
-    Ok(Settling { caught_up, after_ms: begun.elapsed().as_millis() as u64, rounds, outstanding })
-}
-
-/// Runs one round of final reads.
-pub(super) async fn read(cluster: &LiveCluster, round: &Round) -> Result<(), RunError> {
-    let (config, plan, clients) = (&cluster.config, &cluster.clients.plan, &cluster.clients);
-    let reads = clients
-        .end_state()
-        .map_or_else(|| config.workload.final_generator(plan), |mut state| state.next_round());
-    round.run(clients, Source::new(reads, None, plan.seed)).await
-}
-
 /// Tries the workload's final write on one node after another, until it succeeds or the time is up. Returns the number
 /// of attempts, or why the last one has failed.
 pub(super) async fn write(
     cluster: &LiveCluster,
     deadline: &Deadline,
 ) -> Result<Result<u64, String>, RunError> {
-    let (config, plan, clients) = (&cluster.config, &cluster.clients.plan, &cluster.clients);
+    let LiveCluster { config, clients, .. } = cluster;
+    let plan = &clients.plan;
     let (begun, mut backoff) = (Instant::now(), Backoff::default());
     let wait = config.progress.waits.begin("the healed system to accept a write", deadline.limit().timeout());
     for (attempt, place) in (0..).zip((0..clients.serving.len()).cycle()) {

@@ -11,8 +11,9 @@ use ordeal_core::{BoxFuture, CheckTime, Event, HarnessEvent, Phase, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
-pub use super::end_state::CaughtUp;
-use super::end_state::{self, CATCH_UP_TIMEOUT};
+pub use super::catch_up::CaughtUp;
+use super::catch_up::{self, CATCH_UP_TIMEOUT};
+use super::end_state;
 use super::lifecycle::Setup;
 use crate::advance::{Awaited, Deadline};
 use crate::cluster::OnExit;
@@ -191,7 +192,7 @@ impl Recovery {
                 }
             };
             tokio::select! {
-                read = end_state::read(cluster, &round) => read?,
+                read = catch_up::read(cluster, &round) => read?,
                 () = refusal => {}
             }
             let Some(refused) = round.refused.get() else { return Ok(Ok(self.is_complete())) };
@@ -210,7 +211,7 @@ impl Recovery {
             let round = self.round(Deadline::fixed(timeout));
             let limit = TimeLimit::chosen(timeout);
             let settling =
-                end_state::read_until_settled(&self.cluster, CATCH_UP_TIMEOUT, limit, &round).await?;
+                catch_up::read_until_settled(&self.cluster, CATCH_UP_TIMEOUT, limit, &round).await?;
             if settling.caught_up != CaughtUp::NotYet && !*round.stop.borrow() {
                 settling.record(&self.cluster).await?;
             }

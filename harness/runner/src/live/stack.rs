@@ -9,7 +9,7 @@ use ordeal_core::{BoxFuture, Cluster, Container, InjectionId};
 
 use super::LiveCluster;
 use super::lifecycle::{self, Setup};
-use super::slowness::progress_when_idle;
+use super::waiting::progress_when_idle;
 use crate::cluster::OnExit;
 use crate::listening::{listening, peers};
 use crate::{Phase, RunError};

@@ -4,11 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ordeal_core::Cluster;
-use ordeal_core::internal::TimeLimit;
 
 use super::LiveCluster;
 use crate::CallError;
-use crate::advance::{Awaited, Deadline, Sign};
+use crate::advance::Deadline;
 use crate::cluster::OnExit;
 use crate::log_tail;
 
@@ -69,43 +68,6 @@ impl LiveCluster {
             unready.retain(|node| exited.contains(node));
         }
         cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
-    }
-}
-
-/// How a wait for all members has ended.
-#[derive(Debug)]
-pub enum Readiness {
-    /// All are ready.
-    Ready,
-    /// This one has exited by itself, and nothing starts it again.
-    Exited(usize),
-    /// This one is not ready, with its latest sign of progress if it is making any.
-    Late(usize, Option<Sign>),
-}
-
-/// Begins a wait during which the nodes are watched for progress.
-pub fn deadline(cluster: &LiveCluster, limit: TimeLimit) -> Deadline {
-    match &cluster.driver {
-        Some(driver) => driver.cluster.0.deadline(limit),
-        None => Deadline::fixed(limit.timeout()),
-    }
-}
-
-/// Waits until all members are ready, or one has exited.
-pub async fn until_ready(cluster: &LiveCluster, limit: TimeLimit) -> Readiness {
-    let Some(driver) = &cluster.driver else { return Readiness::Ready };
-    let nodes = &driver.cluster.0;
-    let config = &cluster.config;
-    let deadline = nodes.deadline(limit);
-    let unready = nodes
-        .wait_ready(nodes.members(), &deadline, OnExit::GiveUp, &config.interrupt, &config.progress)
-        .await;
-    if let Some(node) = nodes.exited().into_iter().find(|&node| !nodes.stays_idle(node)) {
-        return Readiness::Exited(node);
-    }
-    match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
-        Some((node, sign)) => Readiness::Late(node, Some(sign)),
-        None => unready.first().map_or(Readiness::Ready, |&node| Readiness::Late(node, None)),
     }
 }
 

@@ -252,7 +252,7 @@ impl<'a> Worker<'a> {
             match &completion.error {
                 None => clients.unanswered().clear_key(op),
                 Some(why) if is_unanswered(why, completion.kind == EventKind::Fail) => {
-                    clients.unanswered().add(op)
+                    clients.unanswered().add(op);
                 }
                 Some(_) => {}
             }
