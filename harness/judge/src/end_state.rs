@@ -58,15 +58,18 @@ fn doubts_recovery(finding: &Finding) -> bool {
     finding.checker == finding_names::RECOVERY && finding.verdict != Verdict::Valid
 }
 
-/// If the system was too slow, moves the findings that say so before those that only lack their evidence.
-pub(crate) fn put_slowness_first(history: &History, findings: &mut [Finding]) {
+/// Moves the findings about a system that was unusable or too slow before those that only lack their evidence.
+pub(crate) fn put_causes_first(history: &History, findings: &mut [Finding]) {
     let is_slowness = |event| {
         matches!(RunEvent::of(event), Some(RunEvent::Unsettled { .. } | RunEvent::StillProgressing { .. }))
     };
-    if history.events.iter().any(is_slowness) {
-        let causes = [finding_names::RECOVERY, finding_names::END_STATE];
-        sort_by_key(findings, |it| !(it.verdict == Verdict::Unknown && causes.contains(&&*it.checker)));
-    }
+    let was_slow = history.events.iter().any(is_slowness);
+    let is_cause = |finding: &Finding| match &*finding.checker {
+        finding_names::RECOVERY => finding.verdict == Verdict::Unknown,
+        finding_names::END_STATE => finding.verdict == Verdict::Unknown && was_slow,
+        _ => false,
+    };
+    sort_by_key(findings, |finding| !is_cause(finding));
 }
 
 fn says_since_when_writes_fail(finding: &Finding) -> bool {

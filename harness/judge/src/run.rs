@@ -94,7 +94,7 @@ pub(crate) fn conclude(
     findings.extend(end);
     let end_state = end_state::finding(&file.history, &findings);
     findings.extend(end_state);
-    end_state::put_slowness_first(&file.history, &mut findings);
+    end_state::put_causes_first(&file.history, &mut findings);
     if let Some(misaddressed) = maelstrom::misaddressed(dir, &plan) {
         findings.iter_mut().for_each(|finding| downgrade(finding, "the messages to an unknown node"));
         findings.insert(0, misaddressed);

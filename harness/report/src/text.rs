@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use ordeal_core::internal::Alternatives;
 use ordeal_core::internal::NodeNames;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement};
@@ -185,7 +186,10 @@ fn write_finding(out: &mut String, judged: &Judged<'_>, finding: &Finding, style
 fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style: Style) -> std::fmt::Result {
     let key = anomaly.key.as_ref().map(|k| format!(" (key {k})")).unwrap_or_default();
     writeln!(out, "\n      {}{}", line(&anomaly.name), line(&key))?;
-    for line in format::plain(&anomaly.message).lines() {
+    let names = format::names(judged.history);
+    let alternatives = anomaly.alternatives().into_iter().map(|text| format!("\n{}", names.in_message(text)));
+    let message = anomaly.message.clone() + &alternatives.collect::<String>();
+    for line in format::plain(&message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }
     write_events(out, judged, anomaly, style)?;

@@ -74,6 +74,7 @@ struct Seen {
     file: Option<(Instant, Sign)>,
     /// What it has printed to a pipe.
     output: LogLines,
+    has_printed: bool,
     init: Option<i32>,
     restarts: u32,
     samples: u32,
@@ -83,6 +84,10 @@ struct Seen {
 }
 
 impl Seen {
+    fn is_busy(&self) -> bool {
+        f64::from(self.busy_samples) >= BUSY_SHARE * f64::from(self.samples)
+    }
+
     fn last_sign(&self, counts_files: bool) -> Option<&(Instant, Sign)> {
         if self.restarts >= RESTARTS_OF_LOOP {
             return None;
@@ -165,10 +170,15 @@ impl Deadline {
         let is_idle = |&program: &usize| {
             let is_progressing = !self.progressing(Awaited::Programs(&[program])).is_empty();
             let seen = lock(&self.seen[program]);
-            let is_busy = f64::from(seen.busy_samples) >= BUSY_SHARE * f64::from(seen.samples);
-            !is_progressing && !is_busy && !seen.has_unseen_files
+            !is_progressing && !seen.is_busy() && !seen.has_unseen_files
         };
         Some((0..self.seen.len()).filter(is_idle).collect())
+    }
+
+    /// Whether a program is busy and prints nothing to its pipe, so that its work cannot be told from a loop.
+    pub fn works_silently(&self, program: usize) -> bool {
+        let seen = lock(&self.seen[program]);
+        seen.is_busy() && !seen.has_printed
     }
 
     /// Takes what a program has printed, if that does not go to a file.
@@ -177,6 +187,7 @@ impl Deadline {
             return;
         }
         let mut seen = lock(&self.seen[program]);
+        seen.has_printed = true;
         if let Some(line) = seen.output.take(bytes) {
             seen.line = Some((Instant::now(), Sign::Line(line)));
         }

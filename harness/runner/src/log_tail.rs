@@ -39,9 +39,14 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
     let text = ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default();
-    let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(str::to_owned).collect();
+    let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(last_frame).collect();
     lines.reverse();
     lines
+}
+
+/// What a terminal shows of a line that a progress bar has overwritten.
+fn last_frame(line: &str) -> String {
+    line.rsplit('\r').find(|frame| !frame.is_empty()).unwrap_or_default().to_owned()
 }
 
 /// The last errors of these logs, each kind once; if they have none, their last lines.
@@ -92,6 +97,8 @@ mod tests {
         let lines: Vec<String> = (0..30_000).map(|n| format!("line {n}")).collect();
         std::fs::write(&log, lines.join("\n")).unwrap();
         assert_eq!(last_lines(&log), lines[lines.len() - LAST_LINES..]);
+        std::fs::write(&log, "loading\r\n1%\r2%\r").unwrap();
+        assert_eq!(last_lines(&log), ["loading", "2%"]);
     }
 
     #[test]

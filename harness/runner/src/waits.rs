@@ -16,7 +16,9 @@ pub(crate) struct Waits(Mutex<Vec<Weak<Wait>>>);
 #[derive(Debug)]
 pub(crate) struct Wait {
     what: String,
-    limit: Mutex<Duration>,
+    limit: Duration,
+    /// What progress has added to that.
+    extension: Mutex<Duration>,
     since: Instant,
     obstacle: Mutex<Option<String>>,
 }
@@ -24,7 +26,7 @@ pub(crate) struct Wait {
 impl Wait {
     /// Changes its limit, after progress.
     pub(crate) fn extend(&self, limit: Duration) {
-        *lock(&self.limit) = limit;
+        *lock(&self.extension) = limit.saturating_sub(self.limit);
     }
 
     /// Says why it is not over yet.
@@ -38,7 +40,8 @@ impl Waits {
     pub(crate) fn begin(&self, what: impl Into<String>, limit: Duration) -> Arc<Wait> {
         let wait = Arc::new(Wait {
             what: what.into(),
-            limit: Mutex::new(limit),
+            limit,
+            extension: Mutex::default(),
             since: Instant::now(),
             obstacle: Mutex::default(),
         });
@@ -53,11 +56,12 @@ impl Waits {
         let wait =
             lock(&self.0).iter().filter_map(Weak::upgrade).rfind(|wait| now >= wait.since + SHOWN_AFTER)?;
         let obstacle = lock(&wait.obstacle).as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        Some(format!(
-            "waiting up to {} s for {}{obstacle}",
-            lock(&wait.limit).as_secs_f64().ceil(),
-            wait.what
-        ))
+        let extension = match lock(&wait.extension).as_secs() {
+            0 => String::new(),
+            seconds => format!(" ({seconds} s longer, because of progress)"),
+        };
+        let limit = wait.limit.as_secs_f64().ceil();
+        Some(format!("waiting up to {limit} s for {}{extension}{obstacle}", wait.what))
     }
 }
 

@@ -116,9 +116,9 @@ fn a_cluster_in_which_nobody_can_take_over_yet_is_named() {
 
 #[test]
 fn the_probe_is_not_blamed_while_the_nodes_are_down() {
-    let faults = "kill(all) at 0s for 4s; partition(primary) at 500ms for 2s";
+    let faults = "kill(all) at 0s until end; partition(primary) at 500ms for 2s";
     let printed =
-        cluster().call(&format!("run --target . --faults '{faults}' --for 5s --promise answers=primary"));
+        cluster().call(&format!("run --target . --faults '{faults}' --for 3s --promise answers=primary"));
     printed.exits(3).says("no primary was found while n1, n2, n3 did not run");
 }
 

@@ -95,11 +95,12 @@ impl Advice {
                                            {data_dir}. If it is meant to keep it only in memory, add this. Otherwise, a \
                                            run will show the bug."
                 .to_owned(),
-            Advice::NotFormed => "Nobody can take over yet when the setup has ended, but somebody can later. Name a \
-                                  command in `formed` that succeeds once a node is a full member."
+            Advice::NotFormed => "Nobody can take over yet when the setup has ended, but somebody can later. `formed` must \
+                                  name a command that only succeeds once a node is a full member."
                 .to_owned(),
-            Advice::ReadyTooEarly => "A restarted node is ready long before it serves, so a run may take away the next \
-                                      one too early. Name a command in `formed` that succeeds once a node has joined."
+            Advice::ReadyTooEarly => "A restarted node counts as ready long before it serves, so a run may begin its \
+                                      next fault too early. `formed` must name a command that only succeeds once the \
+                                      node serves."
                 .to_owned(),
             Advice::OnlyPrimaryAnswers { nodes } => format!(
                 "A run expects answers from every node, but reads fail at {} without any fault. If only the primary \

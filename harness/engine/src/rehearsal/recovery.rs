@@ -53,9 +53,12 @@ impl Course<'_> {
                 if self.probe.can_write() {
                     seen += &format!(", serving after {}", seconds(served));
                 }
-                self.tell(step, StepResult::Recovered, &seen);
-                if nodes.len() < self.members().len() && served >= ready + JOINING_MIN {
+                // When several nodes were all down, they first need an election.
+                if nodes.len() == 1 && served >= ready + JOINING_MIN {
+                    self.tell(step, StepResult::Failed, &seen);
                     self.advise(Advice::ReadyTooEarly);
+                } else {
+                    self.tell(step, StepResult::Recovered, &seen);
                 }
             }
             Recovery::Failed { seen, node, advice } => {

@@ -62,11 +62,11 @@ pub(super) async fn read_until_settled(
     let mut outstanding = lacking();
     let mut fewest = outstanding;
     let mut grown_at = None;
-    let what = format!("the system to catch up, or {} s without progress", patience.as_secs());
-    let wait = config.progress.waits.begin(what, limit.timeout());
+    let wait = config.progress.waits.begin("the system to catch up", limit.timeout().min(patience));
     loop {
-        wait.extend(limit.end(grown_at));
-        let end = served + limit.end(grown_at).min(grown_at.unwrap_or_default() + patience);
+        let time = limit.end(grown_at).min(grown_at.unwrap_or_default() + patience);
+        wait.extend(time);
+        let end = served + time;
         if outstanding == 0 || Instant::now() >= end {
             break;
         }

@@ -157,6 +157,7 @@ fn a_check_that_sleeps_or_makes_progress_has_only_hung_if_it_breaks_a_promise() 
     };
     with("sleep 1000", "").exits(3).prints("it was sleeping").prints("--ends-within");
     with("sleep 1000", "--ends-within 2s").exits(1).prints("did not end within 2 s");
+    with("timeout 12 sha256sum /dev/zero; true", "").exits(0);
     with("for n in $(seq 24); do echo repaired $n pages; sleep 0.5; done", "").exits(0);
 }
 

@@ -18,6 +18,7 @@ pub(super) struct Overdue {
 enum Excuse {
     Progress(Sign),
     Sleep,
+    SilentWork,
 }
 
 impl Overdue {
@@ -25,6 +26,9 @@ impl Overdue {
     pub(super) async fn wait(deadline: &Deadline, init: i32) -> Self {
         let began = Instant::now();
         deadline.passed(COMMAND).await;
+        if deadline.works_silently(0) {
+            tokio::time::sleep(deadline.limit().bound().saturating_sub(began.elapsed())).await;
+        }
         let waited = began.elapsed();
         let excuse = if deadline.limit().is_promised() {
             None
@@ -32,6 +36,8 @@ impl Overdue {
             Some(Excuse::Progress(sign))
         } else if is_sleeping(init).await {
             Some(Excuse::Sleep)
+        } else if deadline.works_silently(0) {
+            Some(Excuse::SilentWork)
         } else {
             None
         };
@@ -44,6 +50,7 @@ impl Overdue {
         let excuse = match &self.excuse {
             None => return TrialResult::Hung { detail: format!("{late}{log}") },
             Some(Excuse::Progress(sign)) => format!("it was making progress ({sign})"),
+            Some(Excuse::SilentWork) => "it was using a CPU".to_owned(),
             Some(Excuse::Sleep) => "it was sleeping, as before a retry".to_owned(),
         };
         let remedy = "Say how long it may take with --ends-within, as in `--ends-within 2m`; it has then hung if it takes longer.";
