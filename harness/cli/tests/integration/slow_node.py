@@ -1,5 +1,11 @@
 """node.py DATA HABIT: sets in a log. Each node also shows the log of the other one, while that is ready."""
-import http.server, json, os, socket, sys, threading, time
+import http.server
+import json
+import os
+import socket
+import sys
+import threading
+import time
 
 data, habit, node = *sys.argv[1:], socket.gethostname()
 other = "n1" if node == "n2" else "n2"
