@@ -42,7 +42,7 @@ pub(crate) const ABOUT_LAST: About = About {
 pub(crate) const LOST: Rule = Rule {
     sentence: "An element that was added is there in the end",
     anomalies: &["lost-element", MISSING_ELEMENT],
-    cause: "a write is acknowledged before it is synced and replicated",
+    cause: "a write is acknowledged before it is synced and replicated, or a node skips it",
     evidence: "acknowledged element(s)",
 };
 pub(crate) const FAILED: Rule = Rule {

@@ -1,5 +1,6 @@
 //! What a run is waiting for, and for how long at most.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
@@ -7,6 +8,8 @@ use ordeal_os::mutex::lock;
 
 /// Shorter waits are not shown.
 const SHOWN_AFTER: Duration = Duration::from_secs(2);
+/// Nor are shorter extensions.
+const EXTENSION_MIN: Duration = Duration::from_secs(1);
 
 /// The waits in progress, in the order of their beginning.
 #[derive(Debug, Default)]
@@ -17,8 +20,8 @@ pub(crate) struct Waits(Mutex<Vec<Weak<Wait>>>);
 pub(crate) struct Wait {
     what: String,
     limit: Duration,
-    /// What progress has added to that.
-    extension: Mutex<Duration>,
+    /// Whether progress has added to that.
+    is_extended: AtomicBool,
     since: Instant,
     obstacle: Mutex<Option<String>>,
 }
@@ -26,7 +29,7 @@ pub(crate) struct Wait {
 impl Wait {
     /// Changes its limit, after progress.
     pub(crate) fn extend(&self, limit: Duration) {
-        *lock(&self.extension) = limit.saturating_sub(self.limit);
+        self.is_extended.store(limit >= self.limit + EXTENSION_MIN, Ordering::Relaxed);
     }
 
     /// Says why it is not over yet.
@@ -41,7 +44,7 @@ impl Waits {
         let wait = Arc::new(Wait {
             what: what.into(),
             limit,
-            extension: Mutex::default(),
+            is_extended: AtomicBool::new(false),
             since: Instant::now(),
             obstacle: Mutex::default(),
         });
@@ -56,10 +59,8 @@ impl Waits {
         let wait =
             lock(&self.0).iter().filter_map(Weak::upgrade).rfind(|wait| now >= wait.since + SHOWN_AFTER)?;
         let obstacle = lock(&wait.obstacle).as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        let extension = match lock(&wait.extension).as_secs() {
-            0 => String::new(),
-            seconds => format!(" ({seconds} s longer, because of progress)"),
-        };
+        let extension =
+            if wait.is_extended.load(Ordering::Relaxed) { " (longer, because of progress)" } else { "" };
         let limit = wait.limit.as_secs_f64().ceil();
         Some(format!("waiting up to {limit} s for {}{extension}{obstacle}", wait.what))
     }
@@ -80,6 +81,8 @@ mod tests {
         assert_eq!(later().unwrap(), "waiting up to 5 s for a read: refused");
         drop(inner);
         assert_eq!(later().unwrap(), "waiting up to 30 s for replicas");
+        outer.extend(Duration::from_secs(40));
+        assert_eq!(later().unwrap(), "waiting up to 30 s for replicas (longer, because of progress)");
         drop(outer);
         assert_eq!(later(), None);
     }

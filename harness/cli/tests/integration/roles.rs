@@ -65,7 +65,7 @@ fn a_restart_policy_applies_during_a_fault_that_excuses_exits() {
 #[test]
 fn only_a_routing_client_says_which_node_answered() {
     let routes = ("target.toml", r#""{ip}", "8000"]"#, "\"api-2\", \"8000\"]\nclient-routes = true");
-    let tells = ("client.py", "json.dumps(answer)", "json.dumps({**answer, 'node': '10.78.0.2:8000'})");
+    let tells = ("ordeal.py", r#"{"type": "ok", "#, r#"{"type": "ok", "node": "10.78.0.2:8000", "#);
     let wrong = ("server.py", "registers.get(key, \"none\")", "registers.get(key, \"-1\")");
     for (changes, node) in [(&[routes, wrong][..], None), (&[routes, wrong, tells], Some("n2"))] {
         let stack = Stack::new(changes);

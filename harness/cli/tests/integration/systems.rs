@@ -57,7 +57,8 @@ fn a_new_target_is_valid_and_a_bug_added_to_it_is_found() {
     need_sandbox();
     let dir = with_service(&[]);
     let tried = dir.call("target check ./mine").exits(0);
-    assert_eq!(tried.stdout.matches("  ok  ").count(), 3, "{tried}");
+    assert_eq!(tried.stdout.matches("  ok  ").count(), 4, "{tried}");
+    tried.prints("ok   restart n1").prints("the rehearsal has no warning");
     run(&dir, "--for 4s --faults 'kill at 2s for 500ms'").exits(0);
     // Existing files are not overwritten.
     dir.call("new target mine").exits(2);
@@ -129,7 +130,7 @@ fn unusable_systems_are_reported_before_the_load() {
         ),
         (
             &[("ordeal.py", "{\"type\": \"ok\", \"value\"", "{\"type\": \"yes\", \"value\"")],
-            &["client error", "`read`", "at n1"],
+            &["client error", "unknown variant `yes`", "at n1"],
         ),
         (&[("client.py", "import socket", "import jsn")], &["client error", "No module named 'jsn'"]),
         (&[("server.py", "#!/usr/bin/env python3", "#!/no/such/python")], &["but its interpreter does not"]),

@@ -100,7 +100,10 @@ impl FinalReads {
             Some(((f, _), error)) => format!(
                 "the final `{f}` failed ({error}). See the nodes' logs; if the system needs more time, raise `--ready-timeout`"
             ),
-            None => format!("the history has no final `{}` for that. Repeat the run", first.0),
+            None => format!(
+                "the history has no final `{}` for that. Remove what prevented it, and repeat the run",
+                first.0
+            ),
         };
         vec![format!("{what} not read back, so a loss would go unnoticed: {why}")]
     }

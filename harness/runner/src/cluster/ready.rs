@@ -18,8 +18,8 @@ use crate::{Phase, Progress};
 
 /// Interval between readiness checks.
 const READY_POLL: Duration = Duration::from_millis(20);
-/// After this time, the progress shows why a node is not ready.
-const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
+/// How often the progress finds out why a node is not ready.
+const EXPLAIN_EVERY: Duration = Duration::from_secs(3);
 /// The first timeout of a readiness check that is repeated: one that hangs must not delay the next for long.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The factor by which that timeout grows whenever it expires, because the check may just be slow.
@@ -193,7 +193,8 @@ impl LocalCluster {
         let earliest_end = deadline.end(Awaited::Programs(&[])).max(begun + in_real_time(FIRST_TIMEOUT));
         let wait = progress.waits.begin("the nodes", earliest_end - begun);
         // Dropping these cancels the checks that are in progress.
-        let (mut checks, mut explanation, mut explained) = (JoinSet::new(), JoinSet::new(), false);
+        let (mut checks, mut explanation) = (JoinSet::new(), JoinSet::new());
+        let mut explained_at = begun;
         for &node in &waiting {
             checks.spawn(Arc::clone(self).until_ready(node, earliest_end.into_std()));
         }
@@ -210,10 +211,10 @@ impl LocalCluster {
             wait.extend(end - begun);
             let over = *interrupt.borrow() || tokio::time::Instant::now() >= end;
             if let Some(&first) = waiting.first()
-                && !explained
-                && begun.elapsed() >= EXPLAIN_AFTER
+                && explanation.is_empty()
+                && explained_at.elapsed() >= EXPLAIN_EVERY
             {
-                explained = true;
+                explained_at = tokio::time::Instant::now();
                 let cluster = Arc::clone(self);
                 explanation.spawn(async move {
                     let id = &cluster.spec.nodes[first].id;

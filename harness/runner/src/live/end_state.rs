@@ -137,10 +137,13 @@ async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> 
     if *config.interrupt.borrow() {
         return Ok(());
     }
-    if let Some(refused) = round.refused.get() {
+    // A node that says that a lock is held does serve.
+    let may_be_refused = cluster.clients.end_state().is_some_and(|state| state.may_be_refused());
+    let refused = round.refused.get().filter(|_| !may_be_refused);
+    if let Some(refused) = refused {
         note_progress(&cluster.journal, &round.deadline, refused.awaited()).await?;
     }
-    let starting = starting_nodes(cluster, absent, &round);
+    let starting = starting_nodes(cluster, absent, refused.and_then(RefusedRead::node));
     let may_come = match settling.caught_up {
         CaughtUp::Wholly => false,
         CaughtUp::Partly => !starting.is_empty(),
@@ -159,9 +162,8 @@ async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> 
 }
 
 /// The nodes that run, but do not serve yet. They may hold what the others lack.
-fn starting_nodes(cluster: &LiveCluster, absent: &Absent, round: &Round) -> Vec<usize> {
+fn starting_nodes(cluster: &LiveCluster, absent: &Absent, refusing: Option<usize>) -> Vec<usize> {
     let Some(driver) = &cluster.driver else { return Vec::new() };
-    let refusing = round.refused.get().and_then(RefusedRead::node);
     let exited = driver.cluster.0.exited();
     let mut nodes = driver.cluster.0.members();
     nodes.retain(|node| absent.unready.contains(node) || refusing == Some(*node));

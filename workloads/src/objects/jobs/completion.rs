@@ -23,7 +23,7 @@ const QUIET_NS: u64 = 5_000_000_000;
 const DELIVERED: Rule = Rule {
     sentence: "A job that was put is delivered",
     anomalies: &["lost-job"],
-    cause: "a put is not stored, a job is removed before its delivery is recorded, or a consumer never reconnects",
+    cause: "a put is not stored, a job is removed too early, or a consumer never reconnects",
     evidence: "stored job(s)",
 };
 const REDELIVERED: Rule = Rule {

@@ -53,7 +53,7 @@ impl Overdue {
             Some(Excuse::SilentWork) => "it was using a CPU".to_owned(),
             Some(Excuse::Sleep) => "it was sleeping, as before a retry".to_owned(),
         };
-        let remedy = "Say how long it may take with --ends-within, as in `--ends-within 2m`; it has then hung if it takes longer.";
+        let remedy = "Repeat the whole test with the time that it may take, as in `--ends-within 2m`; after that, it has hung.";
         TrialResult::Undecided { why: format!("{late}, but {excuse}{log}\n{remedy}") }
     }
 }
