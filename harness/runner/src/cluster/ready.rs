@@ -193,7 +193,8 @@ impl LocalCluster {
         let earliest_end = deadline.end(Awaited::Programs(&[])).max(begun + in_real_time(FIRST_TIMEOUT));
         let wait = progress.waits.begin("the nodes", earliest_end - begun);
         // Dropping these cancels the checks that are in progress.
-        let (mut checks, mut explanation) = (JoinSet::new(), JoinSet::new());
+        let mut checks = JoinSet::new();
+        let mut explanation = JoinSet::new();
         let mut explained_at = begun;
         for &node in &waiting {
             checks.spawn(Arc::clone(self).until_ready(node, earliest_end.into_std()));
