@@ -69,7 +69,7 @@ pub mod internal {
     pub use crate::live::stack::{
         connections, crashes, enter, has_finished, is_progressing, lend_injection_id, renew, revive,
     };
-    pub use crate::live::status::{exit_status, telling_lines};
+    pub use crate::live::status::{exit_status, exits, telling_lines};
     pub use crate::live::suite_host::{Entrance, SuiteHost};
     pub use crate::live::waiting::{Readiness, deadline, until_ready};
     pub use crate::live::{check_finished, typed_plan};

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_checkers::internal::restart_policy;
 use ordeal_core::internal::TimeLimit;
-use ordeal_runner::internal::{Awaited, Readiness, deadline, exit_status, revive, until_ready};
+use ordeal_runner::internal::{Awaited, Readiness, deadline, exit_status, exits, revive, until_ready};
 use ordeal_runner::{CallError, RunError};
 
 use super::advice::{Advice, seconds};
@@ -42,11 +42,20 @@ impl Course<'_> {
     /// Starts the nodes that were killed, and reports their recovery.
     pub(super) async fn restart(&mut self, step: &str, nodes: &[usize]) -> Result<()> {
         let began = Instant::now();
+        let cluster = self.rehearsal.cluster;
+        let exits_before = Vec::from_iter(nodes.iter().map(|&node| exits(cluster, node).0));
         // A node that exits at once is not healed, which the wait reports better.
-        if let Err(CallError::Run(error)) = self.rehearsal.cluster.heal(None).await {
+        if let Err(CallError::Run(error)) = cluster.heal(None).await {
             return Err(error.into());
         }
-        match self.recover(step, nodes, began).await? {
+        // The healing starts a node again if it exits before it was seen to run.
+        let mut after_exits = Vec::new();
+        for (&node, before) in nodes.iter().zip(exits_before) {
+            if exits(cluster, node).0 > before {
+                self.report_exit(step, node, &mut after_exits);
+            }
+        }
+        match self.recover(step, nodes, began, after_exits).await? {
             Recovery::Served { ready, served } => {
                 self.slowest_start = self.slowest_start.max(ready);
                 let mut seen = format!("ready after {}", seconds(ready));
@@ -71,7 +80,14 @@ impl Course<'_> {
         Ok(())
     }
 
-    async fn recover(&mut self, step: &str, nodes: &[usize], began: Instant) -> Result<Recovery> {
+    /// `after_exits`: advice that only holds if starting a node again has helped.
+    async fn recover(
+        &mut self,
+        step: &str,
+        nodes: &[usize],
+        began: Instant,
+        mut after_exits: Vec<Advice>,
+    ) -> Result<Recovery> {
         let cluster = self.rehearsal.cluster;
         let members = self.members().len();
         let is_last_step = nodes.len() == members;
@@ -79,8 +95,6 @@ impl Course<'_> {
         // Over half of it gets a warning in any case. Only further steps need the nodes after that.
         let limit = TimeLimit::chosen(if is_last_step { timeout / 2 } else { timeout });
         let operator = Advice::NeedsOperator { survives_minority: is_last_step && members >= REPLICAS_MIN };
-        // It only holds if starting a node again has helped.
-        let mut after_exits = Vec::new();
         loop {
             match until_ready(cluster, limit).await {
                 Readiness::Ready => {}
@@ -133,7 +147,7 @@ impl Course<'_> {
     /// Adds the advice for the exit of a node, and reports the exit if that is new.
     fn report_exit(&self, step: &str, node: usize, known: &mut Vec<Advice>) {
         let cluster = self.rehearsal.cluster;
-        let status = exit_status(cluster, node).unwrap_or_default();
+        let (_, status) = exits(cluster, node);
         let topology = cluster.topology();
         let role = if topology.roles().len() > 1 { topology.role_of(node) } else { None };
         let advice = match restart_policy(&status) {

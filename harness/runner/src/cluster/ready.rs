@@ -136,6 +136,12 @@ impl LocalCluster {
         self.stays_down(node).then_some(exit.status)
     }
 
+    /// How often a node has ended by itself, and how it ended the last time, also if it runs again.
+    pub(crate) fn exits(&self, node: usize) -> (u64, String) {
+        let state = self.state(node);
+        (state.crashes, state.last_exit.as_ref().map(|exit| exit.status.clone()).unwrap_or_default())
+    }
+
     /// Describes the addresses on which a running node listens.
     pub(crate) fn listens(&self, node: usize) -> Option<String> {
         let addresses: Vec<String> =

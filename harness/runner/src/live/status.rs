@@ -77,6 +77,11 @@ pub fn exit_status(cluster: &LiveCluster, node: usize) -> Option<String> {
     if nodes.stays_idle(node) { None } else { nodes.exit_status(node) }
 }
 
+/// How often a node has ended by itself, and how it ended the last time, also if it runs again.
+pub fn exits(cluster: &LiveCluster, node: usize) -> (u64, String) {
+    cluster.driver.as_ref().map(|driver| driver.cluster.0.exits(node)).unwrap_or_default()
+}
+
 /// The lines of a node's logs that best explain a failure.
 pub fn telling_lines(cluster: &LiveCluster, node: usize) -> Vec<String> {
     let logs = cluster.node_status(node).map(|status| status.logs).unwrap_or_default();
