@@ -21,9 +21,13 @@ def ok(value=None):
 def in_store(f, key, value):
     now = time.time()
     if f == "acquire":
-        if due.get(key, 0) > now:
+        is_held = due.get(key, 0) > now
+        if value == "for ever":
+            due[key] = now + 1e6
+        elif not is_held:
+            due[key] = now + 0.5
+        if is_held:
             return {"type": "fail", "error": "held"}
-        due[key] = now + (1e6 if value == "for ever" else 0.5)
     elif f == "put":
         due[value] = 0
     elif f == "take":
