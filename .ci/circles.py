@@ -18,6 +18,7 @@ ROOT = Path(__file__).resolve().parent.parent
 # Comments, raw strings, strings and characters.
 NOT_CODE = re.compile(r"""//[^\n]*|/\*.*?\*/|\br(#*)".*?"\1|"(?:\\.|[^"\\])*"|'(?:\\.[^']*|[^'\\])'""", re.DOTALL)
 USE = re.compile(r"(\bpub(?:\([^)]*\))?\s+)?\buse\s+([^;]+);")
+MOD_WITH_PATH = re.compile(r'#\[path = "([^"]+)"\]\s*(?:pub\S* )?mod (\w+);')
 PATH = re.compile(r"(?<![\w:])\w+(?:::\w+)+")
 # Items of the file itself, also types that stand indented in a macro.
 ITEM = re.compile(
@@ -82,8 +83,9 @@ def read(file: Path, parent: Module | None) -> Module:
             if name != "*" and (not is_export or name in module.words):
                 module.paths.append(path)
     folder = file.parent if file.name in ("lib.rs", "main.rs", "mod.rs") else file.with_suffix("")
+    elsewhere = {name: (file.parent / path).resolve() for path, name in MOD_WITH_PATH.findall(file.read_text())}
     for name in re.findall(r"\bmod (\w+);", code):
-        for child in (folder / f"{name}.rs", folder / name / "mod.rs"):
+        for child in [elsewhere[name]] if name in elsewhere else [folder / f"{name}.rs", folder / name / "mod.rs"]:
             if child.exists():
                 module.children[name] = read(child, module)
     return module

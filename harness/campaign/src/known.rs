@@ -8,8 +8,9 @@ use ordeal_core::Effect;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::causes::{Cause, Impact, Symptom};
 use crate::fatal_line::general_line;
+use crate::search::causes::Cause;
+use crate::symptom::{Impact, Symptom};
 
 /// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

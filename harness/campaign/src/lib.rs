@@ -4,49 +4,39 @@
 //! tested against a simulated system.
 
 pub mod audit;
-mod causes;
-mod crashes;
-pub mod explore;
-mod failures;
 mod fatal_line;
 mod governor;
 mod known;
 mod means;
-#[cfg(test)]
-mod new_fault;
+#[path = "../../search/decisions/mod.rs"]
+mod search;
 mod shard;
 mod share;
 mod shrink;
-#[doc(hidden)]
-pub mod suite;
+mod symptom;
 mod tally;
-mod variation;
-mod violations;
 
-pub use failures::Failures;
 pub use governor::{Governor, Usage};
 pub use means::{Difference, difference, mean, median, paired_difference};
+pub use search::explore;
+pub use search::failures::Failures;
+pub use search::variation::Variation;
+pub use search::violations::{Example, Violation, Violations};
 pub use shard::Shard;
 pub use share::Share;
 pub use shrink::{Candidate, Decided, Moment, Next, Outcome, Settings, Shrinker, Step, Trial, end_load_at};
 pub use tally::Tally;
-pub use variation::Variation;
-pub use violations::{Example, Violation, Violations};
 
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::causes::{Cause, Impact, KEPT_RUNS, Symptom, Variant, Variants};
     pub use crate::explore::experience::MISSES_MAX;
     pub use crate::explore::proposal::Shown;
     pub use crate::explore::sweep::{Outcome as TrialOutcome, Swept, SweptPhase};
     pub use crate::explore::system::Role;
     pub use crate::fatal_line::general_line;
     pub use crate::known::{KnownCause, KnownCauseError};
+    pub use crate::search::causes::{Cause, Variant, Variants};
     pub use crate::shrink::{Clues, hurry, settle_for_confirmed, shrinker_with_clues};
-
-    /// The crashes of a recorded run.
-    pub mod crashes {
-        pub use crate::crashes::*;
-    }
+    pub use crate::symptom::{Impact, KEPT_RUNS, Symptom};
 }

@@ -1,6 +1,6 @@
 //! Records one run, and tries the states that its crashes could leave, and a failure of each of its calls.
 //!
-//! [`ordeal_campaign::internal::crashes`] chooses the states and explains the failures. The recording stays in the
+//! [`ordeal_crash_test_decisions`] chooses the states and explains the failures. The recording stays in the
 //! folder, so an interrupted crash test continues with the same states.
 
 mod again;
@@ -34,9 +34,9 @@ mod turn;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use ordeal_campaign::internal::crashes::CrashKind;
 use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
+pub use ordeal_crash_test_decisions::CrashKind;
 use ordeal_report::shell_word;
 
 pub use self::again::again;

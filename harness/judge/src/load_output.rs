@@ -2,7 +2,6 @@
 
 use std::io::Read;
 
-use ordeal_campaign::suite::{excerpt, names_a_test};
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Finding, History, Plan, Verdict};
 use ordeal_os::{beneath, secrets};
@@ -10,6 +9,7 @@ use ordeal_report::LogLine;
 use ordeal_report::internal::{COMMAND_TIMES, CommandTimes, LOAD_LOG, faults_at};
 use ordeal_runner::RunDir;
 use ordeal_runner::internal::load_lengths;
+use ordeal_test_decisions::{excerpt, names_a_test};
 
 /// More than the runner writes.
 const LOG_BYTES_MAX: u64 = 65 << 20;

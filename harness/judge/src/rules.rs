@@ -23,7 +23,7 @@ pub static RULES: &[CheckerRules] = &[
     availability::RULES,
     assertions::RULES,
     load_output::RULES,
-    ordeal_campaign::suite::verdict::RULES,
+    ordeal_test_decisions::verdict::RULES,
     // These describe the run, or say why it is undecided.
     CheckerRules::new(finding_names::COVERAGE, &[]),
     CheckerRules::new(finding_names::END_STATE, &[]),

@@ -279,7 +279,7 @@ pub(crate) fn of_files(dir: &RunDir, plan: &TypedPlan, history: &History) -> imp
     let own = assertions::finding(history).into_iter().chain([panics::in_logs(dir, plan, history)]);
     let mut checks = ordeal_runner::checks::saved(plan, dir);
     if let Some(load) = checks.iter_mut().find(|finding| is_suite(plan) && finding.checker == Plan::LOAD) {
-        *load = ordeal_campaign::suite::verdict::finding(plan, &history.events);
+        *load = ordeal_test_decisions::verdict::finding(plan, &history.events);
     }
     own.chain(checks)
 }

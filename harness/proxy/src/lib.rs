@@ -1,7 +1,7 @@
 //! The I/O of `ordeal test`: reads the requests of a suite and the calls between services, and injects faults at them.
 //!
 //! The [`relay`] carries the suite's connections, and the switch shows those between services to a [`Tracer`]. The
-//! [`Observer`] behind both follows a script of [`ordeal_campaign::suite`], and acts as a patient client.
+//! [`Observer`] behind both follows a script of [`ordeal_test_decisions`], and acts as a patient client.
 //! Only Ordeal's own crates use this one. It may change in any release.
 
 #![doc(hidden)]

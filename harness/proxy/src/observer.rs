@@ -26,7 +26,7 @@ use self::turns::Turns;
 use crate::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
 use crate::reply::Refusal;
 use crate::striker::{Injector, Striker};
-use ordeal_campaign::suite::{Baseline, Ran, Script, is_read_method};
+use ordeal_test_decisions::{Baseline, Ran, Script, is_read_method};
 
 /// How long the proxy gets to notice that the suite has closed its connections.
 const CLOSE_PAUSE: Duration = Duration::from_millis(10);

@@ -8,8 +8,8 @@ mod postgres;
 mod redis;
 mod sql;
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label};
 use ordeal_core::internal::suite::TURN;
+use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use self::parser::{Foreign, Input, Parser, listed};
 

@@ -6,7 +6,7 @@ use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use serde_json::Value;
 
 use crate::relay::Message;
-use ordeal_campaign::suite::{Reply, asks_to_retry};
+use ordeal_test_decisions::{Reply, asks_to_retry};
 
 /// The most that is decoded of a body.
 const BODY_BYTES_MAX: usize = 1 << 20;

@@ -6,8 +6,8 @@ use ordeal_core::{BoxFuture, FaultStep};
 use ordeal_os::mutex::lock;
 use tokio::time::Instant;
 
-use ordeal_campaign::suite::{Injection, PlacedFault};
 use ordeal_core::internal::suite::{CallFault, Placement};
+use ordeal_test_decisions::{Injection, PlacedFault};
 
 /// The faults of a cluster. Its futures are never cancelled.
 pub trait Injector: Send + Sync {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::crashes::{Cause, State, StateId};
+use ordeal_crash_test_decisions::{Cause, State, StateId};
 
 use super::timeouts::Timeouts;
 

@@ -14,9 +14,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::internal::crashes::recovery_class;
 use ordeal_campaign::internal::general_line;
 use ordeal_core::internal::TimeLimit;
+use ordeal_crash_test_decisions::recovery_class;
 use ordeal_nemesis::internal::disk::{Files, Observers, Probe, Recorder};
 use serde::{Deserialize, Serialize};
 

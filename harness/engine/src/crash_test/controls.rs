@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::internal::crashes::{Crash, Loss, Moment, State};
 use ordeal_campaign::internal::general_line;
 use ordeal_core::internal::DiskModel;
+use ordeal_crash_test_decisions::{Crash, Loss, Moment, State};
 use ordeal_nemesis::internal::disk::Files;
 
 use super::layout;

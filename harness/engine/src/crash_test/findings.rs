@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use ordeal_campaign::internal::crashes::{Cause, CrashKind, Exposure, Row};
 use ordeal_campaign::internal::{Impact, Symptom, general_line};
 use ordeal_core::internal::Fate;
 use ordeal_core::{Effect, names};
+use ordeal_crash_test_decisions::{Cause, CrashKind, Exposure, Row};
 use ordeal_nemesis::internal::disk::CallFailure;
 use ordeal_report::count;
 use ordeal_report::internal::ListedRule;

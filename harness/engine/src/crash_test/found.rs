@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
-use ordeal_campaign::internal::crashes::{Cause, Crash, CrashKind, StateId, Tried};
 use ordeal_campaign::internal::{KnownCause, general_line};
 use ordeal_core::internal::DiskModel;
+use ordeal_crash_test_decisions::{Cause, Crash, CrashKind, StateId, Tried};
 use serde::{Deserialize, Serialize};
 
 use super::call_results::CallResults;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::Symptom;
-use ordeal_campaign::internal::crashes::recovery_class;
+use ordeal_crash_test_decisions::recovery_class;
 use ordeal_nemesis::internal::disk::Files;
 use serde::{Deserialize, Serialize};
 

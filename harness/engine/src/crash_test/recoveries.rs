@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::path::Path;
 
-use ordeal_campaign::internal::crashes::{Crash, Explorer};
+use ordeal_crash_test_decisions::{Crash, Explorer};
 use ordeal_nemesis::internal::disk::Recording;
 
 use super::layout;

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use ordeal_campaign::internal::crashes::CrashKind;
 use ordeal_core::internal::DiskModel;
+use ordeal_crash_test_decisions::CrashKind;
 
 use super::commands::Commands;
 use crate::campaign::Options;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::internal::crashes::{Cause, State};
+use ordeal_crash_test_decisions::{Cause, State};
 use ordeal_nemesis::internal::disk::Files;
 use ordeal_os::beneath;
 

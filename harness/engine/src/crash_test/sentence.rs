@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::internal::crashes::{Call, Cause, Exposure, Loss, SpanEnd, Tear};
 use ordeal_core::internal::DiskModel;
+use ordeal_crash_test_decisions::{Call, Cause, Exposure, Loss, SpanEnd, Tear};
 
 /// The most items that a list names.
 const NAMED_MAX: usize = 3;

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use ordeal_campaign::internal::crashes::{CallScope, CrashKind, Explorer, Scope, call_faults};
+use ordeal_crash_test_decisions::{CallScope, CrashKind, Explorer, Scope, call_faults};
 use ordeal_nemesis::internal::disk::{CallKind, POINTS_MAX};
 use ordeal_report::thousands;
 

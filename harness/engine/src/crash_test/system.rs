@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::internal::crashes::Tear;
 use ordeal_core::internal::rules::RuleResult;
 use ordeal_core::names;
+use ordeal_crash_test_decisions::Tear;
 use ordeal_nemesis::internal::disk::{CallFault, Files, Hit, Point, Probe, Recording};
 use serde::{Deserialize, Serialize};
 

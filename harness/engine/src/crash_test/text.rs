@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::crashes::CrashKind;
+use ordeal_crash_test_decisions::CrashKind;
 use ordeal_report::{count, thousands};
 
 use super::call_results::CallResults;

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::crashes::{Crash, Explained, Explorer, Moment, Next, State, StateId, Tried};
 use ordeal_campaign::internal::general_line;
+use ordeal_crash_test_decisions::{Crash, Explained, Explorer, Moment, Next, State, StateId, Tried};
 use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Attempt, Confirmation, Purpose};

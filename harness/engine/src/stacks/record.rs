@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::suite::verdict::CallTally;
 use ordeal_core::internal::suite::{Examination, Purpose, SuiteEvent};
 use ordeal_core::{HarnessEvent, Phase};
 use ordeal_runner::RunDir;
+use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
 
 use crate::outcome::RunOutcome;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::suite::verdict::UNDECIDED;
 use ordeal_core::Verdict;
 use ordeal_core::internal::suite::{NOTES, WORKLOAD};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_report::count;
 use ordeal_report::internal::campaign::Section;
 use ordeal_report::internal::{ListedRule, left_out, own_plan, phrases};
+use ordeal_test_decisions::verdict::UNDECIDED;
 
 use super::record::Record;
 use super::results::Stacks;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::suite::verdict::CallTally;
 use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_os::beneath;
+use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
 
 use super::record::{Entry, Record};

@@ -4,12 +4,12 @@ use std::io;
 use std::process::Stdio;
 use std::time::Duration;
 
-use ordeal_campaign::suite::Ran;
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
 use ordeal_runner::internal::{Group, SuiteHost};
 use ordeal_runner::{RunConfig, RunDir, RunError, checks};
+use ordeal_test_decisions::Ran;
 use tokio::process::{Child, Command};
 
 /// The folder in the run directory.

@@ -3,13 +3,13 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_campaign::suite::Injection;
 use ordeal_core::internal::{NodeNames, SwitchControl};
 use ordeal_core::{BoxFuture, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, names};
 use ordeal_os::mutex::lock;
 use ordeal_proxy::Injector;
 use ordeal_runner::LiveCluster;
 use ordeal_runner::internal::{lend_injection_id, revive, until_quiet};
+use ordeal_test_decisions::Injection;
 
 /// How long the suite waits for the nodes after each healing. Between repetitions, they have the plan's time.
 pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(15);

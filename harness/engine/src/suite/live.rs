@@ -1,10 +1,9 @@
-//! One stack of `ordeal test`: lets [`ordeal_campaign::suite`] drive a live cluster.
+//! One stack of `ordeal test`: lets [`ordeal_test_decisions`] drive a live cluster.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_campaign::suite::{Baseline, IDLE_MS, Ran, Script, ServiceCall, Services, Stack, Work, conduct};
 use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent, plan_file};
 use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
@@ -18,6 +17,7 @@ use ordeal_runner::internal::{
     SuiteHost, connections, crashes, enter, has_finished, is_progressing, renew, revive,
 };
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
+use ordeal_test_decisions::{Baseline, IDLE_MS, Ran, Script, ServiceCall, Services, Stack, Work, conduct};
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
 use super::network::{Kernel, with_new_ports};

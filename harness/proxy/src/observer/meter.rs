@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-use ordeal_campaign::suite::{Request, Work};
+use ordeal_test_decisions::{Request, Work};
 
 /// How many segments with data each node had sent at some time.
 #[derive(Clone)]

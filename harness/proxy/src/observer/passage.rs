@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::shared::Shared;
 use crate::relay::{Answer, Ending, Exchange, NoAnswer};
 use crate::reply;
-use ordeal_campaign::suite::{
+use ordeal_test_decisions::{
     Echo, Form, PlacedFault, Probed, Reply, Request, asks_to_retry, is_idempotency_key,
 };
 

@@ -12,7 +12,7 @@ use super::trace::{Progress, Trace};
 use crate::relay::Caller;
 use crate::reply::Refusal;
 use crate::striker::Striker;
-use ordeal_campaign::suite::{
+use ordeal_test_decisions::{
     Aftermath, Baseline, Calls, Connection, PlacedFault, Probed, Reply, Request, Script,
 };
 

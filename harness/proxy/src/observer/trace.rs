@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_campaign::suite::{Points, ServiceCall};
+use ordeal_test_decisions::{Points, ServiceCall};
 use tokio::time::Instant;
 
 #[derive(Default)]

@@ -6,10 +6,10 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label, ServiceCall};
 use ordeal_core::internal::suite::CallFault;
 use ordeal_core::internal::{Handling, Party, StreamTap, Wiretap};
 use ordeal_os::mutex::lock;
+use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall};
 use tokio::time::Instant;
 
 use super::shared::{Seen, Shared};

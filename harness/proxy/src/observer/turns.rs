@@ -9,7 +9,7 @@ use ordeal_os::mutex::lock;
 
 use super::shared::{KEPT_MAX, Shared};
 use crate::relay::{Caller, Route, Side, Tap};
-use ordeal_campaign::suite::{Connection, Moment, PlacedFault, turns_at};
+use ordeal_test_decisions::{Connection, Moment, PlacedFault, turns_at};
 
 pub(super) struct Turns {
     shared: Arc<Shared>,

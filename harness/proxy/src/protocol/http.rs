@@ -1,6 +1,6 @@
 //! Labels the requests of HTTP/1 by method and path: `POST /orders/*/pay`.
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label, is_read_method};
+use ordeal_test_decisions::{Access, CallAnswer, Label, is_read_method};
 
 use super::parser::{Foreign, Input, Parser, is_word};
 use crate::relay::{Message, is_request};

@@ -1,6 +1,6 @@
 //! What the parsers of all protocols share.
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label};
+use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 /// The most names in a label, and the longest.
 const LISTED_MAX: usize = 3;

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label};
+use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use super::parser::{Foreign, Input, Parser, Transaction};
 use super::sql::{self, Statement};

@@ -1,6 +1,6 @@
 //! Labels the commands of Redis by name and the prefix of their key: `SET lock:*`. Source: the RESP specification.
 
-use ordeal_campaign::suite::{Access, CallAnswer, Label};
+use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use super::parser::{Foreign, Input, Parser, Transaction, is_word};
 

@@ -2,7 +2,7 @@
 
 use std::hash::Hash;
 
-use ordeal_campaign::suite::{Access, Label};
+use ordeal_test_decisions::{Access, Label};
 
 #[derive(Clone)]
 pub(super) enum Statement {

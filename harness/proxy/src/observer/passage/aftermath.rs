@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_campaign::suite::{Request, Wait, asks_to_retry};
 use ordeal_core::internal::suite::OnError;
 use ordeal_os::mutex::lock;
+use ordeal_test_decisions::{Request, Wait, asks_to_retry};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Passage, RETRY_PAUSE_MAX};

@@ -1,0 +1,86 @@
+//! How a failure shows, and what the faults before it have done.
+
+use ordeal_core::{Effect, Injection};
+use ordeal_nemesis::Group;
+use ordeal_nemesis::internal::Registry;
+use serde::{Deserialize, Serialize};
+
+/// So many of the first runs with a symptom are kept.
+pub const KEPT_RUNS: usize = 3;
+
+/// What a fault does, as far as that tells bugs apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Impact {
+    /// A node is stopped, and loses what it has not synced.
+    UnsyncedLost,
+    /// A disk refuses calls.
+    DiskRefuses,
+    /// Any other effect.
+    #[serde(untagged)]
+    Other(Effect),
+}
+
+impl Impact {
+    /// The effects that count, the main ones first.
+    const EFFECTS: [Effect; 12] = {
+        use Effect::*;
+        [
+            DataDamaged,
+            VersionChanged,
+            Leaves,
+            Joins,
+            Stopped,
+            Operated,
+            LinkCut,
+            Suspended,
+            Starved,
+            ClockWrong,
+            Slowed,
+            LinkDegraded,
+        ]
+    };
+
+    pub(crate) fn all() -> impl Iterator<Item = Impact> {
+        [Impact::UnsyncedLost, Impact::DiskRefuses].into_iter().chain(Impact::EFFECTS.map(Impact::Other))
+    }
+
+    /// The main impact of an injection.
+    pub fn of(fault: &Injection) -> Option<Impact> {
+        use Effect::{Starved, Stopped};
+        let effect = Impact::EFFECTS.into_iter().find(|effect| fault.effects.has(*effect))?;
+        Some(match (effect, Registry::BUILT_IN.spec(&fault.fault).group) {
+            (Stopped, _) if Registry::BUILT_IN.has_cut_power(fault) => Impact::UnsyncedLost,
+            (Starved, Group::Disk) => Impact::DiskRefuses,
+            _ => Impact::Other(effect),
+        })
+    }
+
+    pub(crate) fn is_of_disk(self) -> bool {
+        matches!(self, Impact::UnsyncedLost | Impact::DiskRefuses | Impact::Other(Effect::DataDamaged))
+    }
+}
+
+/// How a bug shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Symptom {
+    /// The name of the anomaly.
+    pub anomaly: String,
+    /// The [general form](crate::internal::general_line) of the log line that tells its cause, if there is one.
+    pub fatal_line: Option<String>,
+}
+
+impl Symptom {
+    /// As a crash test stores it.
+    pub fn to_stored(&self) -> String {
+        self.fatal_line
+            .as_ref()
+            .map_or_else(|| self.anomaly.clone(), |line| format!("{}: {line}", self.anomaly))
+    }
+
+    /// The reverse of [`Symptom::to_stored`].
+    pub fn from_stored(text: &str) -> Self {
+        let (anomaly, line) = text.split_once(": ").map_or((text, None), |(name, line)| (name, Some(line)));
+        Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(str::to_owned) }
+    }
+}

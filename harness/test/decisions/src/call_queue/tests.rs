@@ -1,0 +1,58 @@
+use super::*;
+use crate::testing::{ran, strike};
+
+const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
+
+/// The failures and lost responses for a suite in which `NAME` varies.
+fn listed(suite: &str, settings: &Settings) -> Vec<PlacedFault> {
+    let baselines = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
+    let mut usual = Baseline::of(&baselines[0], &baselines[1]);
+    usual.learn_calls(&baselines, &ran(IDLE).calls);
+    let traces = baselines.each_ref().map(|ran| Trace::of(&usual, ran));
+    let steps = |_: &Point, fault| Vec::from_iter((fault <= CallFault::Fail).then(|| strike("").step));
+    CallQueue::new(&usual, &traces, settings, 1, steps).0.0.into_iter().map(|trial| trial.strike).collect()
+}
+
+fn words(suite: &str) -> Vec<String> {
+    listed(suite, &Settings::default()).iter().map(|it| it.placement.to_string().replace('`', "")).collect()
+}
+
+#[test]
+fn what_commits_twice_comes_first_and_labels_have_no_names() {
+    let all = words("PUT /a 200; api>db SET a; POST /b 200; api>users POST /NAME/pay; api>db SET NAME:cart");
+    let first = [
+        "a lost response to api → users: POST /*/pay in POST /b #1",
+        "a failure of api → db: SET *:cart in POST /b #1",
+        "a lost response to api → db: SET *:cart in POST /b #1",
+    ];
+    assert_eq!(all[..3], first);
+    assert_eq!(all.len(), 6);
+}
+
+#[test]
+fn a_poll_counts_only_if_it_finds_work() {
+    let polls = "worker>db GET jobs; worker>db GET jobs rows; worker>db GET jobs";
+    let all = words(&format!("POST /b 202; {polls}; GET /health 200; api>db GET ping"));
+    assert_eq!(all, ["a lost response to worker → db: GET jobs (delivery)"]);
+}
+
+#[test]
+fn parts_and_continuations_try_each_fault_once() {
+    let suite = "POST /b 200; api>db SET a; api>db SET b; ".repeat(10);
+    let trials = |settings| Vec::from_iter(listed(&suite, &settings).iter().map(|it| ids(it).1));
+    let mut all = trials(Settings::default());
+    let mut tried = all[..7].to_vec();
+    let suite_done = Some(BTreeSet::from_iter(tried.clone()));
+    for part in 1..=3 {
+        let own = trials(Settings {
+            suite_part: Some((part, 3)),
+            suite_done: suite_done.clone(),
+            ..Settings::default()
+        });
+        assert!(!own.is_empty());
+        tried.extend(own);
+    }
+    all.sort_unstable();
+    tried.sort_unstable();
+    assert_eq!(tried, all);
+}

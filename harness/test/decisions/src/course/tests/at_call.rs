@@ -1,0 +1,96 @@
+//! A simulated payment of two writes, of which the second fails.
+
+use ordeal_core::internal::suite::{CallFault, OnError};
+
+use super::*;
+use crate::testing::strike;
+use crate::{Aftermath, Wait};
+
+const USUAL: &str = "POST /pay 200 =ok; api>db SET a; api>db SET b; GET /sum 200 =5";
+
+fn payment() -> Call {
+    Call { route: "POST /pay".to_owned(), nth: 1 }
+}
+
+/// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain.
+pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
+    Aftermath {
+        errors: Vec::from_iter(sent.contains("refused").then(payment)),
+        waited_ms: script.wait.map(|(_, ms)| ms),
+        is_waited_out: script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads)
+            && sent.contains("unchanged"),
+        ..Aftermath::default()
+    }
+}
+
+/// `sum`: what the suite reads with the fault, and the calls before that. The fault is tried twice.
+fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> Conducted {
+    let [caller, callee, label] = ["api", "db", "SET b"].map(str::to_owned);
+    let point = Box::new(Point { request: Some(payment()), caller, callee, label, nth: 1 });
+    let strike = PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..strike("") };
+    run(steps(&[strike.clone(), strike], 0), |script, _| {
+        if script.strikes.is_empty() {
+            return (0, USUAL.to_owned());
+        }
+        let (sum, calls) = sum(script);
+        let sent = format!(
+            "POST /pay 200 =ok {flag}; api>db SET a; api>db SET b fails; {calls}; GET /sum 200 ={sum} unchanged"
+        );
+        ((sum != "5").into(), sent)
+    })
+}
+
+fn waits(script: &Script, ms: u64) -> bool {
+    script.wait.is_some_and(|(_, for_ms)| for_ms >= ms)
+}
+
+#[test]
+fn a_write_is_half_applied_only_if_neither_nothing_nor_everything_has_happened() {
+    let found = tried("refused", |_| ("7", ""));
+    assert!(matches!(
+        found.results[..],
+        [Examination::HalfApplied { .. }, Examination::SameCause { first: 3 }]
+    ));
+    assert_eq!((found.verdict, found.steps.len()), (Verdict::Invalid, 1));
+    for right in [OnError::Resend, OnError::UsualAnswer] {
+        for after_ms in [None, Some(1_000), Some(15_000)] {
+            let is_right =
+                |script: &Script| script.on_error == right && after_ms.is_none_or(|ms| waits(script, ms));
+            let conducted = tried("refused", |script| (if is_right(script) { "5" } else { "7" }, ""));
+            assert_eq!(conducted.verdict, Verdict::Valid, "{right:?} {after_ms:?}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_effect_is_undecided_without_a_promise_and_a_double_one_is_wrong() {
+    let lost = tried("", |_| ("7", ""));
+    assert!(
+        matches!(lost.results[0], Examination::NeverCompleted { .. }) && lost.verdict == Verdict::Unknown
+    );
+    let twice = tried("", |_| ("7", "api>db SET a; api>db SET b"));
+    assert!(matches!(twice.results[0], Examination::WrongAnswer { .. }) && twice.verdict == Verdict::Invalid);
+    assert_eq!(
+        tried("", |script| (if waits(script, 15_000) { "5" } else { "7" }, "")).verdict,
+        Verdict::Valid
+    );
+}
+
+#[test]
+fn a_saga_that_says_it_has_given_up_is_not_accused() {
+    for flag in ["", "refused"] {
+        assert_eq!(tried(flag, |_| (r#"{"amount":0,"state":"CANCELLED"}"#, "")).results, []);
+    }
+}
+
+#[test]
+fn one_pass_at_any_time_ends_an_accusation() {
+    for passing in 1..=12 {
+        let mut count = 0;
+        let conducted = tried("refused", |_| {
+            count += 1;
+            (if count % passing == 0 { "5" } else { "7" }, "")
+        });
+        assert_eq!(conducted.results, [], "{passing}");
+    }
+}

@@ -1,0 +1,262 @@
+//! What the answers to one call have in common whenever the suite passes. JSON is compared field by field, and other text
+//! word by word.
+
+use std::mem::discriminant;
+
+use ordeal_core::internal::suite::{Call, Difference, Quote};
+use serde_json::Value;
+
+use super::request::{Form, Request};
+
+/// A larger number is a time or an id.
+const COUNT_MAX: u64 = 999_999;
+/// The most items of a list that are compared.
+const ITEMS_MAX: usize = 1_000;
+const QUOTE_CHARS_MAX: usize = 80;
+
+#[derive(Clone, Debug)]
+pub(super) struct Pattern {
+    pub(super) form: Form,
+    /// The first of the answers.
+    example: Request,
+    shape: Shape,
+}
+
+/// Where a value must be like the example's.
+#[derive(Clone, Debug)]
+enum Shape {
+    Equal,
+    /// An id or a time: only the type is the same.
+    Fresh,
+    /// The same for a counter or a list, which may be what the suite waits for. Such a list is never empty.
+    Changing,
+    Any,
+    Items(Vec<Shape>),
+    Fields(Vec<(String, Shape)>),
+}
+
+impl Pattern {
+    pub(super) fn of(request: &Request) -> Self {
+        Pattern { form: request.form(), example: request.clone(), shape: Shape::of(&value(request)) }
+    }
+
+    /// Also allows this answer, which has the same form.
+    pub(super) fn widen(&mut self, request: &Request) {
+        self.shape.widen("", &value(&self.example), &value(request));
+    }
+
+    pub(super) fn allows(&self, request: &Request) -> bool {
+        self.form == request.form() && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
+    }
+
+    /// Whether only ids and times vary, so that an answer that it allows is certainly like the others.
+    pub(super) fn is_exact(&self) -> bool {
+        self.example.body().is_some() && self.shape.is_exact()
+    }
+
+    /// Whether the answer first differs in a list that is too long.
+    pub(super) fn is_exceeded_by(&self, request: &Request) -> bool {
+        let values = [&self.example, request].map(value);
+        let mismatch = self.shape.mismatch(&values[0], &values[1]).filter(|_| json(request).is_some());
+        matches!(mismatch, Some((_, Value::Array(usual), Value::Array(got))) if !usual.is_empty() && got.len() > usual.len())
+    }
+
+    /// How many values of the answer have one of these words.
+    pub(super) fn mentions(&self, words: &[&str]) -> usize {
+        mentions(&self.example, words)
+    }
+
+    pub(super) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
+        let whole = |it: &Request| Quote {
+            status: it.status.unwrap_or(0),
+            text: quote(it.body().unwrap_or_default()),
+        };
+        let mut difference =
+            Difference { call: call.clone(), field: None, usual: whole(&self.example), got: whole(request) };
+        if self.form != request.form() {
+            return Some(difference);
+        }
+        request.body().and(self.example.body())?;
+        let values = [&self.example, request].map(value);
+        let (path, usual, got) = self.shape.mismatch(&values[0], &values[1])?;
+        let is_json = json(request).is_some();
+        if let (Value::Array(usual), Value::Array(got), true) = (usual, got, is_json)
+            && !got.is_empty()
+        {
+            difference.field = Some(quote(&format!("{path}.length")));
+            difference.usual.text = usual.len().to_string();
+            difference.got.text = got.len().to_string();
+        } else if !path.is_empty() && (is_json || difference.usual == difference.got) {
+            difference.field = Some(if is_json { quote(&path) } else { format!("words{path}") });
+            difference.usual.text = quote(&usual.to_string());
+            difference.got.text = quote(&got.to_string());
+        }
+        Some(difference)
+    }
+}
+
+impl Shape {
+    fn of(value: &Value) -> Shape {
+        match value {
+            Value::Array(items) => Shape::Items(items.iter().take(ITEMS_MAX).map(Shape::of).collect()),
+            Value::Object(fields) => {
+                Shape::Fields(fields.iter().map(|(name, it)| (name.clone(), Shape::of(it))).collect())
+            }
+            // Two repetitions may fall into one second.
+            Value::String(text) if has_time(text) => Shape::Fresh,
+            _ => Shape::Equal,
+        }
+    }
+
+    /// `name`: that of the field.
+    fn widen(&mut self, name: &str, usual: &Value, other: &Value) {
+        match (&mut *self, usual, other) {
+            (Shape::Any, ..) => {}
+            _ if discriminant(usual) != discriminant(other) => *self = Shape::Any,
+            (_, Value::Array(a), Value::Array(b)) if a.len() != b.len() => {
+                *self = if a.is_empty() || b.is_empty() { Shape::Any } else { Shape::Changing };
+            }
+            (Shape::Items(shapes), ..) => {
+                for (at, shape) in shapes.iter_mut().enumerate() {
+                    shape.widen(name, &usual[at], &other[at]);
+                }
+            }
+            (Shape::Fields(shapes), ..) => {
+                for (name, shape) in shapes {
+                    shape.widen(name, &usual[&*name], &other[&*name]);
+                }
+            }
+            (Shape::Equal, ..) if usual != other => {
+                let number = usual.as_u64().or_else(|| usual.as_str()?.parse().ok());
+                let is_count =
+                    number.is_some_and(|it| it <= COUNT_MAX) && !name.to_ascii_lowercase().ends_with("id");
+                *self = if is_count { Shape::Changing } else { Shape::Fresh };
+            }
+            _ => {}
+        }
+    }
+
+    /// The path of the first part that does not fit, with its usual value and this one.
+    fn mismatch<'v>(&self, usual: &'v Value, got: &'v Value) -> Option<(String, &'v Value, &'v Value)> {
+        let length = |value: &Value| value.as_array().map(Vec::len);
+        let fits = match self {
+            Shape::Any => true,
+            _ if discriminant(usual) != discriminant(got) => false,
+            Shape::Equal => usual == got,
+            Shape::Fresh | Shape::Changing => length(got) != Some(0),
+            Shape::Items(_) if length(usual) != length(got) => false,
+            Shape::Items(shapes) => {
+                return shapes.iter().enumerate().find_map(|(at, shape)| {
+                    let (path, usual, got) = shape.mismatch(&usual[at], &got[at])?;
+                    Some((format!("[{at}]{path}"), usual, got))
+                });
+            }
+            Shape::Fields(shapes) => {
+                return shapes.iter().find_map(|(name, shape)| {
+                    let (path, usual, got) = shape.mismatch(&usual[name], &got[name])?;
+                    Some((format!(".{name}{path}"), usual, got))
+                });
+            }
+        };
+        (!fits).then(|| (String::new(), usual, got))
+    }
+
+    fn is_exact(&self) -> bool {
+        match self {
+            Shape::Equal | Shape::Fresh => true,
+            Shape::Changing | Shape::Any => false,
+            Shape::Items(shapes) => shapes.iter().all(Shape::is_exact),
+            Shape::Fields(shapes) => shapes.iter().all(|(_, shape)| shape.is_exact()),
+        }
+    }
+}
+
+/// How many values of an answer have one of these words, which are in lower case.
+pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
+    fn count(value: &Value, words: &[&str]) -> usize {
+        match value {
+            Value::String(text) => words.iter().any(|word| text.to_lowercase().contains(word)).into(),
+            Value::Array(items) => items.iter().map(|item| count(item, words)).sum(),
+            Value::Object(fields) => fields.values().map(|field| count(field, words)).sum(),
+            _ => 0,
+        }
+    }
+    count(&value(request), words)
+}
+
+fn json(request: &Request) -> Option<Value> {
+    serde_json::from_str(request.body()?).ok()
+}
+
+/// The body as JSON, or as the list of its words.
+fn value(request: &Request) -> Value {
+    json(request).unwrap_or_else(|| {
+        let words = request
+            .body()
+            .unwrap_or_default()
+            .split(|c: char| c.is_whitespace() || "<>\"'=,;&()[]{}".contains(c));
+        let words = words.flat_map(|word| word.splitn(if has_time(word) { 1 } else { usize::MAX }, ':'));
+        words.filter(|word| !word.is_empty()).collect()
+    })
+}
+
+/// Whether it contains something like `2:30:5`.
+pub(super) fn has_time(text: &str) -> bool {
+    text.as_bytes()
+        .windows(6)
+        .any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':', b'0'..=b'5']))
+}
+
+/// The beginning of a text in one line. Of a page, that is what a browser shows.
+fn quote(text: &str) -> String {
+    let parts: Vec<&str> =
+        if text.starts_with('<') { text.split(['<', '>']).step_by(2).collect() } else { vec![text] };
+    let words = parts.into_iter().flat_map(str::split_whitespace).take(QUOTE_CHARS_MAX);
+    let line = Vec::from_iter(words).join(" ").replace('`', "'");
+    let end = if line.chars().count() > QUOTE_CHARS_MAX { "…" } else { "" };
+    format!("{line:.QUOTE_CHARS_MAX$}{end}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::requests;
+
+    fn allows(first: &str, second: &str, later: &str) -> bool {
+        let answer = |body| requests(&format!("GET / 200 ={body}")).remove(0);
+        let mut pattern = Pattern::of(&answer(first));
+        pattern.widen(&answer(second));
+        pattern.is_exact() && pattern.allows(&answer(later))
+    }
+
+    #[test]
+    fn ids_and_times_may_differ_but_results_may_not() {
+        let job = |id, at, state| format!(r#"{{"id":{id},"at":"2026-01-01T{at}Z","state":"{state}"}}"#);
+        let (first, second) = (job(1, "10:00:01", "done"), job(2, "10:00:02", "done"));
+        assert!(allows(&first, &second, &job(30, "11:05:00", "done")));
+        assert!(!allows(&first, &second, &job(30, "11:05:00", "queued")));
+    }
+
+    #[test]
+    fn nothing_is_certain_about_a_counter_or_a_growing_list() {
+        assert!(allows("sent:1", "sent:1", "sent:1"));
+        assert!(!allows("sent:1", "sent:2", "sent:2"));
+        assert!(!allows("[a]", "[a,b]", "[a,b]"));
+    }
+
+    #[test]
+    fn the_first_field_that_does_not_vary_is_named() {
+        let answer = |body| requests(&format!("GET / 200 ={body}")).remove(0);
+        let mut pattern = Pattern::of(&answer(r#"{"all":[1],"id":"a","items":[{"n":2}]}"#));
+        pattern.widen(&answer(r#"{"all":[1,2],"id":"b","items":[{"n":2}]}"#));
+        for (body, expected) in [
+            (r#"{"items":[{"n":2}],"all":[7,8,9],"id":"c"}"#, None),
+            (r#"{"all":[1],"id":"c","items":[{"n":3}]}"#, Some("`3` in `.items[0].n` instead of `2`")),
+            (r#"{"all":[],"id":"c","items":[{"n":2}]}"#, Some("`[]` in `.all` instead of `[1]`")),
+            (r#"{"all":[1],"id":null,"items":[{"n":2}]}"#, Some(r#"`null` in `.id` instead of `"a"`"#)),
+        ] {
+            let found = pattern.difference(&Call { route: "GET /".to_owned(), nth: 1 }, &answer(body));
+            assert_eq!(found.map(|it| it.to_string()), expected.map(|it| format!("`GET /` #1 got {it}")));
+        }
+    }
+}

@@ -1,0 +1,286 @@
+//! A request of the suite as Ordeal saw it, and the names by which it is found again in another repetition.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use ordeal_core::internal::suite::Call;
+
+/// A request of HTTP. Times count from the start of its repetition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Request {
+    /// Its index in its repetition.
+    #[serde(skip)]
+    pub place: usize,
+    pub port: u16,
+    #[serde(skip)]
+    pub node: usize,
+    pub method: String,
+    pub path: String,
+    /// Equal requests have the same: it covers the query and the body.
+    #[serde(skip)]
+    pub digest: u64,
+    /// Its path and query, and the beginning of its body.
+    #[serde(skip)]
+    pub sent: Arc<str>,
+    /// Whether it has an idempotency key.
+    pub has_key: bool,
+    pub began_ms: u64,
+    /// When it was sent for the last time.
+    pub sent_ms: u64,
+    /// `None` if it was still open at the end.
+    pub ended_ms: Option<u64>,
+    /// How often it was sent.
+    pub attempts: u32,
+    /// Whether an earlier attempt has met a fault, and so may have taken effect.
+    #[serde(skip)]
+    pub may_have_applied: bool,
+    /// Whether the suite has stopped waiting for the answer.
+    pub is_abandoned: bool,
+    /// Whether a fault was active when it was sent for the last time.
+    pub has_met_fault: bool,
+    /// Whether it was open during a fault at a call, and the status that the stack then gave it.
+    #[serde(skip)]
+    pub is_struck: bool,
+    #[serde(skip)]
+    pub first_status: Option<u16>,
+    /// The status that the suite got.
+    pub status: Option<u16>,
+    /// `None` unless the suite got the whole body.
+    #[serde(skip)]
+    pub reply: Option<Reply>,
+    /// What the nodes did meanwhile, if that was measured.
+    #[serde(skip)]
+    pub work: Vec<Work>,
+}
+
+/// The body of an answer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reply {
+    /// `None` if it cannot be decoded, or was not kept.
+    pub body: Option<Arc<str>>,
+    pub digest: u64,
+    /// Whether it says that the service could not do its work.
+    pub is_refusal: bool,
+    /// For a write without faults: its head, without what describes the transfer.
+    pub head: Option<Arc<str>>,
+}
+
+/// The kind of an answer, with its status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Form {
+    Missing,
+    /// A stream, or a body that broke off.
+    Unfinished(u16),
+    Refusal(u16),
+    Answer(u16),
+}
+
+/// The segments of TCP with data that a node has sent in some time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Work {
+    pub node: usize,
+    pub segments: u64,
+    pub within_us: u64,
+}
+
+impl Work {
+    pub(super) fn rate(&self) -> f64 {
+        self.segments as f64 / self.within_us.max(1) as f64
+    }
+}
+
+/// A time in a repetition. Within a millisecond, the order of the requests decides.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Moment {
+    pub(super) ms: u64,
+    pub(super) order: usize,
+}
+
+impl Moment {
+    /// When this many requests have begun.
+    pub fn after(requests: usize, ms: u64) -> Self {
+        Moment { ms, order: 2 * requests }
+    }
+}
+
+/// Whether this status stands for no answer.
+pub fn asks_to_retry(status: u16) -> bool {
+    matches!(status, 408 | 429 | 500..)
+}
+
+/// Whether a header of this name, in lower case, lets a server recognise a repeated request.
+pub fn is_idempotency_key(header: &str) -> bool {
+    header.contains("idempoten") || header == "repeatability-request-id"
+}
+
+/// Source: RFC 9110, 9.2.1.
+pub fn is_read_method(method: &str) -> bool {
+    matches!(method, "GET" | "HEAD" | "OPTIONS" | "TRACE" | "QUERY")
+}
+
+pub(super) fn is_read_route(route: &str) -> bool {
+    route.split(' ').take(1).all(is_read_method)
+}
+
+/// Whether a route reports on the stack itself, and so rightly changes with a fault.
+pub(super) fn is_diagnostic(route: &str) -> bool {
+    const WORDS: [&str; 7] = ["health", "ready", "readiness", "live", "status", "ping", "metrics"];
+    let is_known = |word: &str| {
+        WORDS.contains(&word.trim_start_matches('_').trim_end_matches("check").trim_end_matches('z'))
+    };
+    is_read_route(route) && !route.contains('*') && route.split('/').any(is_known)
+}
+
+impl Request {
+    pub(super) fn form(&self) -> Form {
+        match (self.status, &self.reply) {
+            (None, _) => Form::Missing,
+            (Some(status), None) => Form::Unfinished(status),
+            (Some(status), Some(reply)) if reply.is_refusal => Form::Refusal(status),
+            (Some(status), Some(_)) => Form::Answer(status),
+        }
+    }
+
+    pub(super) fn is_stream(&self) -> bool {
+        matches!(self.form(), Form::Unfinished(_))
+    }
+
+    pub(super) fn body(&self) -> Option<&str> {
+        self.reply.as_ref()?.body.as_deref()
+    }
+
+    pub(super) fn start(&self) -> Moment {
+        Moment { ms: self.began_ms, order: 2 * self.place + 1 }
+    }
+
+    pub(super) fn end(&self) -> Moment {
+        Moment { ms: self.ended_ms.unwrap_or(u64::MAX), ..self.start() }
+    }
+
+    pub fn is_read(&self) -> bool {
+        is_read_method(&self.method)
+    }
+
+    /// Source: RFC 9110, 9.2.2.
+    pub fn is_safe_to_repeat(&self) -> bool {
+        self.is_read() || self.has_key || matches!(&*self.method, "PUT" | "DELETE")
+    }
+
+    /// Whether the suite got no whole answer, or a refusal.
+    pub(super) fn is_unanswered(&self) -> bool {
+        !matches!(self.form(), Form::Answer(_))
+    }
+
+    /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
+    pub(super) fn is_refused_retry(&self) -> bool {
+        !self.is_read()
+            && match self.form() {
+                Form::Answer(404 | 409 | 410 | 412) => self.attempts > 1,
+                Form::Refusal(status) => self.may_have_applied && !asks_to_retry(status),
+                _ => false,
+            }
+    }
+
+    pub(super) fn took_ms(&self) -> u64 {
+        self.ended_ms.map_or(0, |ended_ms| ended_ms.saturating_sub(self.began_ms))
+    }
+
+    /// Whether both are open at the same time.
+    pub(super) fn overlaps(&self, other: &Request) -> bool {
+        self.place == other.place
+            || (self.ended_ms > Some(other.began_ms) && other.ended_ms > Some(self.began_ms))
+    }
+
+    /// Whether both write to one path at the same time.
+    pub(super) fn contends_with(&self, other: &Request) -> bool {
+        self.path == other.path && !self.is_read() && !other.is_read() && self.overlaps(other)
+    }
+
+    /// What equal requests have in common.
+    pub(super) fn identity(&self) -> (u16, &str, &str, u64) {
+        (self.port, &self.method, &self.path, self.digest)
+    }
+
+    pub(super) fn has_same_answer(&self, other: &Request) -> bool {
+        let answer = |of: &Request| (of.status, of.reply.as_ref().map(|reply| reply.digest));
+        answer(self) == answer(other)
+    }
+}
+
+/// Gives the requests of one repetition their names, in order.
+#[derive(Clone, Debug, Default)]
+pub struct Calls {
+    /// The segments of paths that are the same in every repetition.
+    words: BTreeSet<String>,
+    counts: BTreeMap<String, u32>,
+    /// The reads since the last other request.
+    reads: BTreeMap<(String, u64), Call>,
+}
+
+impl Calls {
+    /// For a suite that has sent these requests in two repetitions.
+    pub(super) fn of(first: &[Request], second: &[Request]) -> Self {
+        let words = |requests: &[Request]| -> BTreeSet<String> {
+            let segments = requests.iter().flat_map(|request| request.path.split('/'));
+            // A number may be a counter of the database that happens to occur in both.
+            segments.filter(|segment| segment.parse::<u64>().is_err()).map(str::to_owned).collect()
+        };
+        Calls { words: &words(first) & &words(second), ..Calls::default() }
+    }
+
+    /// The name of the next request, and whether it is new. A read that is repeated before the next write keeps its name,
+    /// because the number of polls varies.
+    pub fn next(&mut self, request: &Request) -> (Call, bool) {
+        let read = (request.path.clone(), request.digest);
+        if !request.is_read() {
+            self.reads.clear();
+        } else if let Some(call) = self.reads.get(&read) {
+            return (call.clone(), false);
+        }
+        let word = |segment| if self.words.contains(segment) { segment } else { "*" };
+        let route =
+            format!("{} {}", request.method, Vec::from_iter(request.path.split('/').map(word)).join("/"));
+        let count = self.counts.entry(route.clone()).or_default();
+        *count += 1;
+        let call = Call { route, nth: *count };
+        if request.is_read() {
+            self.reads.insert(read, call.clone());
+        }
+        (call, true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::requests;
+
+    #[test]
+    fn names_depend_neither_on_ids_nor_on_the_number_of_polls() {
+        let mut calls = Calls::of(
+            &requests("PUT /v1/users/anna 200; GET /v1/jobs/7 200"),
+            &requests("PUT /v1/users/bert 200; GET /v1/jobs/7 200"),
+        );
+        let later = "GET /v1/jobs/9 200; GET /v1/jobs/9 200; GET /v1/jobs/8 200; PUT /v1/users/carl 200; GET /v1/jobs/9 200";
+        let names = requests(later).into_iter().map(|request| calls.next(&request).0);
+        let names: Vec<String> = names.map(|call| format!("{} {}", call.route, call.nth)).collect();
+        let expected = [
+            "GET /v1/jobs/* 1",
+            "GET /v1/jobs/* 1",
+            "GET /v1/jobs/* 2",
+            "PUT /v1/users/* 1",
+            "GET /v1/jobs/* 3",
+        ];
+        assert_eq!(names, expected);
+    }
+
+    #[test]
+    fn a_post_is_only_safe_to_repeat_with_a_key() {
+        let all = requests("GET / 200; PUT / 200; DELETE / 200; POST / 200 key; POST / 200; PATCH / 200");
+        let safe = all.iter().map(Request::is_safe_to_repeat);
+        assert_eq!(Vec::from_iter(safe), [true, true, true, true, false, false]);
+        assert!(is_idempotency_key("x-idempotency-key") && !is_idempotency_key("x-request-id"));
+    }
+}
