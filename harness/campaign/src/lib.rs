@@ -4,10 +4,12 @@
 //! tested against a simulated system.
 
 pub mod audit;
+mod confirmation;
 mod fatal_line;
 mod governor;
 mod known;
 mod means;
+mod order;
 #[path = "../../search/decisions/mod.rs"]
 mod search;
 mod shard;
@@ -30,12 +32,14 @@ pub use tally::Tally;
 /// What only Ordeal's own crates share. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::confirmation::{Confirmation, Recurrence, Threshold};
     pub use crate::explore::experience::MISSES_MAX;
     pub use crate::explore::proposal::Shown;
     pub use crate::explore::sweep::{Outcome as TrialOutcome, Swept, SweptPhase};
     pub use crate::explore::system::Role;
     pub use crate::fatal_line::general_line;
     pub use crate::known::{KnownCause, KnownCauseError};
+    pub use crate::order::{FaultShare, Order};
     pub use crate::search::causes::{Cause, Variant, Variants};
     pub use crate::shrink::{Clues, hurry, settle_for_confirmed, shrinker_with_clues};
     pub use crate::symptom::{Impact, KEPT_RUNS, Symptom};

@@ -12,10 +12,10 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::{Engine, Event, Events};
 use ordeal_os::mutex::lock;
 use ordeal_planner::this_program;
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 
 use crate::progress::{Counted, Watcher, print_above};
-use crate::terminal::{eprint, warn};
+use crate::terminal::warn;
 
 /// The progress that is being shown.
 static WATCHER: Mutex<Option<Watcher>> = Mutex::new(None);
@@ -27,7 +27,7 @@ pub(crate) fn events() -> Events {
 }
 
 pub(crate) fn engine(jobs: Option<u16>) -> anyhow::Result<Engine> {
-    Ok(Engine { program: this_program()?, jobs, events: events() })
+    Ok(Engine::new(this_program()?, jobs, events()))
 }
 
 pub(crate) fn show(event: Event<'_>) {
@@ -89,66 +89,22 @@ pub(crate) fn show(event: Event<'_>) {
         Event::CampaignSlowed { from, to } => {
             note(format!("the machine does not keep up with --speed {from}; further runs have --speed {to}"));
         }
-        Event::CasesBegan { total, unit, dir } => {
-            let cases = total.map_or_else(|| format!("{unit}s"), |total| count(total, unit));
-            note(format!("trying {cases}, in {}", dir.display()));
-            *lock(&BAR) = total.map(|total| Counted::start(total as usize));
+        Event::Progress { after_s, text } => timed(after_s, text),
+        Event::Status { after_s, text } => {
+            *lock(&STATUS) = format!("{after_s:>5} s  {text}");
+            lock(&WATCHER).get_or_insert_with(|| Watcher::status(&STATUS));
         }
-        Event::CaseEnded { unit, number, outcome } => {
-            lock(&BAR)
-                .iter()
-                .for_each(|bar| bar.advance(&format!("{unit} {number}: {}", in_words(outcome)), None));
+        Event::RepeatBegan { runs, dir } => {
+            note(format!("trying {}, in {}", count(runs, "run"), dir.display()));
+            *lock(&BAR) = Some(Counted::start(runs as usize));
+        }
+        Event::Repeated { number, outcome } => {
+            if let Some(bar) = &*lock(&BAR) {
+                bar.advance(&format!("run {number}: {}", in_words(outcome)), None);
+            }
         }
         Event::RepeatTooFast(anomaly) => {
             note(format!("`{anomaly}` is about time, so faster runs that show it are undecided"));
-        }
-        Event::SearchBegan { sample: Plan { workload, target, .. }, left, dir } => {
-            note(format!("searching {workload} on {target} for {} s, in {}", left.as_secs(), dir.display()));
-        }
-        Event::SearchFound { after_s, anomaly, run } => {
-            timed(after_s, format!("found `{anomaly}`, in {}", run.display()));
-        }
-        Event::SearchUndecided { after_s, why, run } => {
-            timed(after_s, format!("undecided, in {}: {why}", run.display()));
-        }
-        Event::SearchOvertime { after_s } => {
-            timed(
-                after_s,
-                "the budget is used up; waiting for the last runs to be judged, which can take minutes",
-            );
-        }
-        Event::SearchSuspects { after_s, seed, kept } => {
-            let kept = kept.map_or_else(String::new, |run| format!(" (see {})", run.display()));
-            timed(
-                after_s,
-                format!("run {seed} may have a violation about time{kept}; repeating it at normal speed"),
-            );
-        }
-        Event::Confirming { after_s, anomaly } => {
-            let what = anomaly.map_or("the result".to_owned(), |name| format!("`{name}`"));
-            timed(after_s, format!("repeating {what} at normal speed"));
-        }
-        Event::NotShrunk(anomaly, error) => {
-            note(format!("`{anomaly}` was not shrunk: {}", error.with_causes()));
-        }
-        Event::CrashRecordingBegan(dir) => note(format!("recording one run, in {}", dir.display())),
-        Event::CrashTrialsBegan { calls, left } => {
-            note(format!(
-                "trying the crashes of {} for up to {} s",
-                count(calls, "file call"),
-                left.as_secs()
-            ));
-        }
-        Event::CrashesTried { after_s, states, failed } => {
-            *lock(&STATUS) =
-                format!("{after_s:>5} s  {} tried, {} failed", count(states, "state"), thousands(failed));
-            lock(&WATCHER).get_or_insert_with(|| Watcher::status(&STATUS));
-        }
-        Event::CrashFailed { after_s, symptom } => {
-            timed(after_s, format!("a state has failed ({symptom}); tracing its cause"));
-        }
-        Event::CrashFound { after_s, sentence, saved } => {
-            timed(after_s, format!("found, in {}: {sentence}", saved.display()));
         }
         Event::ShrinkBegan { run, dir } => note(format!("shrinking {} in {}", run.display(), dir.display())),
         Event::ShrinkSlowed(anomaly) => {
@@ -169,14 +125,6 @@ pub(crate) fn show(event: Event<'_>) {
             lock(&BAR).iter().for_each(|bar| bar.advance(&line, Some(subjects_done)));
         }
         Event::ComparedRunBegan { name, dir } => note(format!("{name}, in {}", dir.display())),
-        Event::BenchRunEnded { target, bug, found: Err(why), .. } => {
-            eprint(&format!("{target} with {bug}: a run could not be carried out: {why}"));
-        }
-        Event::BenchRunEnded { target, bug, is_search, runs, found: Ok(found) } => {
-            let side = if is_search { "search" } else { "default schedule" };
-            let found = if found { "found" } else { "not found" };
-            eprint(&format!("{target} with {bug}, {side}, run {runs}: {found}"));
-        }
         Event::DuplicatePart { shard, used, ignored } => {
             note(format!("duplicate part {shard}: using {}, ignoring {}", used.display(), ignored.display()));
         }

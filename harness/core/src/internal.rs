@@ -24,7 +24,7 @@ mod time_limit;
 mod typed_plan;
 mod upsets;
 
-pub use anomalies::{Alternatives, TimeBound};
+pub use anomalies::{Alternatives, KNOWN_AS, TimeBound};
 pub use arming::{Arming, Latch};
 pub use caveat::{Caveat, CaveatKind};
 pub use consumers::{Consumer, ConsumerTrial};

@@ -94,9 +94,9 @@ settings! {
     suite_reconnects: bool = Settings::SUITE_RECONNECTS, parse_flag, bool::to_string;
     /// How soon after a fault a stack has completed or undone each write of a test suite: a duration, such as `30s`.
     suite_completes_ms: u64 = Settings::SUITE_COMPLETES, parse_recovery, write_recovery;
-    /// The part of the faults that this stack of a test suite tries, which `ordeal test` sets itself: `PART/PARTS`.
+    /// The part of the faults that this stack of a test suite tries, only in plans of earlier releases: `PART/PARTS`.
     suite_part: (u64, u64) = "suite-part", parse_part, write_part;
-    /// The ids of the faults at calls that earlier stacks have tried, which `ordeal test` sets itself: `[ID,ID]`.
+    /// The ids of the faults at calls that earlier stacks have tried, only in plans of earlier releases: `[ID,ID]`.
     suite_done: BTreeSet<u64> = "suite-done", parse_ids, write_ids;
     /// The groups of faults that a load command injects itself, as for `--prepare`.
     prepare: String = Plan::PREPARE, any_text, String::clone;

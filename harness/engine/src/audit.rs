@@ -18,35 +18,42 @@ use serde_json::json;
 pub use self::request::AuditRequest;
 use self::results::Audited;
 use self::subject::{Candidate, candidates};
-use crate::campaign::results::Results;
+use crate::campaign::results::{Format, Results};
 use crate::campaign::{Campaign, Options};
 use crate::error::Result;
 use crate::event::Event;
 use crate::exit::Conclusion;
 use crate::outcome::discard;
 use crate::pool::Engine;
-use crate::saved;
 use crate::stage::{Ended, Job, Stage};
 use crate::tested::{Compare, Subject};
+use crate::{kinds, saved};
 
 /// Also returns the table alone, in Markdown.
 pub fn audit(engine: &Engine, request: &AuditRequest, options: &Options) -> Result<(Conclusion, String)> {
     let candidates = candidates(request)?;
+    if let Some(out) = &options.out
+        && kinds::of(out).is_some_and(|stored| stored.kind != Audited::KIND)
+    {
+        return Audited::KIND.refuse(out);
+    }
     let subject = Box::new(subject(engine, &candidates));
-    let (mut campaign, _) = Campaign::open("audit", options, Audited::new(request), subject, &engine.events)?;
+    let (mut campaign, _) = Campaign::open(engine, options, Audited::new(request), subject)?;
     campaign.save()?;
     engine.events.send(Event::AuditBegan { dir: &campaign.dir, subjects: candidates.len() });
     let subjects = candidates.iter().map(|candidate| candidate.subject.clone()).collect();
     let audit = Audit::new(subjects, request.settings(options.shard));
     let mut stage = AuditStage { request, campaign: &mut campaign, candidates, audit };
-    let interrupted = engine.execute(&mut stage)?;
+    let completion = engine.execute(&mut stage)?;
     campaign.results.rows = stage.audit.into_rows();
     let table = campaign.results.table();
     saved::replace(&campaign.dir.join("table.md"), table.as_bytes())?;
-    let conclusion = campaign.finish(Ok(interrupted), |results, dir| {
+    let conclusion = campaign.finish(Ok(completion), |results, dir| {
         let mut report = results.report(dir);
         // The remaining runs may still catch a bug.
-        report.findings.retain(|_| !interrupted);
+        if completion.is_interrupted() {
+            report.findings.clear();
+        }
         report
     })?;
     Ok((conclusion, table))

@@ -14,7 +14,7 @@ use ordeal_planner::RunRequest;
 use ordeal_targets::{Entry, TARGETS};
 
 use crate::error::{Context, Error, Result, usage};
-use crate::event::{Event, Events};
+use crate::event::Events;
 use crate::exit::{Conclusion, Exit};
 use crate::outcome::{discard, why_not_run};
 use crate::pool::Engine;
@@ -51,7 +51,7 @@ pub fn bench_search(engine: &Engine, request: &BenchSearchRequest) -> Result<Con
     let events = &engine.events;
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
     let mut comparison = Comparison { request, events, dir: dir.path(), sides: sides(request, events)? };
-    let exit = if engine.execute(&mut comparison)? { Exit::Undecided } else { Exit::Valid };
+    let exit = if engine.execute(&mut comparison)?.is_interrupted() { Exit::Undecided } else { Exit::Valid };
     Ok(Conclusion::new(comparison.table(), exit))
 }
 
@@ -210,12 +210,12 @@ impl Stage for Comparison<'_> {
                 plans.explorer.learn(&proposal, &Observed::read(out).shown);
             }
         }
-        self.events.send(Event::BenchRunEnded {
-            target: side.target.name,
-            bug: side.bug.name,
-            is_search: side.plans.is_some(),
-            runs: side.runs,
-            found: found.ok_or(&*why_not_run(out)),
+        let subject = format!("{} with {}", side.target.name, side.bug.name);
+        let plans = if side.plans.is_some() { "search" } else { "default schedule" };
+        self.events.note(&match found {
+            Some(true) => format!("{subject}, {plans}, run {}: found", side.runs),
+            Some(false) => format!("{subject}, {plans}, run {}: not found", side.runs),
+            None => format!("{subject}: a run could not be carried out: {}", why_not_run(out)),
         });
         discard(out);
         Ok(())

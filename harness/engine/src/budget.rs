@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use crate::clock::Clock;
+
 pub(crate) struct Budget {
+    pub(crate) clock: Clock,
     pub(crate) total: Duration,
     /// What was used before the campaign was interrupted.
     earlier: Duration,
@@ -12,8 +15,8 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    pub(crate) fn start(total: Duration, earlier: Duration) -> Self {
-        Budget { total, earlier, began: Instant::now(), end: total }
+    pub(crate) fn start(clock: Clock, total: Duration, earlier: Duration) -> Self {
+        Budget { total, earlier, began: clock.now(), end: total, clock }
     }
 
     pub(crate) fn used_s(&self) -> u64 {
@@ -40,6 +43,6 @@ impl Budget {
     }
 
     pub(crate) fn used(&self) -> Duration {
-        self.earlier.saturating_add(self.began.elapsed())
+        self.earlier.saturating_add(self.clock.since(self.began))
     }
 }

@@ -9,7 +9,6 @@ pub(crate) mod kind;
 pub(crate) mod report;
 pub(crate) mod results;
 pub(crate) mod rules;
-pub(crate) mod threshold;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -25,10 +24,13 @@ use self::report::{PAGE, Report};
 use self::results::{Format, Header};
 use crate::budget::Budget;
 use crate::error::{Error, Result};
-use crate::event::Events;
+use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
+use crate::folder::expect_plain;
 use crate::journal::Journal;
+use crate::pool::Engine;
 use crate::quote::argument;
+use crate::stage::Completion;
 use crate::tested::{Survey, Watch};
 use crate::{index, saved, shard};
 
@@ -55,7 +57,6 @@ pub(crate) struct Campaign<R: Format> {
     pub(crate) events: Events,
     /// Whether this process has started a case.
     pub(crate) has_run: bool,
-    command: &'static str,
     options: Options,
     journal: Journal,
     unsaved: Vec<R::Entry>,
@@ -65,14 +66,16 @@ pub(crate) struct Campaign<R: Format> {
 impl<R: Format> Campaign<R> {
     /// Begins with the results `empty`, or continues the same campaign. Also returns the lines of its journal.
     pub(crate) fn open(
-        command: &'static str,
+        engine: &Engine,
         options: &Options,
         mut empty: R,
         subject: Box<dyn Survey>,
-        events: &Events,
     ) -> Result<(Self, Vec<R::Entry>)> {
-        let dir = index::campaign_dir(options.out.as_deref(), command);
-        R::KIND.expect_usable(&dir)?;
+        let dir = index::campaign_dir(options.out.as_deref(), R::KIND.command);
+        expect_plain(&dir)?;
+        if !R::KIND.is_in(&dir) && !R::may_begin_in(&dir) {
+            return R::KIND.refuse(&dir);
+        }
         let folder = R::KIND.folder(&dir);
         let (journal, entries) = Journal::open(&folder)?;
         let what = secrets::conceal(&empty.header().what);
@@ -87,18 +90,17 @@ impl<R: Format> Campaign<R> {
         let used = Duration::from_secs(results.header().seconds);
         let campaign = Campaign {
             watch: Watch::begin(subject, &folder, is_continued)?,
-            budget: Budget::start(options.budget.unwrap_or(Duration::MAX), used),
+            budget: Budget::start(engine.clock(), options.budget.unwrap_or(Duration::MAX), used),
             dir,
             results,
-            events: events.clone(),
+            events: engine.events.clone(),
             has_run: false,
-            command,
             options: options.clone(),
             journal,
             unsaved: Vec::new(),
             errors: 0,
         };
-        shard::announce(options.shard, events);
+        shard::announce(options.shard, &engine.events);
         Ok((campaign, entries))
     }
 
@@ -124,20 +126,29 @@ impl<R: Format> Campaign<R> {
             is_finished,
             ..self.results.header()
         });
-        let file = R::KIND.folder(&self.dir).join(R::KIND.file());
+        let file = R::KIND.results_file(&self.dir);
         saved::replace(&file, (serde_json::to_string_pretty(&self.results)? + "\n").as_bytes())?;
         self.unsaved.drain(..).try_for_each(|entry| self.journal.append(&entry))
     }
 
     /// Takes the reason why a case could not be run, or `None` if it could. Fails after too many in a row.
     pub(crate) fn count_error(&mut self, reason: Option<&str>) -> Result<()> {
-        self.errors = if reason.is_some() { self.errors + 1 } else { 0 };
-        match reason.filter(|_| self.errors >= ERRORS_MAX) {
-            Some(why) => {
-                Err(Error::Aborted(format!("{ERRORS_MAX} runs in a row could not be carried out: {why}")))
-            }
-            None => Ok(()),
+        let Some(why) = reason else {
+            self.errors = 0;
+            return Ok(());
+        };
+        self.errors += 1;
+        if self.errors >= ERRORS_MAX {
+            return Err(Error::Aborted(format!(
+                "{ERRORS_MAX} runs in a row could not be carried out: {why}"
+            )));
         }
+        Ok(())
+    }
+
+    /// Tells the user of a step, with the time since the start of the campaign.
+    pub(crate) fn announce(&self, text: &str) {
+        self.events.send(Event::Progress { after_s: self.budget.used_s(), text });
     }
 
     /// Deletes something in the directory. A failure only costs disk space.
@@ -145,26 +156,26 @@ impl<R: Format> Campaign<R> {
         let _ = beneath::remove(&self.dir, &self.dir.join(name));
     }
 
-    /// Saves the results and the page. `ended`: whether the stages were interrupted, or their error.
+    /// Saves the results and the page. `ended`: how the stages have ended.
     ///
     /// # Errors
     /// That error, unless there is a violation to report.
     pub(crate) fn finish(
         &mut self,
-        ended: Result<bool>,
+        ended: Result<Completion>,
         report: impl FnOnce(&R, &Path) -> Report,
     ) -> Result<Conclusion> {
         let ended = self.store_at_end(ended);
         index::update_after(self.options.out.as_deref(), &self.dir, &self.events);
         let mut report = report(&self.results, &self.dir);
         report.remarks.extend(self.watch.tested.doubts());
-        let is_finished = matches!(ended, Ok(false));
+        let is_finished = matches!(ended, Ok(Completion::Finished));
         let has_violation = report.exit(&self.options.known, is_finished) == Exit::Violation;
-        let noun = R::KIND.noun();
+        let noun = R::KIND.noun;
         let at = argument(&self.dir);
         match ended {
-            Ok(false) if self.has_run => {}
-            Ok(false) => {
+            Ok(Completion::Finished) if self.has_run => {}
+            Ok(Completion::Finished) => {
                 let or_more_time =
                     if self.options.budget.is_some() { ", or raise --budget if it was used up" } else { "" };
                 report.left_out.insert("new runs".to_owned());
@@ -173,7 +184,7 @@ impl<R: Format> Campaign<R> {
                      --out{or_more_time}."
                 ));
             }
-            Ok(true) => {
+            Ok(Completion::Interrupted) => {
                 report.remarks.push(format!(
                     "The {noun} was interrupted; the same command with --out {at} continues it."
                 ));
@@ -186,7 +197,7 @@ impl<R: Format> Campaign<R> {
         Ok(report.conclude_with(&self.options.known, is_finished, |page| self.write_page(page)))
     }
 
-    fn store_at_end(&mut self, ended: Result<bool>) -> Result<bool> {
+    fn store_at_end(&mut self, ended: Result<Completion>) -> Result<Completion> {
         // What discarded runs have written must not look like another build later.
         let ended = self.watch.check().and(ended);
         if matches!(ended, Err(Error::Changed(_))) {
@@ -196,14 +207,16 @@ impl<R: Format> Campaign<R> {
             }
             return ended;
         }
-        let stored = self.store(matches!(ended, Ok(false)));
-        ended.and_then(|interrupted| stored.map(|()| interrupted))
+        let stored = self.store(matches!(ended, Ok(Completion::Finished)));
+        let completion = ended?;
+        stored?;
+        Ok(completion)
     }
 
     /// Notes in the page where it is, or why not. A directory that has become a run keeps the page of that.
     fn write_page(&self, page: &mut CampaignPage) {
         let file = self.dir.join(PAGE);
-        let html = page.html(&self.dir, self.command, &secrets::mask(&self.results.header().what));
+        let html = page.html(&self.dir, R::KIND.command, &secrets::mask(&self.results.header().what));
         if !RunDir::open(&self.dir).history().exists()
             && let Err(error) = saved::replace(&file, html.as_bytes())
         {

@@ -3,37 +3,39 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Share;
-use ordeal_campaign::internal::Symptom;
 use ordeal_core::Plan;
 use ordeal_judge::SkipFinalReads;
 
-use crate::campaign::threshold::Threshold;
 use crate::error::Result;
 use crate::outcome::{beside, discard, log};
 use crate::pool::Engine;
 use crate::run_backend::Run;
-use crate::stage::{Ended, Job, Stage};
+use crate::stage::{Completion, Ended, Job, Stage};
+use ordeal_campaign::internal::{Confirmation, Recurrence, Symptom, Threshold};
 
 /// The runs mostly wait, so all run at the same time.
 const THRESHOLD: Threshold = Threshold { failures: 1, attempts: 4 };
 
 /// How a plan did at normal speed.
 pub(crate) struct Confirmed {
-    pub(crate) share: Share,
+    confirmation: Confirmation,
     /// The directory of a failing run.
     pub(crate) run: Option<PathBuf>,
-    pub(crate) interrupted: bool,
+    pub(crate) completion: Completion,
 }
 
 impl Confirmed {
     /// The result in words.
     pub(crate) fn words(&self) -> String {
-        match self.share {
-            Share { runs: 0, .. } => "not confirmed at normal speed: no run came to a verdict".to_owned(),
-            share @ Share { runs, .. } if THRESHOLD.decide(share) != Some(true) => format!(
+        let share = self.confirmation.share();
+        match (share, self.confirmation.recurrence()) {
+            (Share { runs: 0, .. }, _) => {
+                "not confirmed at normal speed: no run came to a verdict".to_owned()
+            }
+            (_, Recurrence::Confirmed) => format!("at normal speed, {share} runs fail"),
+            (Share { runs, .. }, _) => format!(
                 "not reproduced in {runs} runs at normal speed; the violation is real, but may need a slower machine"
             ),
-            share => format!("at normal speed, {share} runs fail"),
         }
     }
 }
@@ -46,21 +48,22 @@ pub(crate) fn confirm(
     prefix: &Path,
 ) -> Result<Confirmed> {
     plan.set_speed(1);
-    let confirmed = Confirmed { share: Share { hits: 0, runs: 0 }, run: None, interrupted: false };
-    let mut stage = Confirmation { plan, symptom, prefix, begun: 0, confirmed };
-    let interrupted = engine.execute(&mut stage)?;
-    Ok(Confirmed { interrupted, ..stage.confirmed })
+    let confirmation = Confirmation::new(THRESHOLD);
+    let mut stage = NormalRuns { plan, symptom, prefix, begun: 0, confirmation, failing_run: None };
+    let completion = engine.execute(&mut stage)?;
+    Ok(Confirmed { confirmation: stage.confirmation, run: stage.failing_run, completion })
 }
 
-struct Confirmation<'a> {
+struct NormalRuns<'a> {
     plan: Plan,
     symptom: &'a Symptom,
     prefix: &'a Path,
     begun: u32,
-    confirmed: Confirmed,
+    confirmation: Confirmation,
+    failing_run: Option<PathBuf>,
 }
 
-impl Stage for Confirmation<'_> {
+impl Stage for NormalRuns<'_> {
     type Id = ();
 
     fn next(&mut self) -> Result<Option<Job<()>>> {
@@ -78,13 +81,15 @@ impl Stage for Confirmation<'_> {
     }
 
     fn ended(&mut self, (): (), Ended { out, outcome, interrupted, .. }: Ended<'_>) -> Result<()> {
-        let Confirmed { share, run, .. } = &mut self.confirmed;
-        let fails = outcome.map(|outcome| outcome.shows(self.symptom));
-        share.hits += u32::from(fails == Some(true));
-        share.runs += u32::from(fails.is_some_and(|fails| fails || !interrupted));
-        if fails == Some(true) && run.is_none() {
+        let has_failed = outcome.as_ref().is_some_and(|outcome| outcome.shows(self.symptom));
+        if has_failed {
+            self.confirmation.add_failure();
+        } else if outcome.is_some() && !interrupted {
+            self.confirmation.add_pass();
+        }
+        if has_failed && self.failing_run.is_none() {
             let _ = std::fs::remove_file(log(out));
-            *run = Some(out.to_owned());
+            self.failing_run = Some(out.to_owned());
         } else {
             discard(out);
         }

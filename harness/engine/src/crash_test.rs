@@ -46,6 +46,7 @@ use self::found::Entry;
 pub use self::found::Found;
 pub use self::process::{TRIAL_COMMAND, serve};
 pub use self::request::{CrashTestRequest, Subject};
+use self::results::RecordResults;
 pub use self::rules::RULES;
 use crate::budget::Budget;
 use crate::campaign::Campaign;
@@ -57,6 +58,7 @@ use crate::exit::{Conclusion, Exit};
 use crate::pool::Engine;
 use crate::quote::argument;
 use crate::saved;
+use crate::stage::Completion;
 use crate::tested::{self, Scripts, Survey};
 
 pub struct CrashTested {
@@ -75,7 +77,10 @@ pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTe
         // It stays unless it is empty.
         let _ = std::fs::remove_dir(campaign.dir.join(layout::UNEXPLAINED));
     }
-    let conclusion = campaign.finish(ended, Found::report)?;
+    let conclusion = campaign.finish(
+        ended.map(|interrupted| if interrupted { Completion::Interrupted } else { Completion::Finished }),
+        Found::report,
+    )?;
     Ok(CrashTested { found: campaign.results, dir: campaign.dir, conclusion })
 }
 
@@ -94,8 +99,7 @@ fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>,
     }
     let empty = unstarted(request, plan.as_ref());
     let subject = subject(engine, request);
-    let (mut campaign, entries) =
-        Campaign::open("crash-test", &request.options, empty.clone(), subject, &engine.events)?;
+    let (mut campaign, entries) = Campaign::open(engine, &request.options, empty.clone(), subject)?;
     // No digest covers all that a shell command runs, so only a violation is reported again without a test.
     if request.commands().is_some()
         && has_ended(&campaign)
@@ -107,7 +111,7 @@ fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>,
         let header = campaign.results.header();
         campaign.results = empty;
         campaign.results.set_header(header);
-        campaign.budget = Budget::start(campaign.budget.total, Duration::ZERO);
+        campaign.budget = Budget::start(engine.clock(), campaign.budget.total, Duration::ZERO);
     }
     // One that has tried nothing begins again, perhaps with corrected commands.
     if !campaign.results.has_cases() {

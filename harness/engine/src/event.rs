@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Duration;
 
 use ordeal_campaign::audit::{Ran, Subject};
 use ordeal_campaign::{Decided, Shard};
@@ -11,7 +10,7 @@ use ordeal_core::Plan;
 use ordeal_runner::{Progress, RunError};
 
 use crate::backend::Outcome;
-use crate::error::{Error, Result};
+use crate::error::Error;
 
 /// Receives the events, on any thread.
 #[derive(Clone)]
@@ -20,6 +19,11 @@ pub struct Events(Arc<dyn Fn(Event<'_>) + Send + Sync>);
 impl Events {
     pub fn new(receive: impl Fn(Event<'_>) + Send + Sync + 'static) -> Self {
         Events(Arc::new(receive))
+    }
+
+    /// Tells the user something about the request.
+    pub(crate) fn note(&self, text: &str) {
+        self.send(Event::Note(text));
     }
 
     pub(crate) fn send(&self, event: Event<'_>) {
@@ -37,7 +41,7 @@ pub enum Event<'a> {
     /// The page that lists all runs.
     IndexNotWritten(&'a Path, Error),
     VerdictNotSaved(Error),
-    /// This, `Judging`, `CasesBegan` and `AuditBegan` last until `ProgressEnded`.
+    /// This, `Judging`, `RepeatBegan` and `AuditBegan` last until `ProgressEnded`.
     ClusterStarting(Arc<Progress>),
     Judging(Reading),
     ProgressEnded,
@@ -75,33 +79,14 @@ pub enum Event<'a> {
     LeftOut(&'a str),
     /// Further runs have a lower `--speed`.
     CampaignSlowed { from: u32, to: u32 },
-    /// `unit`: what a case is called.
-    CasesBegan { total: Option<u64>, unit: &'a str, dir: &'a Path },
-    CaseEnded { unit: &'a str, number: u64, outcome: &'a Outcome },
+    /// A step of a campaign.
+    Progress { after_s: u64, text: &'a str },
+    /// The counts so far. Each replaces the last one, until `ProgressEnded`.
+    Status { after_s: u64, text: &'a str },
+    RepeatBegan { runs: u64, dir: &'a Path },
+    Repeated { number: u64, outcome: &'a Outcome },
     /// Faster runs cannot show this time-bound anomaly.
     RepeatTooFast(&'a str),
-    /// `sample`: a plan with all faults of the search.
-    SearchBegan { sample: &'a Plan, left: Duration, dir: &'a Path },
-    /// The first run with an anomaly, or with another cause of it. It is never deleted.
-    SearchFound { after_s: u64, anomaly: &'a str, run: &'a Path },
-    /// A run without a verdict that is kept.
-    SearchUndecided { after_s: u64, why: &'a str, run: &'a Path },
-    /// The budget is used up, and the runs in progress are being finished.
-    SearchOvertime { after_s: u64 },
-    /// A faster run may have a time-bound violation. With its directory, if that is kept.
-    SearchSuspects { after_s: u64, seed: u64, kept: Option<&'a Path> },
-    /// An anomaly is repeated at normal speed; without a name, it is the result of shrinking.
-    Confirming { after_s: u64, anomaly: Option<&'a str> },
-    NotShrunk(&'a str, Error),
-    /// With the directory of the crash test.
-    CrashRecordingBegan(&'a Path),
-    CrashTrialsBegan { calls: u64, left: Duration },
-    /// The counts so far, every few seconds until `ProgressEnded`.
-    CrashesTried { after_s: u64, states: u64, failed: u64 },
-    /// The first state with a symptom, before it is traced.
-    CrashFailed { after_s: u64, symptom: &'a str },
-    /// A new cause, or a simpler form of one. Its state is never deleted.
-    CrashFound { after_s: u64, sentence: &'a str, saved: &'a Path },
     ShrinkBegan { run: &'a Path, dir: &'a Path },
     /// All runs have the normal speed, because this anomaly is time-bound.
     ShrinkSlowed(&'a str),
@@ -112,8 +97,6 @@ pub enum Event<'a> {
     /// A run has ended, or was found in the directory of the audit.
     Audited { subject: &'a Subject, seed: u64, run: &'a Ran, subjects_done: usize },
     ComparedRunBegan { name: &'a str, dir: &'a Path },
-    /// With whether the run found the bug, or why it has no verdict.
-    BenchRunEnded { target: &'a str, bug: &'a str, is_search: bool, runs: u32, found: Result<bool, &'a str> },
     DuplicatePart { shard: Shard, used: &'a Path, ignored: &'a Path },
     /// The first of them, and how many follow.
     MissingParts { first: &'a [Shard], more: usize },

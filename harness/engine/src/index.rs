@@ -15,7 +15,6 @@ use ordeal_report::internal::{INDEX_FILE, IndexRow, RESULTS, index_above, index_
 use ordeal_runner::RunDir;
 
 use self::cache::Cache;
-use crate::campaign::kind::Kind;
 use crate::error::Result;
 use crate::event::{Event, Events};
 use crate::outcome::beside;
@@ -152,7 +151,7 @@ fn collect_elsewhere(results: &Path, cache: &mut Cache, runs: &mut Vec<IndexRow>
         let place = relative(results, &dir);
         if RunDir::open(&dir).history().exists() {
             runs.extend(cache.row(&dir, &place, || listed(&dir)));
-        } else if Kind::of(&dir).is_some() {
+        } else {
             collect(&dir, &place, elsewhere::CAMPAIGN_DEPTH, cache, runs);
         }
     }

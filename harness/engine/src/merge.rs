@@ -9,17 +9,12 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Shard;
 
-use crate::audit::results::Audited;
-use crate::campaign::kind::{self, Kind};
 use crate::campaign::results::{Header, Results, portable};
 use crate::error::{Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
 use crate::quote::argument;
-use crate::stacks::results::Stacks;
-use crate::strategy::cases::Cases;
 use crate::tested::{Compare, Tested};
-use crate::{crash_test, folder, search};
 
 /// A campaign without `--shard`.
 const WHOLE: Shard = Shard { part: 1, parts: 1 };
@@ -34,24 +29,8 @@ struct Part<R> {
     results: R,
 }
 
-pub fn merge(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
-    let has_any = !dirs.iter().all(|dir| is_unused(dir));
-    let used = Vec::from_iter(dirs.iter().filter(|dir| !(has_any && is_unused(dir))));
-    let Some(first) = used.first() else { return usage("name the directories of the parts") };
-    match Kind::of(first) {
-        Some(Kind::Search) => merge_as::<search::Found>(&used, events),
-        Some(Kind::CrashTest) => merge_as::<crash_test::Found>(&used, events),
-        Some(Kind::Audit) => merge_as::<Audited>(&used, events),
-        Some(Kind::Test) => merge_as::<Stacks>(&used, events),
-        Some(Kind::Cases) => merge_as::<Cases>(&used, events),
-        Some(Kind::Shrink) | None => usage(format!(
-            "{} has no campaign that can be merged: name the --out of `test`, `search`, `crash-test`, `repeat` or `audit`",
-            first.display()
-        )),
-    }
-}
-
-fn merge_as<R: Results>(dirs: &[&PathBuf], events: &Events) -> Result<Conclusion> {
+/// Combines these parts, each of which has results of the type `R`.
+pub(crate) fn merge<R: Results>(dirs: &[&Path], events: &Events) -> Result<Conclusion> {
     let read: Vec<Part<R>> = dirs.iter().map(|dir| read(dir)).collect::<Result<_>>()?;
     for (at, part) in read.iter().enumerate() {
         read[..at].iter().try_for_each(|earlier| expect_same(earlier, part))?;
@@ -96,22 +75,16 @@ fn gaps<R>(parts: &[Part<R>], missing: usize) -> Vec<String> {
     gaps
 }
 
-/// Whether no part has saved anything in this folder. One that was evicted so early counts as missing.
-fn is_unused(dir: &Path) -> bool {
-    dir.is_dir() && (dir.ends_with(folder::LOST_AND_FOUND) || kind::is_unused(dir))
-}
-
 /// Refuses two parts that do not belong together.
 fn expect_same<R: Results>(a: &Part<R>, b: &Part<R>) -> Result<()> {
     let both = format!("{} and {}", a.dir.display(), b.dir.display());
-    let have_one_target = R::KIND != Kind::Audit;
     let records = a.tested.as_ref().zip(b.tested.as_ref());
     let is_moved =
-        have_one_target && records.is_some() && portable(&a.header.what) == portable(&b.header.what);
+        R::HAS_ONE_TARGET && records.is_some() && portable(&a.header.what) == portable(&b.header.what);
     if a.header.what != b.header.what && !is_moved {
-        return usage(format!("{both} are not parts of the same {}: their arguments differ", R::KIND.noun()));
+        return usage(format!("{both} are not parts of the same {}: their arguments differ", R::KIND.noun));
     }
-    let compare = if have_one_target { Compare::All } else { Compare::Common };
+    let compare = if R::HAS_ONE_TARGET { Compare::All } else { Compare::Common };
     if let Some(what) = records.and_then(|(a, b)| a.difference(b, compare)) {
         return usage(format!(
             "{both} have not tested the same, so they cannot be merged; what differs: {what}. Run all parts with one \
@@ -129,11 +102,7 @@ fn expect_same<R: Results>(a: &Part<R>, b: &Part<R>) -> Result<()> {
 
 fn read<R: Results>(dir: &Path) -> Result<Part<R>> {
     let Some(results) = R::read(&R::KIND.folder(dir))? else {
-        return usage(format!(
-            "{} is not a part of the same {}: leave it out",
-            dir.display(),
-            R::KIND.noun()
-        ));
+        return usage(format!("{} is not a part of the same {}: leave it out", dir.display(), R::KIND.noun));
     };
     let header = results.header();
     Ok(Part {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Moment;
 use ordeal_campaign::internal::{Symptom, general_line};
+use ordeal_core::internal::KNOWN_AS;
 use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;
@@ -142,9 +143,9 @@ fn names_a_failure(line: &str) -> bool {
     WORDS.iter().any(|word| line.contains(word))
 }
 
-/// The general form of the log line that tells why a node has failed. For a suite, the request, job or fault.
+/// The cause that the anomaly names itself, or else the general form of the log line that tells why a node has failed.
 pub(crate) fn fatal_line(anomaly: &Anomaly) -> Option<String> {
-    if let Some(cause) = anomaly.details[ordeal_core::internal::suite::CAUSE].as_str() {
+    if let Some(cause) = anomaly.details[KNOWN_AS].as_str() {
         return Some(cause.to_owned());
     }
     anomaly.details["fatal_line"].as_str().map(general_line).filter(|line| line.contains(char::is_alphabetic))
@@ -235,6 +236,18 @@ pub(crate) fn log(out: &Path) -> PathBuf {
 /// The file from which a run in progress has read its plan.
 pub(crate) fn plan_file(out: &Path) -> PathBuf {
     beside(out, ".json")
+}
+
+/// The file from which it has read its order, if it has one.
+pub(crate) fn order_file(out: &Path) -> PathBuf {
+    beside(out, ".order.json")
+}
+
+/// Deletes the plan and the order of a job that has ended.
+pub(crate) fn remove_inputs(out: &Path) {
+    for file in [plan_file(out), order_file(out)] {
+        let _ = std::fs::remove_file(file);
+    }
 }
 
 /// The path with a longer name.

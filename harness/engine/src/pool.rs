@@ -1,31 +1,20 @@
-//! Runs the jobs of all campaigns in parallel, each as its own process.
+//! Runs the jobs of all campaigns in parallel: each as its own process or, in tests, on a simulated machine.
 
 mod memory_cap;
 mod pace;
 mod process;
+mod processes;
+pub mod simulation;
 mod trouble;
 mod usage;
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
-use ordeal_campaign::Governor;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
-
-use self::memory_cap::MemoryCap;
-use self::pace::Pace;
-use self::process::{Exited, Process, set_aside};
-use self::usage::Meter;
-use crate::error::{Context, Result};
+use self::simulation::Simulation;
+use crate::clock::Clock;
+use crate::error::Result;
 use crate::event::{Event, Events};
-use crate::limits::{cores, job_memory};
-use crate::outcome::{RunOutcome, discard};
-use crate::signals;
-use crate::stage::{Directive, Ended, Job, Stage};
-
-/// The interval at which a stage is asked for its directives.
-const TICK: Duration = Duration::from_millis(500);
+use crate::stage::{Completion, Stage};
 
 /// Executes campaigns.
 #[derive(Clone)]
@@ -35,178 +24,34 @@ pub struct Engine {
     /// The number of parallel jobs; `None`: as many as the machine has room for.
     pub jobs: Option<u16>,
     pub events: Events,
+    /// With this, no process is started.
+    simulation: Option<Simulation>,
 }
 
 impl Engine {
-    /// Returns whether the stage was interrupted; its jobs are then interrupted too.
+    pub fn new(program: PathBuf, jobs: Option<u16>, events: Events) -> Self {
+        Engine { program, jobs, events, simulation: None }
+    }
+
+    /// For the tests of a driver. Its program is an empty file, which has the same digest each time.
+    pub fn simulated(simulation: Simulation, jobs: u16, events: Events) -> Self {
+        Engine { program: "/dev/null".into(), jobs: Some(jobs), events, simulation: Some(simulation) }
+    }
+
+    pub fn clock(&self) -> Clock {
+        self.simulation.as_ref().map_or(Clock::Real, |simulation| simulation.clock.clone())
+    }
+
+    /// Runs the jobs of a stage. A signal interrupts the stage, and its jobs too.
     ///
     /// # Errors
     /// If a job cannot be run, or the stage fails. Jobs in progress are then stopped, and do not count.
-    pub(crate) fn execute(&self, stage: &mut impl Stage) -> Result<bool> {
-        let interrupted = signals::runtime()?.block_on(async {
-            let mut pool = Pool {
-                engine: self,
-                processes: JoinSet::new(),
-                active: Vec::new(),
-                governor: Governor::new(cores()),
-                pace: Pace::default(),
-            };
-            let interrupted = pool.run(stage).await;
-            pool.abandon().await;
-            interrupted
-        });
+    pub(crate) fn execute(&self, stage: &mut impl Stage) -> Result<Completion> {
+        let completion = match &self.simulation {
+            Some(simulation) => simulation.execute(stage, self.jobs.map_or(1, usize::from)),
+            None => processes::execute(stage, &self.program, self.jobs, &self.events),
+        };
         self.events.send(Event::ProgressEnded);
-        interrupted
-    }
-}
-
-struct Pool<'a, Id> {
-    engine: &'a Engine,
-    processes: JoinSet<Result<Exited>>,
-    active: Vec<ActiveJob<Id>>,
-    governor: Governor,
-    pace: Pace,
-}
-
-struct ActiveJob<Id> {
-    id: Id,
-    out: PathBuf,
-    speed: Option<u32>,
-    began: Instant,
-    directive: watch::Sender<Directive>,
-}
-
-impl<Id> ActiveJob<Id> {
-    fn direct(&self, directive: Directive) {
-        if directive > *self.directive.borrow() {
-            self.directive.send_replace(directive);
-        }
-    }
-
-    fn is_wanted(&self) -> bool {
-        *self.directive.borrow() != Directive::Cancel
-    }
-}
-
-impl<Id> Pool<'_, Id> {
-    async fn run(&mut self, stage: &mut impl Stage<Id = Id>) -> Result<bool> {
-        let Engine { jobs, events, .. } = self.engine;
-        let events = events.clone();
-        let mut interrupt = signals::interrupted(move |again| {
-            if !again {
-                events.send(Event::CampaignInterrupted);
-            }
-        })?;
-        let mut meter = jobs.is_none().then(Meter::start);
-        let mut cap = job_memory(0).map(|memory| MemoryCap::new(memory.left_bytes()));
-        loop {
-            let interrupted = *interrupt.borrow() || signals::is_terminated();
-            for job in self.active.iter().filter(|job| job.is_wanted()) {
-                job.direct(if interrupted { Directive::Interrupt } else { stage.directive(&job.id) });
-            }
-            if let Some(usage) = meter.as_mut().and_then(|meter| meter.read(self.active.len())) {
-                self.governor.observe(usage);
-                cap.iter_mut().for_each(|cap| cap.observe(usage));
-            }
-            let fitting = cap.as_ref().map_or(usize::MAX, |cap| cap.runs);
-            let limit =
-                jobs.map_or(self.governor.limit().max(stage.parallel_min()).min(fitting), usize::from);
-            while !interrupted && self.active.iter().filter(|job| job.is_wanted()).count() < limit {
-                let Some(job) = stage.next()? else { break };
-                self.start(job);
-            }
-            let is_busy = !interrupted && stage.is_busy();
-            if self.active.is_empty() && !is_busy {
-                return Ok(interrupted);
-            }
-            let Exited { out, is_shortened } = tokio::select! {
-                Some(exited) = self.processes.join_next() => exited.context("a task panicked")??,
-                Ok(_) = interrupt.wait_for(|stop| *stop), if !interrupted => continue,
-                () = tokio::time::sleep(if is_busy { Duration::ZERO } else { TICK }) => continue,
-            };
-            let Some(job) = self.active.extract_if(.., |job| job.out == out).next() else { continue };
-            let outcome = RunOutcome::read(&out);
-            self.adapt(&job, outcome.as_ref(), limit);
-            // What an eviction does to the nodes is no evidence against them.
-            if job.is_wanted() && !signals::is_terminated() {
-                let took = job.began.elapsed();
-                stage.ended(job.id, Ended { out: &out, outcome, took, interrupted, is_shortened })?;
-            } else {
-                discard(&out);
-            }
-        }
-    }
-
-    fn start(&mut self, Job { id, out, backend }: Job<Id>) {
-        let Engine { program, events, .. } = self.engine.clone();
-        let speed = backend.speed().map(|wanted| self.pace.limit(wanted));
-        let (sender, directive) = watch::channel(Directive::Continue);
-        self.processes.spawn(Process { program, backend, speed, out: out.clone(), directive, events }.run());
-        self.active.push(ActiveJob { id, out, speed, began: Instant::now(), directive: sender });
-    }
-
-    /// Lowers the number of jobs, or else their speed, if this one shows that the machine does not keep up.
-    fn adapt(&mut self, job: &ActiveJob<Id>, outcome: Option<&RunOutcome>, limit: usize) {
-        let Engine { jobs, events, .. } = self.engine;
-        let was_lowered = job.speed.is_some_and(|speed| pace::was_lowered(speed, &job.out));
-        if let Some(speed) = job.speed.filter(|_| jobs.is_some() || limit <= cores()) {
-            self.pace.observe(speed, was_lowered, events);
-        }
-        // In a faster run, a stall is a much shorter time, and harms no verdict.
-        let is_overloaded =
-            if job.speed > Some(1) { was_lowered } else { outcome.is_some_and(RunOutcome::has_stalled) };
-        if jobs.is_none() && is_overloaded {
-            self.governor.stalled();
-        }
-    }
-
-    /// Ends the jobs that an error has left.
-    async fn abandon(mut self) {
-        self.active.iter().for_each(|job| job.direct(Directive::Interrupt));
-        while self.processes.join_next().await.is_some() {}
-        self.active.iter().for_each(|job| set_aside(&job.out, &self.engine.events));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-    use std::os::unix::fs::PermissionsExt;
-
-    use super::*;
-    use crate::error::Error;
-    use crate::run_backend::Run;
-
-    /// Stands for `ordeal run`. The run `1` ends as soon as `2` has begun, which lasts until it is asked to stop.
-    const PROGRAM: &str = r#"#!/bin/sh
-trap 'touch "$3.stopped"; exit' TERM INT HUP
-mkdir "$3"
-for _ in $(seq 600); do [ "${3##*/}" = 1 ] && [ -d "${3%/*}/2" ] && exit; sleep 0.1; done
-"#;
-
-    struct Failing(Vec<PathBuf>);
-
-    impl Stage for Failing {
-        type Id = ();
-
-        fn next(&mut self) -> Result<Option<Job<()>>> {
-            Ok(self.0.pop().map(|out| Job::new((), Run::of_arguments([""; 0]), out)))
-        }
-
-        fn ended(&mut self, (): (), _: Ended<'_>) -> Result<()> {
-            Err(Error::Changed(String::new()))
-        }
-    }
-
-    #[test]
-    fn after_an_error_the_other_runs_end_in_order_and_are_discarded() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = |name| dir.path().join(name);
-        fs::write(path("ordeal"), PROGRAM).unwrap();
-        fs::set_permissions(path("ordeal"), PermissionsExt::from_mode(0o755)).unwrap();
-        let engine = Engine { program: path("ordeal"), jobs: Some(2), events: Events::new(|_| {}) };
-        let ended = engine.execute(&mut Failing(vec![path("1"), path("2")]));
-        assert!(matches!(ended, Err(Error::Changed(_))));
-        assert!(path("2.stopped").exists() && !path("2").exists() && !path("2.log").exists());
+        completion
     }
 }

@@ -10,12 +10,15 @@ use ordeal_report::internal::{INDEX_FILE, RESULTS};
 use ordeal_runner::RunDir;
 
 use crate::campaign::kind::Kind;
+use crate::campaign::results::Format;
 use crate::error::{Result, usage};
 use crate::event::Events;
 use crate::exit::Conclusion;
 use crate::index::{self, DEPTH, elsewhere};
 use crate::quote::argument;
-use crate::{folder, merge};
+use crate::repeat::results::Repetitions;
+use crate::stacks::results::Stacks;
+use crate::{folder, kinds, shrink};
 
 /// The directory of a run or a campaign. That of `test` or `shrink` can be both.
 pub struct Stored {
@@ -34,7 +37,7 @@ pub struct Summary {
 impl Stored {
     /// `None` if the directory is neither.
     pub fn at(dir: &Path) -> Option<Stored> {
-        let stored = Stored { dir: dir.to_owned(), kind: Kind::of(dir) };
+        let stored = Stored { dir: dir.to_owned(), kind: kinds::of(dir).map(|stored| stored.kind) };
         if stored.kind.is_some() || stored.is_run() { Some(stored) } else { None }
     }
 
@@ -47,11 +50,11 @@ impl Stored {
     pub fn is_campaign(&self) -> bool {
         match self.kind {
             None => false,
-            Some(Kind::Test) if self.is_run() => {
-                let results = self.results(Kind::Test);
+            Some(Stacks::KIND) if self.is_run() => {
+                let results = self.results(Stacks::KIND);
                 let is_part = !results["shard"].is_null();
                 let has_known = !results["known"][0].is_null();
-                is_part || has_known || !subfolders(&Kind::Test.folder(&self.dir)).is_empty()
+                is_part || has_known || !subfolders(&Stacks::KIND.folder(&self.dir)).is_empty()
             }
             Some(_) => !self.is_run(),
         }
@@ -59,18 +62,18 @@ impl Stored {
 
     /// The result of a campaign.
     pub fn conclusion(&self, events: &Events) -> Result<Conclusion> {
-        if self.kind == Some(Kind::Shrink) {
+        if self.kind == Some(shrink::KIND) {
             let at = argument(&self.dir);
             return usage(format!(
                 "the shrinking in {at} has no failing run to show; the same command with --out {at} continues it"
             ));
         }
-        merge::merge(std::slice::from_ref(&self.dir), events)
+        kinds::merge_parts(std::slice::from_ref(&self.dir), events)
     }
 
     /// The sentence with which `shrink` has described this run.
     pub fn shrunk(&self) -> Option<String> {
-        if self.kind != Some(Kind::Shrink) {
+        if self.kind != Some(shrink::KIND) {
             return None;
         }
         let readme = folder::read(&self.dir, "README.md").ok()??;
@@ -81,7 +84,7 @@ impl Stored {
         match self.kind {
             Some(kind) if self.is_campaign() => {
                 let conclusion = self.conclusion(&Events::new(|_| {})).ok();
-                let subject = format!("{} {}", kind.noun(), self.arguments(kind));
+                let subject = format!("{} {}", kind.noun, self.arguments(kind));
                 Summary { verdict: conclusion.map(|it| it.exit.verdict()), subject }
             }
             _ => match index::listed(&self.dir) {
@@ -93,7 +96,7 @@ impl Stored {
 
     fn arguments(&self, kind: Kind) -> String {
         // Those of `repeat` are only a digest of its plan.
-        if kind == Kind::Cases
+        if kind == Repetitions::KIND
             && let Some(run) = subfolders(&self.dir).iter().find_map(|run| index::listed(run))
         {
             return format!("of {}", run.subject());
@@ -103,14 +106,14 @@ impl Stored {
 
     /// Null if they cannot be read.
     fn results(&self, kind: Kind) -> serde_json::Value {
-        let text = folder::read(&kind.folder(&self.dir), kind.file()).ok().flatten();
+        let text = folder::read(&kind.folder(&self.dir), kind.file).ok().flatten();
         text.and_then(|text| text.parse().ok()).unwrap_or_default()
     }
 
     /// Later for a newer one. A name has only whole seconds.
     fn time(&self) -> impl Ord + use<> {
         let file = match self.kind {
-            Some(kind) => kind.folder(&self.dir).join(kind.file()),
+            Some(kind) => kind.results_file(&self.dir),
             None => RunDir::open(&self.dir).plan(),
         };
         (index::began(&self.dir, &file), fs::metadata(&file).and_then(|file| file.modified()).ok())

@@ -86,9 +86,8 @@ impl<'a> Recording<'a> {
     /// Removes the run directory, if nothing was started yet.
     pub(crate) fn remove_if_unused(&self) {
         if !self.dir.history().exists() {
-            let _ =
-                beneath::remove(self.dir.path(), &self.dir.path().join(ordeal_core::internal::suite::STACKS));
-            let _ = std::fs::remove_file(self.dir.plan()).and_then(|()| std::fs::remove_dir(self.dir.path()));
+            let run = self.dir.path();
+            let _ = beneath::remove(run.parent().unwrap_or(run), run);
         }
     }
 

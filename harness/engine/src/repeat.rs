@@ -1,23 +1,30 @@
 //! Measures how often a plan fails.
 
+pub(crate) mod results;
+mod summary;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::Plan;
 use ordeal_judge::SkipFinalReads;
+use ordeal_report::internal::rule_results_of;
 use sha2::{Digest, Sha256};
 
-use crate::backend::Backend;
-use crate::campaign::Options;
+use self::results::{Entry, Repetitions};
+use crate::backend::{Backend, Outcome};
+use crate::campaign::results::Results;
+use crate::campaign::{Campaign, Options};
 use crate::error::Result;
 use crate::event::Event;
 use crate::exit::Conclusion;
+use crate::outcome::log;
 use crate::pool::Engine;
 use crate::run_backend::{Run, RunCommand};
 use crate::source::Source;
-use crate::strategy::{self, Case, Scope, Strategy};
+use crate::stage::{Directive, Ended, Job, Stage};
+use crate::tested::Subject;
 
 #[derive(Clone, Debug)]
 pub struct RepeatRequest {
@@ -36,10 +43,15 @@ pub fn repeat(engine: &Engine, request: &RepeatRequest) -> Result<Conclusion> {
     let RepeatRequest { changes, options, .. } = request;
     let events = &engine.events;
     let source = Source::read(&request.source, events)?;
-    let recorded = || source.outcome.iter().flat_map(|outcome| outcome.anomalies.clone()).collect();
-    let names: Vec<String> = request.anomaly.clone().map_or_else(recorded, |named| vec![named]);
+    let names = match (&request.anomaly, &source.outcome) {
+        (Some(named), _) => vec![named.clone()],
+        (None, Some(recorded)) => recorded.anomalies.clone(),
+        (None, None) => Vec::new(),
+    };
     let speed = source.changed(&changes.request, events)?.speed();
-    if let Some(anomaly) = names.iter().find(|anomaly| speed > 1 && source.is_time_bound(anomaly)) {
+    if speed > 1
+        && let Some(anomaly) = names.iter().find(|anomaly| source.is_time_bound(anomaly))
+    {
         events.send(Event::RepeatTooFast(anomaly));
     }
     let plan = ["--plan".into(), source.file.clone().into()];
@@ -53,36 +65,76 @@ pub fn repeat(engine: &Engine, request: &RepeatRequest) -> Result<Conclusion> {
         None => Symptom { anomaly: name.clone(), fatal_line: None },
     };
     let expected = names.iter().map(symptom).collect();
-    let repeat = Repeat { run: Arc::new(run), expected, runs: request.runs.into(), begun: 0 };
     let what = format!(
         "plan {} for [{}] --speed {speed} {}",
         digest(&source.plan),
         names.join(", "),
         changes.words.join(" ")
     );
-    strategy::run(engine, options, what, source.request(&changes.request), repeat)
+    let empty = Repetitions::new(what, request.runs.into(), expected);
+    let subject = Box::new(Subject::of(source.request(&changes.request), &engine.program));
+    let (mut campaign, _) = Campaign::open(engine, options, empty, subject)?;
+    campaign.save()?;
+    events.send(Event::RepeatBegan { runs: campaign.results.runs_in_part(), dir: &campaign.dir });
+    let ended = engine.execute(&mut Repeat { campaign: &mut campaign, run, last_number: 0 });
+    campaign.finish(ended, Repetitions::report)
 }
 
 fn digest(plan: &Plan) -> String {
     Sha256::digest(plan.to_json()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
-struct Repeat {
-    run: Arc<dyn Backend>,
-    expected: Vec<Symptom>,
-    runs: u64,
-    begun: u64,
+struct Repeat<'a> {
+    campaign: &'a mut Campaign<Repetitions>,
+    run: Run,
+    /// Runs are numbered from 1 over all parts, so a continuation knows which are done.
+    last_number: u64,
 }
 
-impl Strategy for Repeat {
-    const NAME: &'static str = "repeat";
+impl Stage for Repeat<'_> {
+    type Id = u64;
 
-    fn scope(&self) -> Scope {
-        Scope { is_sample: true, expected: self.expected.clone(), ..Scope::new("run", Some(self.runs)) }
+    fn next(&mut self) -> Result<Option<Job<u64>>> {
+        if self.campaign.budget.left().is_zero() {
+            return Ok(None);
+        }
+        let results = &self.campaign.results;
+        let is_due = |number: &u64| results.includes(*number) && !results.entries.contains_key(number);
+        let Some(number) = (self.last_number + 1..=results.total).find(is_due) else { return Ok(None) };
+        self.last_number = number;
+        Ok(Some(Job::new(number, self.run.clone(), self.campaign.place(number.to_string()))))
     }
 
-    fn next(&mut self) -> Option<Case> {
-        self.begun += 1;
-        (self.begun <= self.runs).then(|| Case { number: self.begun, backend: Arc::clone(&self.run) })
+    fn ended(&mut self, number: u64, job: Ended<'_>) -> Result<()> {
+        self.campaign.watch.check()?;
+        let outcome = self.run.outcome(job.out);
+        if (job.interrupted || job.is_shortened) && outcome.failures().is_empty() {
+            // Only a part of it was tried.
+            return Ok(());
+        }
+        self.campaign.events.send(Event::Repeated { number, outcome: &outcome });
+        let results = &mut self.campaign.results;
+        if let Outcome::NotRun(why) = &outcome {
+            // It is not in the journal, so a continuation tries it again.
+            results.not_run.push(why.clone());
+            return self.campaign.count_error(Some(why));
+        }
+        let mut faults = Vec::new();
+        if let Some(run) = &job.outcome {
+            results.left_out.extend(ordeal_judge::internal::left_out(&run.judgement));
+            results.rules.add(rule_results_of(&run.judgement));
+            faults = run.fault_kinds();
+        }
+        let _ = std::fs::remove_file(log(job.out));
+        let place = number.to_string().into();
+        let entry = Entry { number, outcome, is_flaky: false, faults, place, line: results.entries.len() };
+        results.entries.insert(number, entry.clone());
+        self.campaign.log(entry);
+        self.campaign.count_error(None)?;
+        self.campaign.save()
+    }
+
+    fn directive(&self, _: &u64) -> Directive {
+        if self.campaign.budget.left().is_zero() { Directive::EndLoad } else { Directive::Continue }
     }
 }

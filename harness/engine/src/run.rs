@@ -1,34 +1,24 @@
 //! A run from the plan to the verdict.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ordeal_control::{Endpoint, Server};
+use ordeal_campaign::internal::Order;
+use ordeal_control::Endpoint;
 use ordeal_core::Verdict;
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::suite::is_suite;
-use ordeal_judge::internal::stop_waiting_when_certain;
-use ordeal_judge::{Following, SkipFinalReads};
-use ordeal_nemesis::internal::scheduler_for;
+use ordeal_core::internal::{Settings, TimeBound};
 use ordeal_planner::Resolved;
-use ordeal_proxy::relay::Proxy;
 use ordeal_report::Judged;
-use ordeal_runner::internal::{check_finished, typed_plan};
-use ordeal_runner::{LiveCluster, Progress, RunConfig, RunError, sandbox};
+use ordeal_runner::{Progress, RunConfig, sandbox};
 
-use crate::error::{Context, Result};
+pub use crate::driver::EarlyStop;
+use crate::driver::{ClusterDriver, PlanDriver};
+use crate::error::{Context, Result, unusable};
 use crate::event::{Event, Events};
 use crate::exit::Exit;
 use crate::recording::{Recording, RunFiles};
-use crate::{deadline, speed, suite};
-
-/// When the load ends early.
-#[derive(Clone, Debug)]
-pub struct EarlyStop {
-    /// At one of these anomalies; without names, at any.
-    pub anomalies: Vec<String>,
-    pub skip_final_reads: SkipFinalReads,
-}
+use crate::{folder, speed};
 
 /// What a run needs beside its plan.
 #[derive(Clone, Debug, Default)]
@@ -37,36 +27,44 @@ pub struct RunOptions {
     pub stop: Option<EarlyStop>,
     /// Swaps the exit codes for success and violation.
     pub expect_invalid: bool,
+    /// From the campaign that has started this run.
+    pub order: Option<Order>,
+}
+
+/// Reads the order that a campaign has written beside the plan of a run.
+pub fn read_order(file: &Path) -> Result<Order> {
+    let bytes = std::fs::read(file).map_err(unusable(file))?;
+    serde_json::from_slice(&bytes).map_err(|_| folder::damaged(file))
 }
 
 /// Carries out a plan, and passes the verdict to `show`. If the machine does not keep up, it starts again at a lower speed.
 ///
 /// The process forks, so it must have one thread. This returns in each process, which must then exit with the code.
 pub fn run(
-    resolved: Resolved,
-    options: &RunOptions,
-    events: &Events,
-    show: &dyn Fn(&Judged<'_>),
-) -> Result<u8> {
-    run_after(resolved, options, events, show, |_| Ok(()))
-}
-
-/// The same. `prepare` gets the new directory, and what it returns lives as long as the run.
-pub(crate) fn run_after<T>(
     mut resolved: Resolved,
     options: &RunOptions,
     events: &Events,
     show: &dyn Fn(&Judged<'_>),
-    prepare: impl FnOnce(&std::path::Path) -> Result<T>,
 ) -> Result<u8> {
-    let endpoint = resolved
-        .plan
-        .load_command()
-        .filter(|_| !is_suite(&resolved.plan))
-        .map(|_| Endpoint::new())
-        .transpose()?;
+    if options.order == Some(Order::ConfirmStuckMember) {
+        // A user can promise the same, so the run can be checked and repeated without its campaign.
+        Settings::edit(&mut resolved.plan, |settings| settings.stuck_before = Some(true));
+    }
+    let endpoint = if resolved.plan.load_command().is_some() { Some(Endpoint::new()?) } else { None };
+    let mut driver = PlanDriver { endpoint, stop: options.stop.as_ref(), events };
+    run_with(&mut driver, resolved, options, events, show)
+}
+
+/// The same with another driver than the plan's schedule.
+pub(crate) fn run_with(
+    driver: &mut dyn ClusterDriver,
+    mut resolved: Resolved,
+    options: &RunOptions,
+    events: &Events,
+    show: &dyn Fn(&Judged<'_>),
+) -> Result<u8> {
     let recording = Recording::create(&options.files, &resolved, events)?;
-    let _prepared = prepare(recording.dir.path())?;
+    driver.prepare(recording.dir.path())?;
     let known = |code: i32| {
         if code == i32::from(speed::TOO_SLOW) { speed::TOO_SLOW } else { Exit::from_code(code) as u8 }
     };
@@ -85,14 +83,14 @@ pub(crate) fn run_after<T>(
         speed::enter(resolved.plan.speed(), events).inspect_err(|_| recording.remove_if_unused())?;
     match recording.code_of(&entered)? {
         Some(code) => Ok(known(code)),
-        None => inside(resolved, &recording, endpoint, options, show),
+        None => inside(driver, resolved, &recording, options, show),
     }
 }
 
 fn inside(
+    driver: &mut dyn ClusterDriver,
     mut resolved: Resolved,
     recording: &Recording<'_>,
-    endpoint: Option<Endpoint>,
     options: &RunOptions,
     show: &dyn Fn(&Judged<'_>),
 ) -> Result<u8> {
@@ -104,22 +102,8 @@ fn inside(
     let is_late = Arc::default();
     runtime.block_on(async { speed::interrupt_if_late(&mut config, &is_late) });
     let begun = config.clone();
-    // A suite confirms its violations itself.
-    if let Some(stop) = options.stop.clone().filter(|_| !is_suite(&config.plan)) {
-        runtime.block_on(async { stop_early(&mut config, stop, events.clone()) });
-    }
-    if !is_suite(&config.plan) {
-        let wanted = options.stop.as_ref().map(|stop| stop.anomalies.clone()).unwrap_or_default();
-        runtime.block_on(async { stop_waiting_when_certain(&mut config, wanted) });
-        runtime.spawn(deadline::obey(recording.dir.path().to_owned(), Arc::clone(&progress)));
-    }
     events.send(Event::ClusterStarting(progress));
-    let ran = match is_suite(&config.plan) {
-        true => runtime.block_on(suite::drive(config, &mut resolved, events)).map(|()| None),
-        false => {
-            runtime.block_on(follow_plan(config, endpoint, &mut resolved, options.stop.is_some())).map(Some)
-        }
-    };
+    let ran = driver.drive(&runtime, config, &mut resolved);
     events.send(Event::ProgressEnded);
     // A violation is never thrown away.
     if is_late.load(Ordering::Relaxed) && !has_violation(&begun) {
@@ -142,41 +126,4 @@ fn inside(
 fn has_violation(config: &RunConfig) -> bool {
     let found = ordeal_judge::violations_so_far(config).unwrap_or_default();
     found.iter().any(|anomaly| !anomaly.is_time_bound())
-}
-
-/// Must be called in the runtime of the run.
-fn stop_early(config: &mut RunConfig, stop: EarlyStop, events: Events) {
-    let EarlyStop { anomalies, skip_final_reads } = stop;
-    ordeal_judge::stop_at_violation(config, anomalies.clone(), skip_final_reads, move |found| {
-        events.send(Event::ViolationSeen {
-            anomaly: found.anomaly,
-            ends_load: found.ends_load,
-            wanted: &anomalies,
-        });
-    });
-}
-
-/// Carries out the plan, and returns the check that has followed it. A load command gets the control socket.
-async fn follow_plan(
-    config: RunConfig,
-    endpoint: Option<Endpoint>,
-    resolved: &mut Resolved,
-    stops_early: bool,
-) -> Result<Following> {
-    let cluster = Arc::new(LiveCluster::create(config).await?);
-    let _proxy = Proxy::start(&ordeal_planner::internal::stack(resolved).published, None)?;
-    let faults = resolved.on_request.take();
-    let following = Following::start(cluster.config(), stops_early);
-    let _server =
-        endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
-    let RunConfig { plan, dir, .. } = cluster.config();
-    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(typed_plan(&cluster))).await {
-        // The verdict names the cause and its remedy.
-        Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => {
-            return Ok(following);
-        }
-        ran => _ = ran?,
-    }
-    check_finished(cluster.config()).await;
-    Ok(following)
 }

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::ffi::OsString;
 use std::path::Path;
 
-use ordeal_campaign::internal::{Impact, Symptom};
+use ordeal_campaign::internal::{Impact, Order, Symptom};
 use ordeal_core::{Plan, Timeline, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_planner::RunRequest;
@@ -12,7 +12,7 @@ use ordeal_runner::RunDir;
 
 use crate::backend::{Backend, Failure, Outcome};
 use crate::error::{Context, Result};
-use crate::outcome::{RunOutcome, fatal_line, plan_file, why_not_run};
+use crate::outcome::{RunOutcome, fatal_line, order_file, plan_file, why_not_run};
 use crate::saved;
 
 /// The settings of a run, and the arguments of `ordeal run` that give them to a process.
@@ -25,6 +25,7 @@ pub struct RunCommand {
 #[derive(Clone)]
 pub struct Run {
     plan: Option<Plan>,
+    order: Option<Order>,
     arguments: Vec<OsString>,
     speed: Option<u32>,
 }
@@ -32,17 +33,28 @@ pub struct Run {
 impl Run {
     /// A run with these arguments of `ordeal run`.
     pub fn of_arguments(arguments: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
-        Run { plan: None, arguments: arguments.into_iter().map(Into::into).collect(), speed: None }
+        Run {
+            plan: None,
+            order: None,
+            arguments: arguments.into_iter().map(Into::into).collect(),
+            speed: None,
+        }
     }
 
     /// A run of this plan, at its speed.
     pub fn of_plan(plan: &Plan) -> Self {
-        Run { plan: Some(plan.clone()), arguments: Vec::new(), speed: Some(plan.speed()) }
+        Run { plan: Some(plan.clone()), order: None, arguments: Vec::new(), speed: Some(plan.speed()) }
     }
 
     pub(crate) fn keeping_data(mut self, keeps: bool) -> Self {
-        self.arguments.extend(keeps.then(|| "--keep-data".into()));
+        if keeps {
+            self.arguments.push("--keep-data".into());
+        }
         self
+    }
+
+    pub fn with_order(self, order: Order) -> Self {
+        Run { order: Some(order), ..self }
     }
 
     pub fn at_speed(self, speed: u32) -> Self {
@@ -69,6 +81,11 @@ impl Backend for Run {
             let file = plan_file(out);
             std::fs::write(&file, plan.to_json()).at(&file)?;
             arguments.extend(["--plan".into(), file.into()]);
+        }
+        if let Some(order) = &self.order {
+            let file = order_file(out);
+            std::fs::write(&file, serde_json::to_string(order)?).at(&file)?;
+            arguments.extend(["--order".into(), file.into()]);
         }
         arguments.extend(self.arguments.iter().cloned());
         Ok(arguments)

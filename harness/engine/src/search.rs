@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::explore::{Proposal, Tactic};
-use ordeal_campaign::internal::{KEPT_RUNS, Shown};
+use ordeal_campaign::internal::{KEPT_RUNS, Order, Shown};
 use ordeal_core::{Plan, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_judge::internal::skipped_faults;
@@ -48,7 +48,7 @@ use crate::exit::Conclusion;
 use crate::outcome::{RunOutcome, beside, discard, log, why_not_run};
 use crate::pool::Engine;
 use crate::run_backend::{Run, RunCommand};
-use crate::stage::{Directive, Ended, Job, Stage};
+use crate::stage::{Completion, Directive, Ended, Job, Stage};
 use crate::{folder, journal};
 
 /// The reason for no verdict of the runs that cannot be carried out.
@@ -70,10 +70,13 @@ pub fn search(engine: &Engine, request: &SearchRequest) -> Result<Searched> {
         let used_up_ms = &mut campaign.results.explored.used_up_ms;
         *used_up_ms = (campaign.budget.total.as_millis() as u64).max(*used_up_ms);
     }
-    let conclusion = campaign.finish(ended, |found, dir| {
-        let entries = journal::read::<Entry>(dir).unwrap_or_default();
-        Report { runs: entries.into_iter().map(|entry| entry.row(dir)).collect(), ..found.report(dir) }
-    })?;
+    let conclusion = campaign.finish(
+        ended.map(|interrupted| if interrupted { Completion::Interrupted } else { Completion::Finished }),
+        |found, dir| {
+            let entries = journal::read::<Entry>(dir).unwrap_or_default();
+            Report { runs: entries.into_iter().map(|entry| entry.row(dir)).collect(), ..found.report(dir) }
+        },
+    )?;
     Ok(Searched { conclusion, found: campaign.results, dir: campaign.dir })
 }
 
@@ -117,8 +120,7 @@ impl<'a> Search<'a> {
     fn open(engine: &'a Engine, request: &'a SearchRequest) -> Result<Self> {
         let mut plans = Plans::new(request.run.request.clone(), request.options.shard, &engine.events)?;
         let subject = Box::new(plans.subject(&engine.program));
-        let (campaign, runs) =
-            Campaign::open("search", &request.options, unstarted(request, &plans), subject, &engine.events)?;
+        let (campaign, runs) = Campaign::open(engine, &request.options, unstarted(request, &plans), subject)?;
         runs.iter().for_each(|run| plans.explorer.recall(&run.lesson));
         // No directory is used twice, whatever the journal knows of it.
         let used = runs.iter().map(|run| run.seed).chain(folder::numbers(&campaign.dir));
@@ -142,16 +144,15 @@ impl<'a> Search<'a> {
     /// Returns whether it was interrupted.
     fn execute(&mut self) -> Result<bool> {
         let engine = self.engine;
-        engine.events.send(Event::SearchBegan {
-            sample: &self.plans.sample,
-            left: self.campaign.budget.left(),
-            dir: &self.campaign.dir,
-        });
+        let Plan { workload, target, .. } = &self.plans.sample;
+        let seconds = self.campaign.budget.left().as_secs();
+        let dir = self.campaign.dir.display();
+        engine.events.note(&format!("searching {workload} on {target} for {seconds} s, in {dir}"));
         let left_out = &mut self.campaign.results.explored.left_out;
         left_out.extend(skipped_faults(&self.plans.sample));
         left_out.iter().for_each(|what| engine.events.send(Event::LeftOut(what)));
         self.save()?;
-        if self.test_crashes()? || engine.execute(self)? {
+        if self.test_crashes()? || engine.execute(self)?.is_interrupted() {
             return Ok(true);
         }
         self.grant(self.reserved().min(SHRINK_TIME_MIN));
@@ -174,7 +175,7 @@ impl<'a> Search<'a> {
             return Ok(false);
         }
         self.for_crashes = budget;
-        let interrupted = engine.execute(self)?;
+        let interrupted = engine.execute(self)?.is_interrupted();
         self.for_crashes = Duration::ZERO;
         self.grant((budget + self.reserved()).saturating_sub(overtime(&self.campaign.budget)));
         // The runs may have taken longer than planned, and tracing a failure needs time too.
@@ -365,12 +366,11 @@ impl<'a> Search<'a> {
         let faster = beside(out, "-faster");
         let is_kept = self.suspects_kept < KEPT_RUNS && std::fs::rename(out, &faster).is_ok();
         self.suspects_kept += usize::from(is_kept);
-        let kept = is_kept.then_some(&*faster);
-        self.engine.events.send(Event::SearchSuspects {
-            after_s: self.campaign.budget.used_s(),
-            seed: plan.seed,
-            kept,
-        });
+        let kept = if is_kept { format!(" (see {})", faster.display()) } else { String::new() };
+        let seed = plan.seed;
+        self.campaign.announce(&format!(
+            "run {seed} may have a violation about time{kept}; repeating it at normal speed"
+        ));
         self.is_repeating = true;
         plan.set_speed(1);
         self.suspect = Some((proposal, plan));
@@ -391,6 +391,9 @@ impl Stage for Search<'_> {
         // A frequent violation would hide all others from a sweep or a walk. These end when their nodes do not recover.
         if !matches!(proposal.tactic, Tactic::Sweep | Tactic::Walk) {
             run = run.stop_at(&[] as &[&str], SkipFinalReads::AfterViolation);
+        }
+        if self.stuck.is_repetition(&plan) {
+            run = run.with_order(Order::ConfirmStuckMember);
         }
         Ok(Some(Job::new((proposal, plan), run, out)))
     }
@@ -438,7 +441,9 @@ impl Stage for Search<'_> {
         let reserve = Reserve { for_crashes: self.for_crashes, for_shrinking: self.reserved() };
         let is_used_up = self.campaign.budget.left_with(overtime(&self.campaign.budget)).is_zero();
         if is_used_up && !self.is_overtime.replace(true) {
-            self.engine.events.send(Event::SearchOvertime { after_s: self.campaign.budget.used_s() });
+            self.campaign.announce(
+                "the budget is used up; waiting for the last runs to be judged, which can take minutes",
+            );
         }
         let is_repetition = (self.is_repeating && plan.speed() == 1) || self.stuck.is_repetition(plan);
         let is_late = reserve.are_runs_overdue(&self.campaign.budget) && self.has_result && !is_repetition;

@@ -18,6 +18,7 @@ use ordeal_campaign::{Moment, Settings};
 use ordeal_core::Plan;
 use ordeal_report::count;
 
+pub use self::outcomes::KIND;
 use self::outcomes::Origin;
 pub use self::result::Smallest;
 use self::result::{Finished, MEASURING_RUNS};
@@ -33,6 +34,7 @@ use crate::pool::Engine;
 use crate::quote::argument;
 use crate::run_backend::RunCommand;
 use crate::source::Source;
+use crate::stage::Completion;
 use crate::tested::Subject;
 
 #[derive(Clone, Debug)]
@@ -75,7 +77,7 @@ pub(crate) fn shrink_symptom(
     let mut subject = Box::new(Subject::of(source.request(&request.changes.request), &engine.program));
     subject.settings.insert("--speed".to_owned(), speed.to_string());
     let (mut campaign, earlier) =
-        Campaign::open("shrink", &request.options, Origin::new(&plan, &symptom)?, subject, events)?;
+        Campaign::open(engine, &request.options, Origin::new(&plan, &symptom)?, subject)?;
     campaign.save()?;
     events.send(Event::ShrinkBegan { run: &request.run, dir: &campaign.dir });
     let shrinker = shrinker_with_clues(
@@ -86,11 +88,14 @@ pub(crate) fn shrink_symptom(
     );
     let jobs = engine.jobs.map_or_else(cores, usize::from);
     let mut trials = Trials::new(campaign, earlier, shrinker, original, symptom, jobs);
-    let interrupted = engine.execute(&mut trials)?;
-    if !interrupted {
+    let mut completion = engine.execute(&mut trials)?;
+    let mut confirmed = None;
+    if completion == Completion::Finished {
         settle_for_confirmed(&mut trials.shrinker);
+        if speed > 1 {
+            completion = confirmed.insert(trials.confirm(engine)?).completion;
+        }
     }
-    let confirmed = (speed > 1 && !interrupted).then(|| trials.confirm(engine)).transpose()?;
     let confirmed = confirmed.as_ref();
     let finished = Finished {
         shrinker: &trials.shrinker,
@@ -99,12 +104,12 @@ pub(crate) fn shrink_symptom(
         anomaly: &trials.symptom.anomaly,
         failing: confirmed.and_then(|confirmed| confirmed.run.as_ref()).or(trials.best_run()),
         confirmed,
-        interrupted: interrupted || confirmed.is_some_and(|confirmed| confirmed.interrupted),
+        completion,
     };
     let smallest = result::write(&finished, events)?;
     trials.tidy();
     let report = report(&trials, &smallest);
-    let conclusion = trials.campaign.finish(Ok(smallest.interrupted), |_, _| report)?;
+    let conclusion = trials.campaign.finish(Ok(completion), |_, _| report)?;
     Ok((smallest, conclusion))
 }
 

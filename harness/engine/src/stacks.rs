@@ -10,17 +10,19 @@ pub(crate) mod results;
 
 use std::path::Path;
 
+use ordeal_campaign::internal::{FaultShare, Order};
 use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
-use ordeal_planner::{RunRequest, workload_of_run};
+use ordeal_judge::Following;
+use ordeal_planner::{Resolved, RunRequest, workload_of_run};
 use ordeal_report::Judged;
-use ordeal_runner::RunDir;
+use ordeal_runner::{RunConfig, RunDir};
+use tokio::runtime::Runtime;
 
 use self::follow::Round;
 use self::results::Stacks;
-use crate::campaign::kind::Kind;
-use crate::campaign::results::Results;
+use crate::campaign::results::{Format, Results};
 use crate::campaign::{Campaign, Options};
+use crate::driver::ClusterDriver;
 use crate::error::{Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
@@ -28,10 +30,11 @@ use crate::journal::Journal;
 use crate::pool::Engine;
 use crate::recording::mask_secrets;
 use crate::resolve::resolve;
-use crate::run::{RunOptions, run_after};
+use crate::run::{RunOptions, run_with};
 use crate::run_backend::Run;
+use crate::stage::Completion;
 use crate::tested::{Subject, Watch};
-use crate::{judge, saved};
+use crate::{judge, saved, suite};
 
 pub struct TestRequest {
     pub run: RunRequest,
@@ -43,7 +46,7 @@ impl TestRequest {
     /// Whether its result is more than the verdict of one run.
     pub fn is_campaign(&self, engine: &Engine) -> bool {
         self.has_campaign_options(engine)
-            || self.options.out.as_deref().and_then(Kind::of) == Some(Kind::Test)
+            || self.options.out.as_deref().is_some_and(|out| Stacks::KIND.is_in(out))
     }
 
     fn has_campaign_options(&self, engine: &Engine) -> bool {
@@ -82,12 +85,63 @@ pub fn single(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_>)
     let resolved = resolve(&request.run, &engine.events)?;
     let mut stacks = Stacks::new(request.what());
     stacks.at_top = stacks.add_round(1, resolved.plan.duration_ms).pop();
-    run_after(resolved, &request.run_options, &engine.events, show, |dir| {
-        let folder = Kind::Test.folder(dir);
+    let mut driver = FirstStack { engine, request, stacks, lock: None };
+    run_with(&mut driver, resolved, &request.run_options, &engine.events, show)
+}
+
+/// A single new stack, which holds the campaign's lock while it runs.
+struct FirstStack<'a> {
+    engine: &'a Engine,
+    request: &'a TestRequest,
+    stacks: Stacks,
+    lock: Option<Journal>,
+}
+
+impl ClusterDriver for FirstStack<'_> {
+    fn prepare(&mut self, dir: &Path) -> Result<()> {
+        let folder = Stacks::KIND.folder(dir);
         let (lock, _) = Journal::open::<()>(&folder)?;
-        Watch::begin(request.subject(engine), &folder, false)?;
-        saved::replace(&folder.join(Kind::Test.file()), &serde_json::to_vec_pretty(&stacks)?).map(|()| lock)
-    })
+        self.lock = Some(lock);
+        Watch::begin(self.request.subject(self.engine), &folder, false)?;
+        saved::replace(&Stacks::KIND.results_file(dir), &serde_json::to_vec_pretty(&self.stacks)?)
+    }
+
+    fn drive(
+        &mut self,
+        runtime: &Runtime,
+        config: RunConfig,
+        resolved: &mut Resolved,
+    ) -> Result<Option<Following>> {
+        Stack { order: None, events: &self.engine.events }.drive(runtime, config, resolved)
+    }
+}
+
+/// Carries out the plan of a suite like [`crate::run::run`]: for a campaign, or to repeat a stored one.
+pub fn run_stack(
+    resolved: Resolved,
+    options: &RunOptions,
+    events: &Events,
+    show: &dyn Fn(&Judged<'_>),
+) -> Result<u8> {
+    run_with(&mut Stack { order: options.order.as_ref(), events }, resolved, options, events, show)
+}
+
+struct Stack<'a> {
+    order: Option<&'a Order>,
+    events: &'a Events,
+}
+
+impl ClusterDriver for Stack<'_> {
+    fn drive(
+        &mut self,
+        runtime: &Runtime,
+        config: RunConfig,
+        resolved: &mut Resolved,
+    ) -> Result<Option<Following>> {
+        let share = FaultShare::of(&config.plan, self.order);
+        runtime.block_on(suite::drive(config, &share, resolved, self.events))?;
+        Ok(None)
+    }
 }
 
 /// Begins or continues a campaign. `show` gets the run that decides it.
@@ -95,7 +149,7 @@ pub fn campaign(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_
     let events = &engine.events;
     let plan = resolve(&request.run, events)?.plan;
     let empty = Stacks::new(request.what());
-    let (mut campaign, _) = Campaign::open("test", &request.options, empty, request.subject(engine), events)?;
+    let (mut campaign, _) = Campaign::open(engine, &request.options, empty, request.subject(engine))?;
     let left_ms = campaign.results.left_ms(plan.duration_ms);
     if left_ms.is_none() && !request.has_campaign_options(engine) {
         return usage(format!(
@@ -106,7 +160,8 @@ pub fn campaign(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_
     if let Some(place) = campaign.results.clear_top(&campaign.dir)? {
         report_again(&place, events, &|_| {})?;
     }
-    let ended = left_ms.map_or(Ok(false), |left_ms| round(engine, request, &mut campaign, &plan, left_ms));
+    let ended = left_ms
+        .map_or(Ok(Completion::Finished), |left_ms| round(engine, request, &mut campaign, &plan, left_ms));
     campaign.results.read_runs(&campaign.dir)?;
     campaign.results.at_top = campaign.results.decisive();
     campaign.save()?;
@@ -119,14 +174,14 @@ pub fn campaign(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_
     Ok(conclusion)
 }
 
-/// Runs one stack for each job. Returns whether that was interrupted.
+/// Runs one stack for each job.
 fn round(
     engine: &Engine,
     request: &TestRequest,
     campaign: &mut Campaign<Stacks>,
     plan: &Plan,
     left_ms: u64,
-) -> Result<bool> {
+) -> Result<Completion> {
     let jobs = engine.jobs.unwrap_or(1);
     let (part, parts) =
         request.options.shard.map_or((1, 1), |shard| (u64::from(shard.part), u64::from(shard.parts)));
@@ -137,22 +192,22 @@ fn round(
         format!("trying faults for {} s, seed {}, in {}", left_ms / 1_000, plan.seed, campaign.dir.display());
     engine.events.send(Event::Note(&note));
     let runs = (0..).zip(numbers).map(|(job, number): (u64, u32)| {
-        let mut plan = Plan {
+        let plan = Plan {
             duration_ms: left_ms,
             seed: plan.seed.wrapping_add(u64::from(number) - 1),
             ..plan.clone()
         };
-        Settings::edit(&mut plan, |settings| {
-            // Together they have the same calls, whatever their number.
-            settings.suite_part = Some((part + parts * job, parts * u64::from(jobs)));
-            settings.suite_done = Some(done.clone());
-        });
-        (number, Run::of_plan(&plan).keeping_data(request.run_options.files.keep_data))
+        // Together they have the same calls, whatever their number.
+        let share =
+            FaultShare { part: part + parts * job, parts: parts * u64::from(jobs), tried: done.clone() };
+        let run = Run::of_plan(&plan).with_order(Order::TryOnly(share));
+        (number, run.keeping_data(request.run_options.files.keep_data))
     });
     let mut round = Round::new(campaign, runs.collect());
-    // With room for another job, the pool keeps asking the stage, which then follows its stacks.
-    let interrupted = Engine { jobs: Some(jobs + 1), ..engine.clone() }.execute(&mut round)?;
-    round.failure.map_or(Ok(interrupted), Err)
+    let mut engine = engine.clone();
+    engine.jobs = Some(jobs);
+    let completion = engine.execute(&mut round)?;
+    round.failure.map_or(Ok(completion), Err)
 }
 
 /// Renews the page of a run that has been moved, because its commands have paths.

@@ -8,7 +8,10 @@ use crate::backend::Backend;
 use crate::error::Result;
 use crate::outcome::RunOutcome;
 
-/// Connects a strategy with its backend and its results.
+/// The interval at which a stage is polled, and asked for its directives.
+pub(crate) const TICK: Duration = Duration::from_millis(500);
+
+/// Chooses jobs, and takes their results. A driver is one or several of these.
 pub(crate) trait Stage {
     /// What it needs to know of a job when that ends.
     type Id;
@@ -17,6 +20,11 @@ pub(crate) trait Stage {
     fn next(&mut self) -> Result<Option<Job<Self::Id>>>;
 
     fn ended(&mut self, id: Self::Id, job: Ended<'_>) -> Result<()>;
+
+    /// Looks at the jobs in progress, at least once in each tick.
+    fn poll(&mut self) -> Result<()> {
+        Ok(())
+    }
 
     /// What a job in progress is to do now.
     fn directive(&self, _id: &Self::Id) -> Directive {
@@ -31,6 +39,22 @@ pub(crate) trait Stage {
     /// Whether `next` has only returned nothing so as not to block, and should be called again at once.
     fn is_busy(&self) -> bool {
         false
+    }
+}
+
+/// How a stage has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum Completion {
+    /// It had no further job.
+    Finished,
+    /// A signal has stopped it. The same command can continue it.
+    Interrupted,
+}
+
+impl Completion {
+    pub(crate) fn is_interrupted(self) -> bool {
+        self == Completion::Interrupted
     }
 }
 
@@ -60,8 +84,8 @@ pub(crate) struct Ended<'a> {
 }
 
 /// A directive only gives way to a later one of this list.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Directive {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Directive {
     Continue,
     /// The time is up: end the load, make the final reads, and judge the run.
     EndLoad,

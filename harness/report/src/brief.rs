@@ -226,7 +226,11 @@ VALID";
         };
         let lost = Anomaly {
             name: "never-completed".to_owned(),
-            ..anomaly("`POST /` is never completed if it fails", &[], json!({ suite::CAUSE: "`POST /`" }))
+            ..anomaly(
+                "`POST /` is never completed if it fails",
+                &[],
+                json!({ ordeal_core::internal::KNOWN_AS: "`POST /`" }),
+            )
         };
         let text = shown(vec![
             Finding { anomalies: vec![crash(1), crash(2)], ..Finding::new("crashes", Verdict::Invalid, "") },

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_core::internal::KNOWN_AS;
 use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::suite::{CAUSE, NOT_COUNTED, NOTES, WORKLOAD};
+use ordeal_core::internal::suite::{NOT_COUNTED, NOTES, WORKLOAD};
 use ordeal_core::{Anomaly, Finding, History, Judgement, Operation, Plan, Verdict};
 use serde_json::Value;
 
@@ -42,7 +43,7 @@ pub(crate) fn is_of_suite(judgement: &Judgement) -> bool {
 /// What tells an anomaly from others of its name: the request, job or fault of a suite, or the last words of a node.
 pub(crate) fn cause(anomaly: &Anomaly) -> Option<&str> {
     let fatal_line = anomaly.details["fatal_line"].as_str().filter(|line| line.contains(char::is_alphabetic));
-    anomaly.details[CAUSE].as_str().or(fatal_line)
+    anomaly.details[KNOWN_AS].as_str().or(fatal_line)
 }
 
 /// The anomalies of all findings. A suite provokes a crash again and again, so there each cause has only its first.
@@ -50,7 +51,7 @@ pub(crate) fn anomalies(judgement: &Judgement) -> Vec<&Anomaly> {
     let mut all = Vec::from_iter(judgement.findings.iter().flat_map(|finding| &finding.anomalies));
     if is_of_suite(judgement) {
         let mut causes = BTreeSet::new();
-        all.retain(|it| it.details[CAUSE].is_string() || causes.insert((&it.name, cause(it))));
+        all.retain(|it| it.details[KNOWN_AS].is_string() || causes.insert((&it.name, cause(it))));
     }
     all
 }
@@ -137,7 +138,7 @@ pub(crate) fn of(anomaly: &Anomaly) -> String {
     let sentence = anomaly.sentence();
     let key = anomaly.key.as_ref().map_or_else(String::new, |key| format!(" (key {key})"));
     let is_predicate =
-        |name: &str| anomaly.details[CAUSE].is_string() && sentence.contains(&format!(" {name} if "));
+        |name: &str| anomaly.details[KNOWN_AS].is_string() && sentence.contains(&format!(" {name} if "));
     let has_name = sentence.starts_with(&anomaly.name)
         || is_predicate(&anomaly.name)
         || is_predicate(&anomaly.name.replace('-', " "));

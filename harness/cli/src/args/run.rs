@@ -1,12 +1,13 @@
 //! Arguments of `ordeal run`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::ValueEnum;
+use ordeal_campaign::internal::Order;
 use ordeal_core::internal::DiskModel;
 use ordeal_engine::RunFiles;
-use ordeal_engine::run::{EarlyStop, RunOptions};
+use ordeal_engine::run::{EarlyStop, RunOptions, read_order};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
 
 use super::stack::StackArgs;
@@ -86,6 +87,9 @@ pub(crate) struct RunArgs {
     /// Skip the final reads: once a violation has ended the load, or always (`shrink` does this)
     #[arg(long, value_enum, hide = true, requires = "stop_at_violation")]
     pub(crate) skip_final_reads: Option<SkipFinalReads>,
+    /// The file with the order of the campaign that starts this run
+    #[arg(long, hide = true, value_parser = |file: &str| read_order(Path::new(file)))]
+    pub(crate) order: Option<Order>,
     /// Print the verdict as JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -183,7 +187,12 @@ impl RunArgs {
             Some(SkipFinalReads::Always) => ordeal_judge::SkipFinalReads::Always,
         };
         let stop = self.stop_at_violation.clone().map(|anomalies| EarlyStop { anomalies, skip_final_reads });
-        RunOptions { files: self.cluster.files(), stop, expect_invalid: self.expect == Expect::Invalid }
+        RunOptions {
+            files: self.cluster.files(),
+            stop,
+            expect_invalid: self.expect == Expect::Invalid,
+            order: self.order.clone(),
+        }
     }
 
     pub(crate) fn request(&self) -> RunRequest {

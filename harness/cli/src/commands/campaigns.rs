@@ -90,7 +90,7 @@ fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
 }
 
 pub(crate) fn merge(args: &MergeArgs) -> anyhow::Result<Exit> {
-    let merged = ordeal_engine::merge::merge(&args.dirs, &events());
+    let merged = ordeal_engine::kinds::merge_parts(&args.dirs, &events());
     summarise("merge", merged.map_err(Into::into), &args.summaries)
 }
 

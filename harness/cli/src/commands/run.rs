@@ -1,8 +1,10 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
+use ordeal_core::internal::suite::is_suite;
 use ordeal_engine::resolve::resolve;
 use ordeal_engine::run::{RunOptions, run};
 use ordeal_engine::session::{self, SessionOptions};
+use ordeal_engine::stacks::run_stack;
 use ordeal_engine::{Event, Events, Exit};
 use ordeal_planner::internal::manifest_of;
 use ordeal_planner::{PlanError, RunRequest};
@@ -66,6 +68,7 @@ pub(super) fn execute(
             print(&resolved.plan.to_json());
             return Ok(Exit::Valid as u8);
         }
+        let run = if is_suite(&resolved.plan) { run_stack } else { run };
         Ok(run(resolved, options, &events(), &|judged| {
             print(&summaries::after_run(judged, as_json));
             summaries::write(files, judged, expect);

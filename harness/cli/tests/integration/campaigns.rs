@@ -7,7 +7,6 @@ mod evidence;
 mod failing_calls;
 mod jobs;
 mod library;
-mod new_strategy;
 mod rules;
 mod tested;
 

@@ -4,6 +4,9 @@ use serde_json::{Value, json};
 
 use crate::Anomaly;
 
+/// The field of an anomaly's details with what `--known` names.
+pub const KNOWN_AS: &str = "known_as";
+
 /// The field of an anomaly's details that marks it as time-bound.
 const TIME_BOUND: &str = "time-bound";
 /// The field with what else would explain it.

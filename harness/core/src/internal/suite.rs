@@ -19,8 +19,6 @@ pub const NOT_COUNTED: &str = "failures_not_counted";
 pub const CAVEATS: &str = "caveats";
 /// The measurement that lists what is worth knowing, but no violation.
 pub const NOTES: &str = "notes";
-/// The field of an anomaly's details with what `--known` names.
-pub const CAUSE: &str = "known_as";
 /// The folder of a run that has the runs of its other stacks, and the file in it that describes them.
 pub const STACKS: &str = "stacks";
 /// See [`STACKS`].

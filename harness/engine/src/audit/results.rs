@@ -71,12 +71,12 @@ impl Audited {
 }
 
 impl Format for Audited {
-    const KIND: Kind = Kind::Audit;
+    const KIND: Kind = Kind { command: "audit", noun: "audit", file: "audit.json", subfolder: None };
     type Entry = Value;
 
     fn read(dir: &Path) -> Result<Option<Self>> {
         folder::expect_plain(dir)?;
-        folder::read_versioned(dir, Self::KIND.file(), 1)
+        folder::read_versioned(dir, Self::KIND.file, 1)
     }
 
     fn header(&self) -> Header {
@@ -99,6 +99,11 @@ impl Format for Audited {
         true
     }
 
+    /// An audit may share a folder with the user's files, but would overwrite the report of a run.
+    fn may_begin_in(dir: &Path) -> bool {
+        !dir.join("plan.json").exists()
+    }
+
     /// A continuation may select other targets, bugs and seeds.
     fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
         let dir = dir.display();
@@ -116,6 +121,8 @@ impl Format for Audited {
 }
 
 impl Results for Audited {
+    const HAS_ONE_TARGET: bool = false;
+
     fn report(&self, _: &Path) -> Report {
         let was_run = |(_, runs): &&Row| runs.iter().any(|run| !matches!(run.outcome, Outcome::NotRun(_)));
         let tried =

@@ -45,6 +45,11 @@ pub(crate) trait Format: Serialize + Sized {
     /// Whether anything was tested, apart from what the journal has. If not, the directory is free for other settings.
     fn has_cases(&self) -> bool;
 
+    /// Whether it may begin in a directory that holds no such campaign yet.
+    fn may_begin_in(dir: &Path) -> bool {
+        Self::KIND.is_unused(dir)
+    }
+
     /// The results with which a campaign that would begin with `self` goes on. Refuses those of another campaign.
     fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
         let ours = self.header();
@@ -58,6 +63,9 @@ pub(crate) trait Format: Serialize + Sized {
 
 /// Results that tell the whole outcome, so that they can be merged without their campaign.
 pub(crate) trait Results: Format {
+    /// Whether all its parts test the same target.
+    const HAS_ONE_TARGET: bool = true;
+
     /// `dir`: where its paths start.
     fn report(&self, dir: &Path) -> Report;
 

@@ -13,16 +13,16 @@ use super::call_text::sentence;
 use super::found::{Entry, Found};
 use super::layout;
 use super::process::{self, Order, Reply};
+use super::results::RecordResults;
 use super::status::Status;
 use super::system::{CatchUp, FailingCall, HANG, TrialOrder, TrialResult};
 use super::timeouts::Timeouts;
 use super::turn::{Turn, has_overtime};
 use crate::campaign::Campaign;
-use crate::campaign::threshold::Threshold;
 use crate::error::Result;
-use crate::event::Event;
 use crate::outcome::discard;
 use crate::stage::{Directive, Ended, Job, Stage};
+use ordeal_campaign::internal::{Recurrence, Threshold};
 
 /// With the first attempt. Unlike a state, a load need not be the same each time.
 const CONFIRMATION: Threshold = Threshold { failures: 2, attempts: 4 };
@@ -143,11 +143,11 @@ impl CallTrials<'_, '_> {
         attempt.earlier.hits += 1;
         // A target's history is evidence by itself, and a hang has occurred twice by now.
         let is_proved = is_known || self.queue.base.is_none() || group.symptom == HANG;
-        let decision = if is_proved { Some(true) } else { CONFIRMATION.decide(attempt.earlier) };
+        let decision = if is_proved { Recurrence::Confirmed } else { CONFIRMATION.decide(attempt.earlier) };
         let order = self.order(&attempt, true);
         match decision {
-            None if status == Status::Flaky => self.queue.attempts.push_front(attempt),
-            Some(true) if status == Status::Flaky => {
+            Recurrence::Open if status == Status::Flaky => self.queue.attempts.push_front(attempt),
+            Recurrence::Confirmed if status == Status::Flaky => {
                 group.status = Status::Failed;
                 self.close(&attempt).failed += 1;
             }
@@ -155,11 +155,12 @@ impl CallTrials<'_, '_> {
         }
         let kept = self.campaign.add_call(group, out, self.queue.base.unwrap_or_default(), order)?;
         if let Some(group) = kept.filter(|group| group.status == Status::Failed) {
-            self.campaign.events.send(Event::CrashFound {
-                after_s: self.campaign.budget.used_s(),
-                sentence: &sentence(&group.fault, group.disruption.as_ref()),
-                saved: &self.campaign.dir.join(group.saved),
-            });
+            let saved = self.campaign.dir.join(group.saved);
+            self.campaign.announce(&format!(
+                "found, in {}: {}",
+                saved.display(),
+                sentence(&group.fault, group.disruption.as_ref())
+            ));
         }
         Ok(())
     }
@@ -168,7 +169,9 @@ impl CallTrials<'_, '_> {
         match attempt.earlier.hits {
             0 if is_reached => self.close(&attempt).passed += 1,
             0 => self.close(&attempt).not_reached += 1,
-            _ if CONFIRMATION.decide(attempt.earlier).is_none() => self.queue.attempts.push_front(attempt),
+            _ if CONFIRMATION.decide(attempt.earlier) == Recurrence::Open => {
+                self.queue.attempts.push_front(attempt)
+            }
             _ => self.close(&attempt).undecided += 1,
         }
     }

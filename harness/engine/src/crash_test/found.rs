@@ -139,11 +139,12 @@ pub struct Unexplained {
 }
 
 impl Format for Found {
-    const KIND: Kind = Kind::CrashTest;
+    const KIND: Kind =
+        Kind { command: "crash-test", noun: "crash test", file: "crash-test.json", subfolder: None };
     type Entry = Entry;
 
     fn read(dir: &Path) -> Result<Option<Found>> {
-        folder::read_versioned(dir, Self::KIND.file(), FORMAT)
+        folder::read_versioned(dir, Self::KIND.file, FORMAT)
     }
 
     fn header(&self) -> Header {

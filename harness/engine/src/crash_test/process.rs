@@ -196,7 +196,7 @@ pub(super) enum Alone {
 /// Carries out one job.
 pub(super) fn alone(engine: &Engine, job: Job<()>, limit: Duration) -> Result<Alone> {
     let mut single = Single { job: Some(job), began: Instant::now(), limit, reply: None };
-    if engine.execute(&mut single)? {
+    if engine.execute(&mut single)?.is_interrupted() {
         return Ok(Alone::Interrupted);
     }
     Ok(single.reply.transpose()?.map(Box::new).map_or(Alone::TimedOut, Alone::Ended))

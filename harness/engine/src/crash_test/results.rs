@@ -33,9 +33,45 @@ pub(super) struct Evidence<'a> {
     pub(super) timeout: Duration,
 }
 
-impl Campaign<Found> {
+/// Adds what trials have shown to the results, and keeps their states.
+pub(super) trait RecordResults {
     /// Saves the results. Fails if what is tested has changed: then nothing since the last call counts.
-    pub(super) fn checkpoint(&mut self) -> Result<()> {
+    fn checkpoint(&mut self) -> Result<()>;
+
+    /// Takes the reply of a trial. One that could not be run is undecided, unless that goes on.
+    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply>;
+
+    /// Adds a load with a failing call. It is kept if it is the first of its group, or a better example.
+    /// Returns the group in that case.
+    fn add_call(
+        &mut self,
+        new: CallGroup,
+        out: &Path,
+        files: &[Files],
+        order: TrialOrder,
+    ) -> Result<Option<CallGroup>>;
+
+    /// Saves the results, and tells the counts so far.
+    fn report_progress(&mut self) -> Result<()>;
+
+    /// Notes that the recorded run has a violation.
+    fn add_recorded(&mut self, symptom: String, detail: String);
+
+    /// Keeps a trial if it is the first with its symptom.
+    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()>;
+
+    /// Counts a state with this cause. Returns the cause if it is worth keeping instead.
+    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>>;
+
+    /// Returns where the trial is saved.
+    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf>;
+
+    /// Notes that the state of this cause has not failed again.
+    fn doubt(&mut self, cause: &Cause, status: Status);
+}
+
+impl RecordResults for Campaign<Found> {
+    fn checkpoint(&mut self) -> Result<()> {
         self.watch.check()?;
         let Found { failures, unexplained, .. } = &mut self.results;
         let is_obsolete = |it: &mut Unexplained| {
@@ -50,8 +86,7 @@ impl Campaign<Found> {
         Ok(())
     }
 
-    /// Takes the reply of a trial. One that could not be run is undecided, unless that goes on.
-    pub(super) fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply> {
+    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply> {
         let reply = reply.map_err(|error: Error| error.with_causes());
         self.count_error(reply.as_ref().err().map(String::as_str))?;
         let reply = reply.unwrap_or_else(|why| Reply::of(TrialResult::Undecided { why }));
@@ -59,9 +94,7 @@ impl Campaign<Found> {
         Ok(reply)
     }
 
-    /// Adds a load with a failing call. It is kept if it is the first of its group, or a better example.
-    /// Returns the group in that case.
-    pub(super) fn add_call(
+    fn add_call(
         &mut self,
         mut new: CallGroup,
         out: &Path,
@@ -94,25 +127,24 @@ impl Campaign<Found> {
             None => {}
         }
         let folder = if new.status == Status::Failed { layout::FAILURES } else { layout::UNEXPLAINED };
-        new.saved = self.keep_trial(folder, out, files, order)?;
+        new.saved = keep_trial(self, folder, out, files, order)?;
         self.results.failing_calls.groups.push(new.clone());
         self.checkpoint().map(|()| Some(new))
     }
 
-    /// Saves the results, and tells the counts so far.
-    pub(super) fn report_progress(&mut self) -> Result<()> {
+    fn report_progress(&mut self) -> Result<()> {
         self.checkpoint()?;
         let found = &self.results;
-        self.events.send(Event::CrashesTried {
-            after_s: found.seconds,
-            states: found.states() + found.failing_calls.tried(),
-            failed: found.failed + found.failing_calls.failed,
-        });
+        let text = format!(
+            "{} tried, {} failed",
+            ordeal_report::count(found.states() + found.failing_calls.tried(), "state"),
+            ordeal_report::thousands(found.failed + found.failing_calls.failed)
+        );
+        self.events.send(Event::Status { after_s: found.seconds, text: &text });
         Ok(())
     }
 
-    /// Notes that the recorded run has a violation.
-    pub(super) fn add_recorded(&mut self, symptom: String, detail: String) {
+    fn add_recorded(&mut self, symptom: String, detail: String) {
         if self.results.unexplained.iter().any(|it| it.status == Status::Recorded && it.symptom == symptom) {
             return;
         }
@@ -127,8 +159,7 @@ impl Campaign<Found> {
         });
     }
 
-    /// Keeps a trial if it is the first with its symptom.
-    pub(super) fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()> {
+    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()> {
         if self.results.has_example(&evidence.symptom) {
             return Ok(());
         }
@@ -138,18 +169,17 @@ impl Campaign<Found> {
             self.results.has_overflowed |= has_failed;
             return Ok(());
         }
-        let saved = self.keep(layout::UNEXPLAINED, &evidence)?;
+        let saved = keep(self, layout::UNEXPLAINED, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
         let after_s = self.budget.used_s();
         if has_failed {
-            self.events.send(Event::CrashFailed { after_s, symptom: &symptom });
+            self.announce(&format!("a state has failed ({symptom}); tracing its cause"));
         }
         self.results.unexplained.push(Unexplained { status, after_s, symptom, detail, saved });
         self.checkpoint()
     }
 
-    /// Counts a state with this cause. Returns the cause if it is worth keeping instead.
-    pub(super) fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>> {
+    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>> {
         let has_room = self.results.failures.len() < FAILURES_MAX;
         match self.results.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
             Some(known) if !cause.is_simpler_than(&known.cause) => {
@@ -162,9 +192,8 @@ impl Campaign<Found> {
         None
     }
 
-    /// Returns where the trial is saved.
-    pub(super) fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
-        let saved = self.keep(layout::FAILURES, &evidence)?;
+    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
+        let saved = keep(self, layout::FAILURES, &evidence)?;
         let Evidence { symptom, detail, .. } = evidence;
         let first = self.results.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
         let after_s = first.map_or(self.budget.used_s(), |it| it.after_s);
@@ -172,30 +201,40 @@ impl Campaign<Found> {
         self.checkpoint().map(|()| self.dir.join(saved))
     }
 
-    /// Notes that the state of this cause has not failed again.
-    pub(super) fn doubt(&mut self, cause: &Cause, status: Status) {
+    fn doubt(&mut self, cause: &Cause, status: Status) {
         let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
         doubted.for_each(|it| it.status = status);
     }
+}
 
-    fn keep(&self, folder: &str, &Evidence { out, state, timeout, .. }: &Evidence<'_>) -> Result<PathBuf> {
-        self.keep_trial(
-            folder,
-            out,
-            &state.files,
-            TrialOrder::alone(self.results.is_short, state.acknowledged, timeout),
-        )
-    }
+fn keep(
+    campaign: &Campaign<Found>,
+    folder: &str,
+    &Evidence { out, state, timeout, .. }: &Evidence<'_>,
+) -> Result<PathBuf> {
+    keep_trial(
+        campaign,
+        folder,
+        out,
+        &state.files,
+        TrialOrder::alone(campaign.results.is_short, state.acknowledged, timeout),
+    )
+}
 
-    /// Moves a trial into a folder, with its files as they were before it began.
-    fn keep_trial(&self, folder: &str, out: &Path, files: &[Files], order: TrialOrder) -> Result<PathBuf> {
-        layout::write_state(out, files)?;
-        let order = TrialOrder { outside: Some(self.results.outside.changed.clone()), ..order };
-        layout::write(out, layout::ORDER, &Order::Try(order))?;
-        let parent = self.dir.join(folder);
-        let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();
-        beneath::create_dir_all(&self.dir, &parent).at(&parent)?;
-        beneath::rename(&self.dir, out, &parent.join(&number)).at(&parent)?;
-        Ok(Path::new(folder).join(number))
-    }
+/// Moves a trial into a folder, with its files as they were before it began.
+fn keep_trial(
+    campaign: &Campaign<Found>,
+    folder: &str,
+    out: &Path,
+    files: &[Files],
+    order: TrialOrder,
+) -> Result<PathBuf> {
+    layout::write_state(out, files)?;
+    let order = TrialOrder { outside: Some(campaign.results.outside.changed.clone()), ..order };
+    layout::write(out, layout::ORDER, &Order::Try(order))?;
+    let parent = campaign.dir.join(folder);
+    let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();
+    beneath::create_dir_all(&campaign.dir, &parent).at(&parent)?;
+    beneath::rename(&campaign.dir, out, &parent.join(&number)).at(&parent)?;
+    Ok(Path::new(folder).join(number))
 }

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use ordeal_crash_test_decisions::{CallScope, CrashKind, Explorer, Scope, call_faults};
 use ordeal_nemesis::internal::disk::{CallKind, POINTS_MAX};
-use ordeal_report::thousands;
+use ordeal_report::{count, thousands};
 
 use super::call_trials::{CallAttempt, CallQueue, CallTrials};
 use super::found::{Coverage, Entry, Found};
 use super::process::{self, Alone, Order};
 use super::recoveries::{Recoveries, Slots};
 use super::request::CrashTestRequest;
+use super::results::RecordResults;
 use super::status::Status;
 use super::system::{Recorded, TrialResult};
 use super::trials::Trials;
@@ -21,7 +22,6 @@ use super::{controls, layout};
 use crate::campaign::Campaign;
 use crate::campaign::results::Format;
 use crate::error::{Error, Result, usage};
-use crate::event::Event;
 use crate::folder;
 use crate::pool::Engine;
 
@@ -124,13 +124,16 @@ fn test_recording(
     if found.obstacle.is_some() {
         return Ok(false);
     }
-    engine.events.send(Event::CrashTrialsBegan { calls: found.calls, left: campaign.budget.left() });
+    let calls = count(found.calls, "file call");
+    let seconds = campaign.budget.left().as_secs();
+    engine.events.note(&format!("trying the crashes of {calls} for up to {seconds} s"));
     try_all(engine, request, campaign, &recorded, journal)
 }
 
 fn record(engine: &Engine, request: &CrashTestRequest, campaign: &mut Campaign<Found>) -> Result<bool> {
     let is_short = campaign.results.is_short;
-    engine.events.send(Event::CrashRecordingBegan(&layout::of_recording(&campaign.dir, is_short)));
+    let folder = layout::of_recording(&campaign.dir, is_short);
+    engine.events.note(&format!("recording one run, in {}", folder.display()));
     // The run of a target has its own limits.
     let limit = request.commands().map_or(Duration::MAX, |_| campaign.budget.total.max(RECORDING_TIME_MIN));
     let job =
@@ -215,7 +218,7 @@ fn list_calls(
         return Ok(false);
     }
     trials.turn.begin(&trials.campaign.budget, false);
-    let interrupted = engine.execute(trials)?;
+    let interrupted = engine.execute(trials)?.is_interrupted();
     if interrupted || trials.campaign.results.obstacle.is_some() {
         return Ok(interrupted);
     }
@@ -245,12 +248,12 @@ fn take_turns(engine: &Engine, trials: &mut Trials<'_, '_>, queue: &mut CallQueu
         let Trials { campaign, timeouts, turn, .. } = trials;
         turn.begin(&campaign.budget, false);
         let mut calls = CallTrials { queue, campaign, timeouts, turn };
-        if calls.has_work() && engine.execute(&mut calls)? {
+        if calls.has_work() && engine.execute(&mut calls)?.is_interrupted() {
             return Ok(true);
         }
         let is_last = !calls.has_work();
         turn.begin(&campaign.budget, is_last);
-        let interrupted = engine.execute(trials)?;
+        let interrupted = engine.execute(trials)?.is_interrupted();
         if interrupted || is_last {
             return Ok(interrupted);
         }

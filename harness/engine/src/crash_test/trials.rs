@@ -20,19 +20,19 @@ use super::layout;
 use super::process::{self, Order, Reply};
 use super::recoveries::Recoveries;
 use super::results::Evidence;
+use super::results::RecordResults;
 use super::sentence::{obstacle, sentence};
 use super::status::Status;
 use super::system::{CatchUp, HANG, TrialOrder, TrialResult};
 use super::timeouts::Timeouts;
 use super::turn::{Turn, has_overtime};
 use crate::campaign::Campaign;
-use crate::campaign::threshold::Threshold;
 use crate::error::{Context, Result};
-use crate::event::Event;
 use crate::limits::cores;
 use crate::outcome::discard;
 use crate::stage::{Directive, Ended, Job, Stage};
 use crate::{folder, journal};
+use ordeal_campaign::internal::{Recurrence, Threshold};
 
 const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
                          The saved ones had the whole wait.";
@@ -298,7 +298,7 @@ impl<'a, 'r> Trials<'a, 'r> {
         };
         let Share { hits, runs } = confirmation.repetitions;
         let repetitions = Share { hits: hits + u32::from(failure.is_some()), runs: runs + 1 };
-        if threshold.decide(repetitions).is_none() {
+        if threshold.decide(repetitions) == Recurrence::Open {
             self.confirm(Confirmation { repetitions, ..confirmation });
             return Ok(());
         }
@@ -307,13 +307,9 @@ impl<'a, 'r> Trials<'a, 'r> {
         self.campaign.log(Entry::Explained(explains));
         match failure {
             Some(evidence) => {
-                let sentence = &sentence(&cause);
-                let saved = &self.campaign.add_failure(*cause, evidence)?;
-                self.campaign.events.send(Event::CrashFound {
-                    after_s: self.campaign.budget.used_s(),
-                    sentence,
-                    saved,
-                });
+                let sentence = sentence(&cause);
+                let saved = self.campaign.add_failure(*cause, evidence)?;
+                self.campaign.announce(&format!("found, in {}: {sentence}", saved.display()));
             }
             None if self.commands.is_some() || cause.symptoms.iter().eq([HANG]) => {
                 self.campaign.doubt(&cause, status);

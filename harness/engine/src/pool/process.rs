@@ -20,7 +20,7 @@ use super::trouble::Trouble;
 use crate::backend::Backend;
 use crate::error::{Context, Error, Result};
 use crate::event::{Event, Events};
-use crate::outcome::{RunOutcome, beside, discard, log, plan_file};
+use crate::outcome::{RunOutcome, beside, discard, log, remove_inputs};
 use crate::stage::Directive;
 use crate::{deadline, signals};
 
@@ -48,7 +48,7 @@ impl Process {
         loop {
             attempts += 1;
             let code = self.attempt().await;
-            let _ = fs::remove_file(plan_file(&self.out));
+            remove_inputs(&self.out);
             let is_shortened = deadline::withdraw(&self.out);
             let Some(trouble) = Trouble::of(&*self.backend, &self.out, code?) else {
                 return Ok(Exited { out: self.out, is_shortened });

@@ -13,13 +13,13 @@ use crate::budget::Budget;
 use crate::campaign::{Campaign, Options};
 use crate::confirm::confirm;
 use crate::error::{Error, Result, usage};
-use crate::event::Event;
 use crate::outcome::beside;
 use crate::pool::Engine;
 use crate::quote::argument;
 use crate::run_backend::RunCommand;
 use crate::saved;
 use crate::shrink::{ShrinkRequest, Smallest, shrink_symptom};
+use crate::stage::Completion;
 
 /// If there are violations, this part of the budget is for shrinking them.
 const FOR_SHRINKING: f64 = 0.25;
@@ -77,7 +77,7 @@ impl FollowUp<'_> {
             let shrunk = self.plan(run).and_then(|_| shrink_symptom(self.engine, &request, line));
             self.campaign.has_run |= shrunk.is_ok();
             match shrunk {
-                Ok((Smallest { interrupted: true, .. }, _)) => return Ok(true),
+                Ok((Smallest { completion: Completion::Interrupted, .. }, _)) => return Ok(true),
                 Ok((Smallest { plan, summary, is_confirmed, .. }, _)) => {
                     let faults = plan.all_fault_kinds().into_iter().collect();
                     let shrunk =
@@ -86,7 +86,10 @@ impl FollowUp<'_> {
                     self.campaign.save()?;
                 }
                 Err(error @ Error::Changed(_)) => return Err(error),
-                Err(error) => self.engine.events.send(Event::NotShrunk(&variant.symptom.anomaly, error)),
+                Err(error) => {
+                    let anomaly = &variant.symptom.anomaly;
+                    self.engine.events.note(&format!("`{anomaly}` was not shrunk: {}", error.with_causes()));
+                }
             }
         }
         Ok(false)
@@ -103,13 +106,12 @@ impl FollowUp<'_> {
         for variant in Vec::from_iter(left.map(|cause| cause.variants[0].clone())) {
             let Variant { symptom, smallest, .. } = &variant;
             let Some(plan) = self.plan(&smallest.run).ok().filter(|plan| plan.speed() > 1) else { continue };
-            let after_s = self.campaign.budget.used_s();
-            self.engine.events.send(Event::Confirming { after_s, anomaly: Some(&symptom.anomaly) });
+            self.campaign.announce(&format!("repeating `{}` at normal speed", symptom.anomaly));
             let number = self.campaign.results.explored.at_normal_speed.len();
             let prefix = beside(&self.campaign.dir.join(&smallest.run), &format!("-{number}"));
             self.campaign.has_run = true;
             let confirmed = confirm(self.engine, plan, symptom, &prefix)?;
-            if confirmed.interrupted {
+            if confirmed.completion.is_interrupted() {
                 return Ok(true);
             }
             self.campaign.watch.check()?;

@@ -156,12 +156,12 @@ impl Serialize for Found {
 }
 
 impl Format for Found {
-    const KIND: Kind = Kind::Search;
+    const KIND: Kind = Kind { command: "search", noun: "search", file: "search.json", subfolder: None };
     type Entry = Entry;
 
     fn read(dir: &Path) -> Result<Option<Found>> {
-        let Some(text) = folder::read(dir, Self::KIND.file())? else { return Ok(None) };
-        let file = dir.join(Self::KIND.file());
+        let Some(text) = folder::read(dir, Self::KIND.file)? else { return Ok(None) };
+        let file = dir.join(Self::KIND.file);
         let mut found = Found::parse(&text).ok_or_else(|| folder::damaged(&file))?;
         if let Some(run) = found.runs_mut().find(|run| !folder::is_plain_name(run)) {
             return usage(format!("{} is damaged: the run `{run}` is not in its folder", file.display()));

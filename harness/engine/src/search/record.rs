@@ -86,7 +86,7 @@ impl Recorder<'_> {
         }
         self.campaign.save()?;
         for anomaly in &new {
-            self.campaign.events.send(Event::SearchFound { after_s: entry.after_s, anomaly, run: out });
+            self.campaign.announce(&format!("found `{anomaly}`, in {}", out.display()));
         }
         Ok(())
     }
@@ -99,11 +99,7 @@ impl Recorder<'_> {
         let is_kept = self.campaign.results.explored.add_undecided(reason, undecided);
         self.campaign.save()?;
         if is_kept {
-            self.campaign.events.send(Event::SearchUndecided {
-                after_s: self.campaign.results.seconds,
-                why: &why,
-                run: &run,
-            });
+            self.campaign.announce(&format!("undecided, in {}: {why}", run.display()));
         } else {
             discard(out);
         }

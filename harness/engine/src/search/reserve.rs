@@ -43,7 +43,7 @@ mod tests {
         for (crashes, shrinking, cut_off) in [(0, 0, 100), (0, 20, 98), (15, 0, 85), (15, 20, 65)] {
             let reserve = Reserve { for_crashes: minutes(crashes), for_shrinking: minutes(shrinking) };
             let first = (0..200).find(|&used| {
-                let budget = Budget::start(minutes(100), minutes(used));
+                let budget = Budget::start(crate::clock::Clock::simulated(), minutes(100), minutes(used));
                 reserve.are_runs_overdue(&budget) || reserve.is_shrinking_due(&budget)
             });
             assert_eq!(first, Some(cut_off), "{crashes} for crashes, {shrinking} for shrinking");

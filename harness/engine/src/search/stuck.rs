@@ -38,7 +38,6 @@ impl Stuck {
         let mut plan = plan.clone();
         // Time cannot be judged in a faster run.
         plan.set_speed(1);
-        Settings::edit(&mut plan, |settings| settings.stuck_before = Some(true));
         Some(plan)
     }
 
@@ -71,8 +70,8 @@ mod tests {
         let mut stuck = Stuck::default();
         let judgement = Judgement::of(vec![Finding::new(RECOVERY, Verdict::Unknown, "").with(STUCK, ["n1"])]);
         let first = Plan::nothing("register", "memory");
-        let promised = stuck.plan_to_repeat(&first, &judgement).unwrap();
-        assert_eq!(Settings::of(&promised).stuck_before, Some(true));
+        let mut promised = stuck.plan_to_repeat(&first, &judgement).unwrap();
+        Settings::edit(&mut promised, |settings| settings.stuck_before = Some(true));
         assert!(!stuck.is_repetition(&promised));
         assert!(stuck.plan_to_repeat(&promised, &judgement).is_none());
         let repetition = stuck.repetition(promised, first.seed + 1);

@@ -14,6 +14,11 @@ use crate::campaign::results::{Format, Header};
 use crate::error::{Result, usage};
 use crate::folder;
 
+/// The directory of `shrink` becomes a run directory, so its own files are in this folder.
+pub(super) const SHRINK_FOLDER: &str = "shrink";
+pub const KIND: Kind =
+    Kind { command: "shrink", noun: "shrinking", file: "begin.json", subfolder: Some(SHRINK_FOLDER) };
+
 /// `begin.json`: what is shrunk. It has no header, so each process has the whole budget.
 #[derive(PartialEq, Serialize, Deserialize)]
 pub(super) struct Origin(Value);
@@ -30,11 +35,11 @@ impl Origin {
 }
 
 impl Format for Origin {
-    const KIND: Kind = Kind::Shrink;
+    const KIND: Kind = KIND;
     type Entry = Entry;
 
     fn read(dir: &Path) -> Result<Option<Self>> {
-        folder::read_versioned(dir, Self::KIND.file(), 1)
+        folder::read_versioned(dir, Self::KIND.file, 1)
     }
 
     fn header(&self) -> Header {

@@ -5,21 +5,21 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::{Share, Shrinker};
 use ordeal_core::internal::NodeNames;
-use ordeal_core::internal::suite::is_suite;
 use ordeal_core::{Limits, Plan, Timeline};
 use ordeal_planner::workload_of_run;
-use ordeal_report::count;
+use ordeal_report::internal::{faults_of_last_failure, plan_size};
 use ordeal_runner::RunDir;
 
+use super::outcomes::SHRINK_FOLDER;
 use super::sentence;
-use crate::campaign::kind::SHRINK_FOLDER;
-use crate::campaign::threshold::Threshold;
 use crate::confirm::Confirmed;
 use crate::error::{Context, Result};
 use crate::event::Events;
 use crate::outcome::discard;
 use crate::quote::{argument, code_block};
+use crate::stage::Completion;
 use crate::{judge, saved};
+use ordeal_campaign::internal::{Recurrence, Threshold};
 
 /// Number of fresh runs that measure the result.
 pub(super) const MEASURING_RUNS: u32 = 10;
@@ -35,7 +35,7 @@ pub struct Smallest {
     pub text: String,
     /// Whether the plan fails as often as requested.
     pub is_confirmed: bool,
-    pub interrupted: bool,
+    pub completion: Completion,
 }
 
 /// A search that has ended.
@@ -48,12 +48,12 @@ pub(super) struct Finished<'a> {
     pub(super) failing: Option<&'a PathBuf>,
     /// How the result of faster runs did at normal speed.
     pub(super) confirmed: Option<&'a Confirmed>,
-    pub(super) interrupted: bool,
+    pub(super) completion: Completion,
 }
 
 /// Turns the directory of the search into a run directory of the smallest plan.
 pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> {
-    let &Finished { original, anomaly, failing, confirmed, interrupted, .. } = search;
+    let &Finished { original, anomaly, failing, confirmed, completion, .. } = search;
     let best = search.shrinker.best();
     let speed = best.candidate.plan.speed();
     let dir = RunDir::open(search.dir);
@@ -79,7 +79,7 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
         })?;
         judge::save(&dir, &judged, events);
         let events = &judged.file.history.events;
-        faults = sentence::of_suite(events)
+        faults = faults_of_last_failure(events)
             .unwrap_or_else(|| sentence::faults(&plan, &Timeline::of(events).faults));
         faults = NodeNames::of(&dir.topology()).in_message(&faults);
         report = ordeal_report::markdown(&judged.judged(&dir));
@@ -90,7 +90,7 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
         None => format!(" at --speed {speed}; not yet repeated at normal speed"),
     };
     let first = format!("{faults}: {share} runs fail with `{anomaly}`{speeds}.");
-    let mut text = format!("{first}\n{}; {}\n", share.in_words(), size(&plan));
+    let mut text = format!("{first}\n{}; {}\n", share.in_words(), plan_size(&plan));
     let bound = search.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);
     if let Some(why) = &shortfall {
@@ -108,7 +108,7 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
     let page = format!("{summary}\n{BEFORE_SHARING}\n\n{report}");
     saved::replace(&search.dir.join("README.md"), page.as_bytes())?;
     let text = format!("{text}Run again: ordeal run --plan {}\n{BEFORE_SHARING}\n", argument(dir.plan()));
-    Ok(Smallest { plan, summary: first, text, is_confirmed: shortfall.is_none(), interrupted })
+    Ok(Smallest { plan, summary: first, text, is_confirmed: shortfall.is_none(), completion })
 }
 
 /// Why the measuring runs do not show that the result fails often enough; `None` if they do, however the missing ones
@@ -116,31 +116,16 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
 fn shortfall(measured: Share, bound: f64) -> Option<String> {
     let missing = MEASURING_RUNS.saturating_sub(measured.runs);
     match Threshold::of_rate(bound, MEASURING_RUNS).decide(measured) {
-        Some(true) => None,
-        Some(false) => Some(format!(
+        Recurrence::Confirmed => None,
+        Recurrence::TooRare => Some(format!(
             "That is below the required {:.0} %: allow more time with --budget, or lower --failure-rate.\n",
             bound * 100.0
         )),
-        None => Some(format!(
+        Recurrence::Open => Some(format!(
             "Not confirmed: {missing} of the {MEASURING_RUNS} runs that measure the result are missing. Allow more time \
              with --budget.\n"
         )),
     }
-}
-
-/// Describes the load of a plan.
-fn size(plan: &Plan) -> String {
-    if is_suite(plan) {
-        return count(plan.faults.len() as u64, "injection");
-    }
-    let rate =
-        plan.rate.map_or("as fast as possible".to_owned(), |rate| format!("{rate} operations per second"));
-    format!(
-        "{:.1} s of load, {}, {}, {rate}",
-        plan.duration_ms as f64 / 1e3,
-        count(plan.concurrency as u64, "client"),
-        count(plan.keys, "key"),
-    )
 }
 
 /// Moves the result of an earlier search out of the way. It was announced, so it is kept.

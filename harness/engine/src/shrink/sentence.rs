@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_core::internal::{Hit, Marks, name_and_hit};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Effect, Event, FaultStep, FaultWindow, Plan};
+use ordeal_core::{Effect, FaultStep, FaultWindow, Plan};
 use ordeal_nemesis::internal::Registry;
 
 /// More faults than this are only counted.
@@ -33,14 +32,6 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
     }
     let first = phrase.chars().next().map(|c| c.to_uppercase().to_string());
     first.map_or_else(|| "Without any fault".to_owned(), |first| first + &phrase[1..])
-}
-
-/// The faults with which a suite has failed for the last time; `None` if these are not the events of such a run.
-pub(super) fn of_suite(events: &[Event]) -> Option<String> {
-    events.iter().rev().find_map(|event| match SuiteEvent::of(event)? {
-        SuiteEvent::Repetition(it) if !it.has_passed() => Some(format!("With {}", it.fault_words()?)),
-        _ => None,
-    })
 }
 
 /// `5 faults (kill 3, partition 2)`

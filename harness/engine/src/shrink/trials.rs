@@ -8,11 +8,11 @@ use ordeal_campaign::internal::{Symptom, hurry};
 use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Trial};
 use ordeal_judge::SkipFinalReads;
 
+use super::outcomes::SHRINK_FOLDER;
 use super::outcomes::{Entry, Origin, Recalled};
 use super::result::MEASURING_RUNS;
 use crate::campaign::Campaign;
 use crate::campaign::groups::Groups;
-use crate::campaign::kind::SHRINK_FOLDER;
 use crate::confirm::{Confirmed, confirm};
 use crate::error::{Context, Result};
 use crate::event::Event;
@@ -85,9 +85,7 @@ impl Trials {
 
     /// Repeats the smallest plan at normal speed.
     pub(super) fn confirm(&mut self, engine: &Engine) -> Result<Confirmed> {
-        self.campaign
-            .events
-            .send(Event::Confirming { after_s: self.campaign.budget.used_s(), anomaly: None });
+        self.campaign.announce("repeating the result at normal speed");
         let prefix = self.next_place();
         confirm(engine, self.shrinker.best().candidate.plan.clone(), &self.symptom, &prefix)
     }

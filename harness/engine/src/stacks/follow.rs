@@ -54,10 +54,14 @@ impl<'a> Round<'a> {
 impl Stage for Round<'_> {
     type Id = u32;
 
-    fn next(&mut self) -> Result<Option<Job<u32>>> {
+    fn poll(&mut self) -> Result<()> {
         if Instant::now() >= self.read_at {
             self.follow()?;
         }
+        Ok(())
+    }
+
+    fn next(&mut self) -> Result<Option<Job<u32>>> {
         Ok(self.waiting.pop_front().map(|(stack, run)| {
             self.running.insert(stack, 0);
             Job::new(stack, run, self.campaign.place(stack.to_string()))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::internal::suite::{STACKS, STACKS_FILE, SuiteEvent};
 use ordeal_os::beneath;
 use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
@@ -37,14 +37,14 @@ pub(crate) struct Stacks {
 }
 
 fn place(dir: &Path, stack: u32) -> PathBuf {
-    Kind::Test.folder(dir).join(stack.to_string())
+    Stacks::KIND.folder(dir).join(stack.to_string())
 }
 
 /// Moves the files of a run, without those of the campaign in `dir`.
 fn move_run(dir: &Path, from: &Path, to: &Path) -> Result<()> {
     beneath::create_dir_all(dir, to).at(to)?;
     for path in beneath::list(dir, from).at(from)? {
-        let is_kept = path == Kind::Test.folder(dir) || path.ends_with(folder::LOST_AND_FOUND);
+        let is_kept = path == Stacks::KIND.folder(dir) || path.ends_with(folder::LOST_AND_FOUND);
         if let Some(name) = path.file_name().filter(|_| !is_kept) {
             beneath::rename(dir, &path, &to.join(name)).at(&path)?;
         }
@@ -67,7 +67,7 @@ impl Stacks {
     }
 
     pub(super) fn read_runs(&mut self, dir: &Path) -> Result<()> {
-        let journal: Vec<Entry> = journal::read(&Kind::Test.folder(dir))?;
+        let journal: Vec<Entry> = journal::read(&Stacks::KIND.folder(dir))?;
         for &stack in self.rounds.iter().flatten() {
             let run = if self.at_top == Some(stack) { dir.to_owned() } else { place(dir, stack) };
             let mut record = Record::read(stack, &run);
@@ -138,11 +138,11 @@ impl Stacks {
 }
 
 impl Format for Stacks {
-    const KIND: Kind = Kind::Test;
+    const KIND: Kind = Kind { command: "test", noun: "test", file: STACKS_FILE, subfolder: Some(STACKS) };
     type Entry = Entry;
 
     fn read(folder: &Path) -> Result<Option<Self>> {
-        let Some(mut stacks) = folder::read_versioned::<Stacks>(folder, Self::KIND.file(), FORMAT)? else {
+        let Some(mut stacks) = folder::read_versioned::<Stacks>(folder, Self::KIND.file, FORMAT)? else {
             return Ok(None);
         };
         stacks.read_runs(folder.parent().unwrap_or(folder))?;

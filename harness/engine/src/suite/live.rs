@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent, plan_file};
 use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
@@ -42,7 +43,12 @@ const IDLE_MS_MIN: u64 = 500;
 const IDLE_AFTER_MS: u64 = 100;
 
 /// Carries out the plan of a suite, and saves the plan that repeats what was done.
-pub(crate) async fn drive(config: RunConfig, resolved: &mut Resolved, events: &Events) -> Result<()> {
+pub(crate) async fn drive(
+    config: RunConfig,
+    share: &FaultShare,
+    resolved: &mut Resolved,
+    events: &Events,
+) -> Result<()> {
     let cluster = Arc::new(LiveCluster::create(config).await?);
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
     let phases = async {
@@ -55,7 +61,7 @@ pub(crate) async fn drive(config: RunConfig, resolved: &mut Resolved, events: &E
         started?;
         let mut live = Live::new(&cluster, tracer, resolved, events)?;
         enter(&cluster, Phase::WarmUp).await?;
-        let steps = match conduct(&mut live, plan).await {
+        let steps = match conduct(&mut live, plan, share).await {
             Err(Stop::Failed(error)) => return Err(error),
             Err(Stop::Interrupted) => std::mem::take(&mut live.confirmed),
             Ok(steps) => steps,

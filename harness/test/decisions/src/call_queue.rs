@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ordeal_core::internal::Settings;
+use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
@@ -50,12 +50,11 @@ impl CallQueue {
     pub(super) fn new(
         usual: &Baseline,
         [first, trace]: &[Trace; 2],
-        settings: &Settings,
+        share: &FaultShare,
         seed: u64,
         mut steps: impl FnMut(&Point, CallFault) -> Vec<FaultStep>,
     ) -> (Self, SuiteEvent) {
-        let (part, parts) = settings.suite_part.unwrap_or((1, 1));
-        let is_ours = |point: &&Point| id(point) % parts == part - 1;
+        let is_ours = |point: &&Point| id(point) % share.parts == share.part - 1;
         let [before, after] =
             [first, trace].map(|it| BTreeSet::from_iter(it.calls.iter().map(|it| &it.point)));
         let mut trials = VecDeque::new();
@@ -80,8 +79,7 @@ impl CallQueue {
             trials: trials.len() as u64,
             irregular: before.symmetric_difference(&after).copied().filter(is_ours).count() as u64,
         };
-        trials
-            .retain(|it| settings.suite_done.as_ref().is_none_or(|done| !done.contains(&ids(&it.strike).1)));
+        trials.retain(|it| !share.tried.contains(&ids(&it.strike).1));
         (CallQueue(trials), event)
     }
 

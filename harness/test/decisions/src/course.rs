@@ -9,6 +9,7 @@ mod waits;
 
 use std::collections::BTreeSet;
 
+use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Point, Purpose, SuiteEvent};
 use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{FaultStep, Plan};
@@ -68,6 +69,7 @@ pub trait Stack {
 struct Course<'a, S> {
     stack: &'a mut S,
     plan: &'a Plan,
+    share: &'a FaultShare,
     usual: Option<Baseline>,
     repetitions: u32,
     recurrences: u32,
@@ -107,10 +109,15 @@ struct Found {
 ///
 /// # Errors
 /// The first of the stack.
-pub async fn conduct<S: Stack>(stack: &mut S, plan: &Plan) -> Result<Vec<FaultStep>, S::Error> {
+pub async fn conduct<S: Stack>(
+    stack: &mut S,
+    plan: &Plan,
+    share: &FaultShare,
+) -> Result<Vec<FaultStep>, S::Error> {
     let mut course = Course {
         stack,
         plan,
+        share,
         usual: None,
         repetitions: 0,
         recurrences: RECURRENCES_MIN,

@@ -15,11 +15,14 @@ fn a_search_finds_a_violation_that_shrinks() {
     let dir = tempfile::tempdir().unwrap();
     let (sender, found) = mpsc::channel();
     let events = Events::new(move |event| {
-        if let Event::SearchFound { anomaly, .. } = event {
+        if let Event::Progress { text, .. } = event
+            && let Some(found) = text.strip_prefix("found `")
+            && let Some((anomaly, _)) = found.split_once('`')
+        {
             sender.send(anomaly.to_owned()).unwrap();
         }
     });
-    let engine = Engine { program: env!("CARGO_BIN_EXE_ordeal").into(), jobs: Some(2), events };
+    let engine = Engine::new(env!("CARGO_BIN_EXE_ordeal").into(), Some(2), events);
     let mut run = RunCommand::default();
     run.request.workload = Some("register".to_owned());
     run.request.target = Some("memory".to_owned());

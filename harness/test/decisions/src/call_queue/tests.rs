@@ -4,17 +4,17 @@ use crate::testing::{ran, strike};
 const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
 
 /// The failures and lost responses for a suite in which `NAME` varies.
-fn listed(suite: &str, settings: &Settings) -> Vec<PlacedFault> {
+fn listed(suite: &str, share: &FaultShare) -> Vec<PlacedFault> {
     let baselines = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
     let mut usual = Baseline::of(&baselines[0], &baselines[1]);
     usual.learn_calls(&baselines, &ran(IDLE).calls);
     let traces = baselines.each_ref().map(|ran| Trace::of(&usual, ran));
     let steps = |_: &Point, fault| Vec::from_iter((fault <= CallFault::Fail).then(|| strike("").step));
-    CallQueue::new(&usual, &traces, settings, 1, steps).0.0.into_iter().map(|trial| trial.strike).collect()
+    CallQueue::new(&usual, &traces, share, 1, steps).0.0.into_iter().map(|trial| trial.strike).collect()
 }
 
 fn words(suite: &str) -> Vec<String> {
-    listed(suite, &Settings::default()).iter().map(|it| it.placement.to_string().replace('`', "")).collect()
+    listed(suite, &FaultShare::ALL).iter().map(|it| it.placement.to_string().replace('`', "")).collect()
 }
 
 #[test]
@@ -39,16 +39,12 @@ fn a_poll_counts_only_if_it_finds_work() {
 #[test]
 fn parts_and_continuations_try_each_fault_once() {
     let suite = "POST /b 200; api>db SET a; api>db SET b; ".repeat(10);
-    let trials = |settings| Vec::from_iter(listed(&suite, &settings).iter().map(|it| ids(it).1));
-    let mut all = trials(Settings::default());
+    let trials = |share| Vec::from_iter(listed(&suite, &share).iter().map(|it| ids(it).1));
+    let mut all = trials(FaultShare::ALL);
     let mut tried = all[..7].to_vec();
-    let suite_done = Some(BTreeSet::from_iter(tried.clone()));
+    let earlier = BTreeSet::from_iter(tried.clone());
     for part in 1..=3 {
-        let own = trials(Settings {
-            suite_part: Some((part, 3)),
-            suite_done: suite_done.clone(),
-            ..Settings::default()
-        });
+        let own = trials(FaultShare { part, parts: 3, tried: earlier.clone() });
         assert!(!own.is_empty());
         tried.extend(own);
     }

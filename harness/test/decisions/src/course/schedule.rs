@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::internal::Step;
 use ordeal_core::internal::suite::{Purpose, SuiteEvent};
-use ordeal_core::internal::{Settings, Step};
 use ordeal_core::{FaultStep, Plan};
 
 use super::{Course, Stack, steps};
@@ -184,14 +184,13 @@ impl<S: Stack> Course<'_, S> {
     /// `open`: the faults that the plan names without a place. Its other kinds are tried on all services and calls.
     async fn schedule(&mut self, open: Vec<FaultStep>, baselines: &[Ran; 2]) -> Result<Schedule, S::Error> {
         let usual = self.learn(baselines).await?;
-        let settings = Settings::of(self.plan);
         let mut kinds = self.plan.fault_kinds.clone();
         kinds.retain(|kind| self.plan.faults.iter().all(|step| step.fault != *kind));
         let mut calls = CallQueue::default();
         if self.sees_answers && !kinds.is_empty() {
             let mut parsed = BTreeMap::new();
             let (queue, listed) =
-                CallQueue::new(&usual, &self.traces, &settings, self.plan.seed, |point, fault| {
+                CallQueue::new(&usual, &self.traces, self.share, self.plan.seed, |point, fault| {
                     let texts = self.services.at_call(&kinds, point, fault).into_iter();
                     texts
                         .filter_map(|text| {
@@ -214,7 +213,7 @@ impl<S: Stack> Course<'_, S> {
         let others = if self.sees_answers {
             let mut explorer =
                 Explorer::new(faults, usual.sites.clone(), baselines[1].took_ms, self.plan.seed);
-            settings.suite_part.inspect(|part| explorer.keep_part(*part));
+            explorer.keep_part((self.share.part, self.share.parts));
             Strategy::Requests(explorer)
         } else {
             Strategy::Turns(Rounds::new(faults, &usual, &self.services, self.plan.seed))

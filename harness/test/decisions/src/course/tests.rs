@@ -132,7 +132,8 @@ fn run<T: AsRef<str>>(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life)
     };
     let mut stack =
         Simulated { answer, life: Life::default(), now_ms: 0, is_progressing: false, events: Vec::new() };
-    let ended = pin!(conduct(&mut stack, &plan)).poll(&mut Context::from_waker(Waker::noop()));
+    let share = FaultShare::ALL;
+    let ended = pin!(conduct(&mut stack, &plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
     let verdict =
         crate::verdict::finding(&plan, &Vec::from_iter(stack.events.iter().map(|it| it.at(0)))).verdict;

@@ -1,7 +1,8 @@
 //! Puts a confirmed failure into words.
 
 use ordeal_core::Anomaly;
-use ordeal_core::internal::suite::{CAUSE, Examination, InconclusiveReason, Purpose, Repetition, Sequence};
+use ordeal_core::internal::KNOWN_AS;
+use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Repetition, Sequence};
 use serde_json::json;
 
 use super::{Course, headline};
@@ -79,7 +80,7 @@ impl Course {
                 "difference": failed.difference,
                 "also_with": same,
                 (Sequence::FIELD): sequence,
-                CAUSE: format!("`{}`", cause(suspect, sequence)?),
+                KNOWN_AS: format!("`{}`", cause(suspect, sequence)?),
             }),
         })
     }

@@ -1,8 +1,9 @@
-//! `campaign.json` and its journal: the results of any strategy.
+//! `campaign.json` and its journal: the results of `repeat`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use ordeal_campaign::Shard;
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
@@ -17,68 +18,61 @@ use crate::{folder, journal, shard};
 
 const FORMAT: u64 = 1;
 
-/// What a strategy says about its cases.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Scope {
-    /// What one is called, such as `run`.
-    pub unit: String,
-    /// Their number in all parts, if they can be listed.
-    pub total: Option<u64>,
-    /// Whether they are alike, so that they estimate a failure rate. Then all are kept.
-    pub is_sample: bool,
-    /// The symptoms whose rates matter most.
-    pub expected: Vec<Symptom>,
-}
-
-impl Scope {
-    pub fn new(unit: &str, total: Option<u64>) -> Self {
-        Scope { unit: unit.to_owned(), total, is_sample: false, expected: Vec::new() }
-    }
-}
-
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Cases {
+pub(crate) struct Repetitions {
     format: u64,
-    pub(super) strategy: String,
     #[serde(flatten)]
     pub(super) header: Header,
     #[serde(flatten)]
-    pub(super) scope: Scope,
+    constants: Constants,
+    /// The number of runs in all parts.
+    pub(super) total: u64,
+    /// The symptoms whose rates matter most.
+    pub(super) expected: Vec<Symptom>,
     pub(super) left_out: BTreeSet<String>,
     #[serde(default)]
     pub(super) rules: RuleTally,
-    /// The reason for each case that could not be run.
+    /// The reason for each run that could not be run.
     pub(super) not_run: Vec<String>,
     /// The lines of the journal, by number.
     #[serde(skip)]
     pub(super) entries: BTreeMap<u64, Entry>,
 }
 
-/// A case that was tried.
+/// Fields of the released format that have only one value.
+#[derive(Serialize, Deserialize)]
+struct Constants {
+    strategy: String,
+    unit: String,
+    is_sample: bool,
+}
+
+/// A run that was made.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(super) number: u64,
     pub(super) outcome: Outcome,
-    /// Whether it has failed, but not often enough.
+    /// Always false; the released format has it.
     pub(super) is_flaky: bool,
     /// The kinds of fault that took effect.
     #[serde(default)]
     pub(super) faults: Vec<String>,
-    /// Its directory, if that is kept.
+    /// Its directory.
     #[serde(skip)]
     pub(super) place: PathBuf,
-    /// Its line in the journal. The first cases with a symptom are those that are kept.
+    /// Its line in the journal. The first runs with a symptom are its examples.
     #[serde(skip)]
     pub(super) line: usize,
 }
 
-impl Cases {
-    pub(super) fn new(strategy: &str, what: String, scope: Scope) -> Self {
-        Cases {
+impl Repetitions {
+    pub(super) fn new(what: String, total: u64, expected: Vec<Symptom>) -> Self {
+        Repetitions {
             format: FORMAT,
-            strategy: strategy.to_owned(),
             header: Header { what, ..Header::default() },
-            scope,
+            constants: Constants { strategy: "repeat".to_owned(), unit: "run".to_owned(), is_sample: true },
+            total,
+            expected,
             left_out: BTreeSet::new(),
             rules: RuleTally::default(),
             not_run: Vec::new(),
@@ -86,19 +80,20 @@ impl Cases {
         }
     }
 
-    /// Whether a case belongs to this part.
+    /// Whether a run belongs to this part.
     pub(super) fn includes(&self, number: u64) -> bool {
         self.header.shard.is_none_or(|shard| shard.has(number.saturating_sub(1)))
     }
 
-    /// The number of cases in this part, if they can be listed.
-    pub(super) fn total(&self) -> Option<u64> {
-        let all = self.scope.total?;
-        let ours = self
-            .header
-            .shard
-            .map_or(all, |it| all.saturating_sub(u64::from(it.part - 1)).div_ceil(it.parts.into()));
-        Some(ours.max(self.entries.len() as u64))
+    /// The number of runs in this part.
+    pub(super) fn runs_in_part(&self) -> u64 {
+        let planned = match self.header.shard {
+            Some(Shard { part, parts }) => {
+                self.total.saturating_sub(u64::from(part - 1)).div_ceil(parts.into())
+            }
+            None => self.total,
+        };
+        planned.max(self.entries.len() as u64)
     }
 
     pub(super) fn groups(&self) -> Groups {
@@ -112,20 +107,20 @@ impl Cases {
     }
 }
 
-impl Format for Cases {
-    const KIND: Kind = Kind::Cases;
+impl Format for Repetitions {
+    const KIND: Kind = Kind { command: "repeat", noun: "campaign", file: "campaign.json", subfolder: None };
     type Entry = Entry;
 
     fn read(dir: &Path) -> Result<Option<Self>> {
-        let Some(mut cases) = folder::read_versioned::<Cases>(dir, Self::KIND.file(), FORMAT)? else {
+        let Some(mut results) = folder::read_versioned::<Repetitions>(dir, Self::KIND.file, FORMAT)? else {
             return Ok(None);
         };
         for (line, entry) in journal::read::<Entry>(dir)?.into_iter().enumerate() {
-            cases
+            results
                 .entries
                 .insert(entry.number, Entry { place: entry.number.to_string().into(), line, ..entry });
         }
-        Ok(Some(cases))
+        Ok(Some(results))
     }
 
     fn header(&self) -> Header {
@@ -140,12 +135,12 @@ impl Format for Cases {
         !self.entries.is_empty()
     }
 
-    /// A continuation may ask for more cases.
+    /// A continuation may ask for more runs.
     fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
-        if self.strategy != earlier.strategy || self.header.what != earlier.header.what {
+        if self.header.what != earlier.header.what {
             return Self::KIND.refuse(dir);
         }
         shard::expect_same(earlier.header.shard, self.header.shard, dir)?;
-        Ok(Cases { scope: self.scope, not_run: Vec::new(), ..earlier })
+        Ok(Repetitions { total: self.total, expected: self.expected, not_run: Vec::new(), ..earlier })
     }
 }
