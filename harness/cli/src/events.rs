@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use ordeal_campaign::Decided;
 use ordeal_core::Plan;
-use ordeal_engine::backend::Outcome;
+use ordeal_engine::pool::backend::Outcome;
 use ordeal_engine::quote::argument;
 use ordeal_engine::{Engine, Event, Events};
 use ordeal_os::mutex::lock;

@@ -5,7 +5,7 @@ use std::io::IsTerminal;
 
 use ordeal_core::Event;
 use ordeal_core::internal::NodeNames;
-use ordeal_engine::{file, saved};
+use ordeal_engine::stored::{file, saved};
 use ordeal_judge::OPTIONS;
 use ordeal_report::internal::{Transcript, TranscriptOptions, history_line};
 use ordeal_report::{LogLine, Style, plain};

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use ordeal_commands::recent::{self, Stored};
 use ordeal_engine::quote::argument;
-use ordeal_engine::recent::{self, Stored};
-use ordeal_engine::saved;
+use ordeal_engine::stored::saved;
 use ordeal_report::count;
 use ordeal_report::internal::{row, unbroken_row};
 use ordeal_runner::RunDir;

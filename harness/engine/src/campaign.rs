@@ -3,12 +3,17 @@
 //! The results are saved before the journal, so they lack nothing that it has. A campaign can be killed at any time,
 //! and the same command continues it.
 
-pub(crate) mod groups;
-pub(crate) mod kept;
-pub(crate) mod kind;
-pub(crate) mod report;
-pub(crate) mod results;
-pub(crate) mod rules;
+pub mod budget;
+pub mod groups;
+pub mod journal;
+pub mod kept;
+pub mod kind;
+pub mod merge;
+pub mod report;
+pub mod results;
+pub mod rules;
+pub mod shard;
+pub mod tested;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,19 +25,19 @@ use ordeal_os::{beneath, secrets};
 use ordeal_report::internal::campaign::CampaignPage;
 use ordeal_runner::RunDir;
 
+use self::budget::Budget;
+use self::journal::Journal;
 use self::report::{PAGE, Report};
 use self::results::{Format, Header};
-use crate::budget::Budget;
+use self::tested::{Survey, Watch};
 use crate::error::{Error, Result};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
-use crate::folder::expect_plain;
-use crate::journal::Journal;
 use crate::pool::Engine;
+use crate::pool::stage::Completion;
 use crate::quote::argument;
-use crate::stage::Completion;
-use crate::tested::{Survey, Watch};
-use crate::{index, saved, shard};
+use crate::stored::folder::expect_plain;
+use crate::stored::{index, saved};
 
 /// A campaign stops after this many consecutive cases that cannot be run.
 const ERRORS_MAX: u32 = 5;
@@ -49,14 +54,14 @@ pub struct Options {
     pub known: BTreeSet<KnownCause>,
 }
 
-pub(crate) struct Campaign<R: Format> {
-    pub(crate) dir: PathBuf,
-    pub(crate) results: R,
-    pub(crate) budget: Budget,
-    pub(crate) watch: Watch,
-    pub(crate) events: Events,
+pub struct Campaign<R: Format> {
+    pub dir: PathBuf,
+    pub results: R,
+    pub budget: Budget,
+    pub watch: Watch,
+    pub events: Events,
     /// Whether this process has started a case.
-    pub(crate) has_run: bool,
+    pub has_run: bool,
     options: Options,
     journal: Journal,
     unsaved: Vec<R::Entry>,
@@ -65,7 +70,7 @@ pub(crate) struct Campaign<R: Format> {
 
 impl<R: Format> Campaign<R> {
     /// Begins with the results `empty`, or continues the same campaign. Also returns the lines of its journal.
-    pub(crate) fn open(
+    pub fn open(
         engine: &Engine,
         options: &Options,
         mut empty: R,
@@ -105,18 +110,18 @@ impl<R: Format> Campaign<R> {
     }
 
     /// The directory for a case that is started now.
-    pub(crate) fn place(&mut self, name: impl AsRef<Path>) -> PathBuf {
+    pub fn place(&mut self, name: impl AsRef<Path>) -> PathBuf {
         self.has_run = true;
         R::KIND.folder(&self.dir).join(name)
     }
 
     /// Adds a line to the journal, with the next [`Campaign::save`].
-    pub(crate) fn log(&mut self, entry: R::Entry) {
+    pub fn log(&mut self, entry: R::Entry) {
         self.unsaved.push(entry);
     }
 
     /// Saves the results as those of an unfinished campaign.
-    pub(crate) fn save(&mut self) -> Result<()> {
+    pub fn save(&mut self) -> Result<()> {
         self.store(false)
     }
 
@@ -132,7 +137,7 @@ impl<R: Format> Campaign<R> {
     }
 
     /// Takes the reason why a case could not be run, or `None` if it could. Fails after too many in a row.
-    pub(crate) fn count_error(&mut self, reason: Option<&str>) -> Result<()> {
+    pub fn count_error(&mut self, reason: Option<&str>) -> Result<()> {
         let Some(why) = reason else {
             self.errors = 0;
             return Ok(());
@@ -147,12 +152,12 @@ impl<R: Format> Campaign<R> {
     }
 
     /// Tells the user of a step, with the time since the start of the campaign.
-    pub(crate) fn announce(&self, text: &str) {
+    pub fn announce(&self, text: &str) {
         self.events.send(Event::Progress { after_s: self.budget.used_s(), text });
     }
 
     /// Deletes something in the directory. A failure only costs disk space.
-    pub(crate) fn remove(&self, name: impl AsRef<Path>) {
+    pub fn remove(&self, name: impl AsRef<Path>) {
         let _ = beneath::remove(&self.dir, &self.dir.join(name));
     }
 
@@ -160,7 +165,7 @@ impl<R: Format> Campaign<R> {
     ///
     /// # Errors
     /// That error, unless there is a violation to report.
-    pub(crate) fn finish(
+    pub fn finish(
         &mut self,
         ended: Result<Completion>,
         report: impl FnOnce(&R, &Path) -> Report,

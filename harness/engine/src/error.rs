@@ -5,7 +5,7 @@ use std::path::Path;
 
 use ordeal_planner::PlanError;
 
-pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -59,17 +59,17 @@ impl Error {
 }
 
 /// Fails with [`Error::Usage`].
-pub(crate) fn usage<T>(why: impl Into<String>) -> Result<T> {
+pub fn usage<T>(why: impl Into<String>) -> Result<T> {
     Err(Error::Usage(why.into()))
 }
 
 /// The error for a path that the user has named.
-pub(crate) fn unusable(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
+pub fn unusable(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
     move |error| Error::Usage(format!("{}: {error}", path.display()))
 }
 
 /// Makes [`Error::Caused`].
-pub(crate) trait Context<T>: Sized {
+pub trait Context<T>: Sized {
     fn context(self, context: impl Display) -> Result<T>;
 
     fn at(self, path: &Path) -> Result<T> {

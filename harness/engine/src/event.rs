@@ -9,8 +9,8 @@ use ordeal_campaign::{Decided, Shard};
 use ordeal_core::Plan;
 use ordeal_runner::{Progress, RunError};
 
-use crate::backend::Outcome;
 use crate::error::Error;
+use crate::pool::backend::Outcome;
 
 /// Receives the events, on any thread.
 #[derive(Clone)]
@@ -22,11 +22,11 @@ impl Events {
     }
 
     /// Tells the user something about the request.
-    pub(crate) fn note(&self, text: &str) {
+    pub fn note(&self, text: &str) {
         self.send(Event::Note(text));
     }
 
-    pub(crate) fn send(&self, event: Event<'_>) {
+    pub fn send(&self, event: Event<'_>) {
         (self.0)(event);
     }
 }

@@ -34,7 +34,7 @@ impl Exit {
         }
     }
 
-    pub(crate) fn verdict(self) -> Verdict {
+    pub fn verdict(self) -> Verdict {
         match self {
             Exit::Valid => Verdict::Valid,
             Exit::Violation => Verdict::Invalid,
@@ -54,19 +54,19 @@ impl Exit {
 /// The result of a campaign that is only meant to be read.
 #[derive(Clone, Debug)]
 pub struct Conclusion {
-    pub(crate) body: Body,
+    pub body: Body,
     /// The result in a sentence.
-    pub(crate) headline: String,
+    pub headline: String,
     pub exit: Exit,
     /// What was left out on purpose. The text has it too.
-    pub(crate) left_out: Vec<String>,
+    pub left_out: Vec<String>,
     /// Without any, the whole is one test.
-    pub(crate) tests: Vec<Case>,
+    pub tests: Vec<Case>,
 }
 
 /// What a conclusion says.
 #[derive(Clone, Debug)]
-pub(crate) enum Body {
+pub enum Body {
     /// A verdict on the system that was tested.
     Verdict(Box<CampaignPage>),
     /// Any other result, such as a table or a smaller plan.
@@ -74,7 +74,7 @@ pub(crate) enum Body {
 }
 
 impl Conclusion {
-    pub(crate) fn new(text: String, exit: Exit) -> Conclusion {
+    pub fn new(text: String, exit: Exit) -> Conclusion {
         let headline = text.lines().next().unwrap_or_default().to_owned();
         Conclusion { body: Body::Text(text), headline, exit, left_out: Vec::new(), tests: Vec::new() }
     }

@@ -1,20 +1,25 @@
 //! Runs the jobs of all campaigns in parallel: each as its own process or, in tests, on a simulated machine.
 
+pub mod backend;
+pub mod clock;
+pub mod limits;
 mod memory_cap;
 mod pace;
 mod process;
 mod processes;
+pub mod run_backend;
 pub mod simulation;
+pub mod stage;
 mod trouble;
 mod usage;
 
 use std::path::PathBuf;
 
+use self::clock::Clock;
 use self::simulation::Simulation;
-use crate::clock::Clock;
+use self::stage::{Completion, Stage};
 use crate::error::Result;
 use crate::event::{Event, Events};
-use crate::stage::{Completion, Stage};
 
 /// Executes campaigns.
 #[derive(Clone)]
@@ -38,6 +43,12 @@ impl Engine {
         Engine { program: "/dev/null".into(), jobs: Some(jobs), events, simulation: Some(simulation) }
     }
 
+    /// The same with this number of parallel jobs.
+    #[must_use]
+    pub fn with_jobs(&self, jobs: u16) -> Self {
+        Engine { jobs: Some(jobs), ..self.clone() }
+    }
+
     pub fn clock(&self) -> Clock {
         self.simulation.as_ref().map_or(Clock::Real, |simulation| simulation.clock.clone())
     }
@@ -46,7 +57,7 @@ impl Engine {
     ///
     /// # Errors
     /// If a job cannot be run, or the stage fails. Jobs in progress are then stopped, and do not count.
-    pub(crate) fn execute(&self, stage: &mut impl Stage) -> Result<Completion> {
+    pub fn execute(&self, stage: &mut impl Stage) -> Result<Completion> {
         let completion = match &self.simulation {
             Some(simulation) => simulation.execute(stage, self.jobs.map_or(1, usize::from)),
             None => processes::execute(stage, &self.program, self.jobs, &self.events),

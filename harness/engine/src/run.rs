@@ -1,5 +1,14 @@
 //! A run from the plan to the verdict.
 
+pub mod deadline;
+pub mod driver;
+pub mod judge;
+pub mod recording;
+pub mod resolve;
+pub mod session;
+pub mod signals;
+pub mod speed;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,13 +21,13 @@ use ordeal_planner::Resolved;
 use ordeal_report::Judged;
 use ordeal_runner::{Progress, RunConfig, sandbox};
 
-pub use crate::driver::EarlyStop;
-use crate::driver::{ClusterDriver, PlanDriver};
+pub use self::driver::EarlyStop;
+use self::driver::{ClusterDriver, PlanDriver};
+use self::recording::{Recording, RunFiles};
 use crate::error::{Context, Result, unusable};
 use crate::event::{Event, Events};
 use crate::exit::Exit;
-use crate::recording::{Recording, RunFiles};
-use crate::{folder, speed};
+use crate::stored::folder;
 
 /// What a run needs beside its plan.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +65,7 @@ pub fn run(
 }
 
 /// The same with another driver than the plan's schedule.
-pub(crate) fn run_with(
+pub fn run_with(
     driver: &mut dyn ClusterDriver,
     mut resolved: Resolved,
     options: &RunOptions,

@@ -6,6 +6,7 @@
 //! runs, so an interrupted search can continue.
 
 mod clues;
+pub mod confirm;
 mod outcomes;
 mod result;
 mod sentence;
@@ -24,18 +25,18 @@ pub use self::result::Smallest;
 use self::result::{Finished, MEASURING_RUNS};
 use self::trials::Trials;
 use crate::campaign::report::Report;
+use crate::campaign::tested::Subject;
 use crate::campaign::{Campaign, Options};
 use crate::error::{Result, usage};
 use crate::event::{Event, Events};
 use crate::exit::{Conclusion, Exit};
-use crate::limits::cores;
-use crate::outcome::RunOutcome;
 use crate::pool::Engine;
+use crate::pool::limits::cores;
+use crate::pool::run_backend::RunCommand;
+use crate::pool::stage::Completion;
 use crate::quote::argument;
-use crate::run_backend::RunCommand;
-use crate::source::Source;
-use crate::stage::Completion;
-use crate::tested::Subject;
+use crate::stored::outcome::RunOutcome;
+use crate::stored::source::Source;
 
 #[derive(Clone, Debug)]
 pub struct ShrinkRequest {
@@ -64,7 +65,7 @@ pub fn shrink(engine: &Engine, request: &ShrinkRequest) -> Result<(Smallest, Con
 }
 
 /// `fatal_line`: the one that must remain, if the anomaly has several; `None`: its first.
-pub(crate) fn shrink_symptom(
+pub fn shrink_symptom(
     engine: &Engine,
     request: &ShrinkRequest,
     fatal_line: Option<String>,

@@ -24,7 +24,7 @@ use tokio::time::sleep;
 pub use self::exchange::{Answer, Ending, Exchange, NoAnswer};
 pub use self::http::{Caller, Handler};
 pub use self::message::Message;
-pub(crate) use self::message::is_request;
+pub use self::message::is_request;
 pub use self::route::{OpenSocket, Route};
 pub use self::tunnel::{Side, Tap};
 use self::wire::Wire;

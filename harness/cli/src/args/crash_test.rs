@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_core::internal::{DATA_MOUNT, DiskModel};
-use ordeal_engine::shard;
+use ordeal_engine::campaign::shard;
 
 use super::many::Known;
 use super::run::Summaries;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use ordeal_checkers::Level;
+use ordeal_commands::check::{CheckRequest, Isolation};
 use ordeal_core::Limits;
-use ordeal_engine::check::{CheckRequest, Isolation};
 use ordeal_formats::Format;
 
 use super::values::{duration, format, json, size};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_campaign::internal::KnownCause;
-use ordeal_engine::shard;
+use ordeal_engine::campaign::shard;
 
 use super::Summaries;
 use super::stack::StackArgs;

@@ -6,8 +6,9 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use ordeal_campaign::Shard;
 use ordeal_core::internal::Settings;
+use ordeal_engine::campaign::shard;
 use ordeal_engine::run::RunOptions;
-use ordeal_engine::{Options, RunFiles, shard};
+use ordeal_engine::{Options, RunFiles};
 use ordeal_planner::RunRequest;
 use ordeal_report::shell_word;
 

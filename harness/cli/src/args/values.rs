@@ -120,7 +120,7 @@ pub(super) fn failure_rate(text: &str) -> Result<f64, String> {
 #[cfg(test)]
 mod tests {
     use ordeal_campaign::Shard;
-    use ordeal_engine::shard::argument as shard;
+    use ordeal_engine::campaign::shard::argument as shard;
 
     use super::*;
 

@@ -4,7 +4,7 @@ mod place;
 
 use std::path::Path;
 
-use ordeal_engine::audit::{AuditRequest, audit};
+use ordeal_commands::audit::{AuditRequest, audit};
 use ordeal_engine::{Exit, Options};
 use ordeal_report::{Style, shell_word};
 

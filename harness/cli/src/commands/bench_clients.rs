@@ -8,7 +8,8 @@ use std::time::Instant;
 
 use anyhow::{Context, bail};
 use ordeal_core::{Client, Key, Op, Outcome};
-use ordeal_engine::{Exit, signals};
+use ordeal_engine::Exit;
+use ordeal_engine::run::signals;
 use ordeal_planner::this_program;
 use ordeal_report::internal::Grid;
 use ordeal_targets::manifest::client::{CommandClient, Program};

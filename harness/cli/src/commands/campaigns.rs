@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use ordeal_engine::bench_search::{self, BenchSearchRequest};
-use ordeal_engine::compare::{self, BothRun};
-use ordeal_engine::repeat::{self, RepeatRequest};
-use ordeal_engine::search::{self, SearchRequest};
+use ordeal_commands::compare::{self, BothRun};
+use ordeal_commands::repeat::{self, RepeatRequest};
 use ordeal_engine::shrink::{self, ShrinkRequest};
 use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
 use ordeal_runner::RunDir;
+use ordeal_search::SearchRequest;
+use ordeal_search::bench::{self, BenchSearchRequest};
 
 use super::run::prepared;
 use crate::args::{
@@ -86,11 +86,11 @@ fn searched(args: &SearchArgs) -> anyhow::Result<Conclusion> {
         known: args.known.causes(),
     };
     let request = SearchRequest { run, seed: args.seed, shrinks: !args.no_shrink, options };
-    Ok(search::search(&engine(args.jobs)?, &request)?.conclusion)
+    Ok(ordeal_search::search(&engine(args.jobs)?, &request)?.conclusion)
 }
 
 pub(crate) fn merge(args: &MergeArgs) -> anyhow::Result<Exit> {
-    let merged = ordeal_engine::kinds::merge_parts(&args.dirs, &events());
+    let merged = ordeal_commands::kinds::merge_parts(&args.dirs, &events());
     summarise("merge", merged.map_err(Into::into), &args.summaries)
 }
 
@@ -136,7 +136,7 @@ pub(crate) fn compare(args: &CompareArgs) -> anyhow::Result<Exit> {
 pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
     let &BenchSearchArgs { blind, only_search, runs, seed, jobs, .. } = args;
     let request = BenchSearchRequest { bugs: args.bugs.clone(), blind, only_search, runs, seed };
-    Ok(conclude(&bench_search::bench_search(&engine(jobs)?, &request)?))
+    Ok(conclude(&bench::bench_search(&engine(jobs)?, &request)?))
 }
 
 /// Prints a result for the width of the terminal.

@@ -1,7 +1,8 @@
 //! `ordeal check` and `ordeal report`: check a recorded run again, or a history file in any known format.
 
-use ordeal_engine::check::{CheckRequest, check};
-use ordeal_engine::{Event, Events, Exit, signals};
+use ordeal_commands::check::{CheckRequest, check};
+use ordeal_engine::run::signals;
+use ordeal_engine::{Event, Events, Exit};
 use ordeal_judge::HistoryJudged;
 use ordeal_report::{Judged, plain_json};
 use serde_json::json;

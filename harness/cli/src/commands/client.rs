@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 use ordeal_core::{Client, PROXY_VARIABLES, Plan};
-use ordeal_engine::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
-use ordeal_engine::{Error, Exit, signals};
+use ordeal_engine::run::signals;
+use ordeal_engine::{Error, Exit};
 use ordeal_planner::{KEYS_MAX, OP_TIMEOUT_MS, check_promise, draw_seed};
 use ordeal_targets::manifest::client::{CommandClient, PROTOCOL, Program};
 use ordeal_workloads::Entry;

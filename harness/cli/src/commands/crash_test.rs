@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_engine::crash_test::{self, Commands, CrashKind, CrashTestRequest, Subject};
+use ordeal_crash_test::{Commands, CrashKind, CrashTestRequest, Subject};
 use ordeal_engine::{Conclusion, Exit, Options};
 
 use super::campaigns::{command, run_arguments, sets_plan_or_seed, summarise, target_words};
@@ -15,14 +15,14 @@ pub(crate) fn main(args: &CrashTestArgs) -> anyhow::Result<Exit> {
 }
 
 pub(crate) fn trial(out: &Path) -> anyhow::Result<Exit> {
-    crash_test::serve(out, &events())?;
+    ordeal_crash_test::serve(out, &events())?;
     Ok(Exit::Valid)
 }
 
 fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
     let engine = engine(args.jobs)?;
     if let Some(saved) = &args.again {
-        return Ok(crash_test::again(&engine, saved, args.check.clone())?);
+        return Ok(ordeal_crash_test::again(&engine, saved, args.check.clone())?);
     }
     let crash = match args.crash {
         Crash::Kill if !args.disk.is_empty() => {
@@ -46,7 +46,7 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
             known: args.known.causes(),
         },
     };
-    Ok(crash_test::crash_test(&engine, &request)?.conclusion)
+    Ok(ordeal_crash_test::crash_test(&engine, &request)?.conclusion)
 }
 
 fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {

@@ -1,7 +1,8 @@
 //! `ordeal fault test`: injects, verifies and heals every fault on a trivial cluster on this machine.
 
 use anyhow::Context;
-use ordeal_engine::{Error, Exit, signals, speed};
+use ordeal_engine::run::{signals, speed};
+use ordeal_engine::{Error, Exit};
 use ordeal_nemesis::Severity;
 use ordeal_planner::this_program;
 use ordeal_report::internal::Grid;

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use ordeal_engine::Exit;
 use ordeal_engine::quote::argument;
-use ordeal_engine::{Exit, saved};
+use ordeal_engine::stored::saved;
 use ordeal_report::plain;
 
 use crate::excerpt::{RunNames, UnknownName};

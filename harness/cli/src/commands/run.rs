@@ -1,14 +1,14 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
 use ordeal_core::internal::suite::is_suite;
-use ordeal_engine::resolve::resolve;
+use ordeal_engine::run::resolve::resolve;
+use ordeal_engine::run::session::{self, SessionOptions};
 use ordeal_engine::run::{RunOptions, run};
-use ordeal_engine::session::{self, SessionOptions};
-use ordeal_engine::stacks::run_stack;
 use ordeal_engine::{Event, Events, Exit};
 use ordeal_planner::internal::manifest_of;
 use ordeal_planner::{PlanError, RunRequest};
 use ordeal_targets::internal::{build_images, nearest_stack};
+use ordeal_test::stacks::run_stack;
 
 use crate::args::{Expect, RunArgs, Summaries, UpArgs};
 use crate::events::{events, show};

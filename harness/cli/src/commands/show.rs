@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
+use ordeal_commands::recent::Stored;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_engine::Exit;
 use ordeal_engine::quote::argument;
-use ordeal_engine::recent::Stored;
-use ordeal_engine::{Exit, file, resolve, saved};
+use ordeal_engine::run::resolve;
+use ordeal_engine::stored::{file, saved};
 use ordeal_judge::OPTIONS;
 use ordeal_report::Judged;
 use ordeal_report::internal::RuleList;

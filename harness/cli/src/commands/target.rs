@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use ordeal_commands::rehearsal::logs;
+use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tryout};
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
-use ordeal_engine::rehearsal::logs;
-use ordeal_engine::tryout::{KEY_RANGE, KEYS, Tryout};
-use ordeal_engine::{Error, Exit, resolve, signals};
+use ordeal_engine::run::{resolve, signals};
+use ordeal_engine::{Error, Exit};
 use ordeal_planner::internal::{record_options, record_roles};
 use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
 use ordeal_runner::sandbox::{self, Entered};

@@ -1,6 +1,6 @@
 //! `ordeal test`.
 
-use ordeal_engine::stacks::{self, TestRequest};
+use ordeal_test::stacks::{self, TestRequest};
 
 use super::campaigns::{conclude, write_summaries};
 use super::run::{execute, prepared};

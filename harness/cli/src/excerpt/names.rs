@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, Plan, Topology, names};
-use ordeal_engine::saved;
+use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
 
 /// The most keys that an error suggests.

@@ -6,6 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
+use ordeal_campaign::Shard;
 use ordeal_core::internal::DiskModel;
 
 use super::crash::{Crash, CrashKind, Loss, Moment, Tear};
@@ -13,7 +14,6 @@ use super::losses::{tears, unsynced_calls};
 use super::places::Places;
 use super::run::Run;
 use super::shape::combine;
-use ordeal_campaign::Shard;
 
 /// A prime, so that a stride does not meet the same call of each repetition of a loop.
 const STRIDE: usize = 13;

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_campaign::Shard;
 use ordeal_core::internal::DiskModel;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_nemesis::internal::disk::{CallFailure, CallFault, CallKind, Point};
 
 use super::shape::combine;
-use ordeal_campaign::Shard;
 
 /// Which faults are tried.
 #[derive(Clone, Copy, Debug, Default)]

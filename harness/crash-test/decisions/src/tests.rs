@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
 
+use ordeal_campaign::Shard;
 use ordeal_core::Rng;
 use ordeal_core::internal::DiskModel;
 use ordeal_nemesis::internal::disk::{
@@ -13,7 +14,6 @@ use super::cause::{Cause, Exposure, SpanEnd};
 use super::crash::{CrashKind, State, StateId};
 use super::enumerate::Scope;
 use super::explorer::{Explained, Explorer, Next, Tried};
-use ordeal_campaign::Shard;
 
 /// Makes the calls of a program whose files are all in the root.
 #[derive(Default)]

@@ -8,12 +8,12 @@ use ordeal_report::internal::campaign::Section;
 
 use super::kept::broken_rule;
 use super::report::{Finding, Signature, link};
-use crate::backend::Failure;
+use crate::pool::backend::Failure;
 use crate::quote::argument;
 
 /// In the order in which they were found.
 #[derive(Default)]
-pub(crate) struct Groups(Vec<Group>);
+pub struct Groups(Vec<Group>);
 
 struct Group {
     /// That of the first case, with the impacts that all have in common.
@@ -23,12 +23,12 @@ struct Group {
 }
 
 impl Groups {
-    pub(crate) fn has(&self, symptom: &Symptom) -> bool {
+    pub fn has(&self, symptom: &Symptom) -> bool {
         self.0.iter().any(|group| group.failure.symptom == *symptom)
     }
 
     /// Adds a case, whose directory is `place`. Returns whether it is an example, and must be kept.
-    pub(crate) fn add(&mut self, failures: &[Failure], place: &Path) -> bool {
+    pub fn add(&mut self, failures: &[Failure], place: &Path) -> bool {
         let mut is_example = false;
         for failure in failures {
             if !self.has(&failure.symptom) {
@@ -47,7 +47,7 @@ impl Groups {
     }
 
     /// `unit`: what a case is called. `dir`: where their places start.
-    pub(crate) fn findings(&self, unit: &str, dir: &Path) -> Vec<Finding> {
+    pub fn findings(&self, unit: &str, dir: &Path) -> Vec<Finding> {
         let finding = |Group { failure, cases, examples }: &Group| {
             let Failure { symptom, impacts, message, .. } = failure.clone();
             let paths = Vec::from_iter(examples.iter().map(|example| argument(dir.join(example))));

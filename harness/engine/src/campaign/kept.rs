@@ -10,10 +10,10 @@ use ordeal_report::Judged;
 use ordeal_report::internal::{ListedRule, RuleList, rule_results_of};
 use ordeal_runner::RunDir;
 
-use crate::outcome::fatal_line;
-use crate::saved;
+use crate::stored::outcome::fatal_line;
+use crate::stored::saved;
 
-pub(crate) struct KeptRun {
+pub struct KeptRun {
     dir: PathBuf,
     plan: Plan,
     /// The events that its examples need.
@@ -24,7 +24,7 @@ pub(crate) struct KeptRun {
 
 impl KeptRun {
     /// `None` if it is gone, or has no verdict.
-    pub(crate) fn read(dir: &Path) -> Option<KeptRun> {
+    pub fn read(dir: &Path) -> Option<KeptRun> {
         let run = RunDir::open(dir);
         let VerdictFile { mut judgement, totals, .. } = saved::read_verdict(&run).ok()?;
         let plan = ordeal_planner::read_plan(&run.plan()).ok()?;
@@ -32,12 +32,12 @@ impl KeptRun {
         Some(KeptRun { dir: dir.to_owned(), plan, history, totals, judgement })
     }
 
-    pub(crate) fn results(&self) -> Vec<RuleResult> {
+    pub fn results(&self) -> Vec<RuleResult> {
         rule_results_of(&self.judgement)
     }
 
     /// The rule that this symptom breaks, with its simplest example.
-    pub(crate) fn broken_by(&self, symptom: &Symptom) -> Option<ListedRule> {
+    pub fn broken_by(&self, symptom: &Symptom) -> Option<ListedRule> {
         let mut judgement = self.judgement.clone();
         for finding in &mut judgement.findings {
             finding.anomalies.retain(|anomaly| {
@@ -64,6 +64,6 @@ impl KeptRun {
 }
 
 /// The rule that this symptom breaks in the run with this directory.
-pub(crate) fn broken_rule(run: &Path, symptom: &Symptom) -> Option<ListedRule> {
+pub fn broken_rule(run: &Path, symptom: &Symptom) -> Option<ListedRule> {
     KeptRun::read(run)?.broken_by(symptom)
 }

@@ -2,48 +2,49 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::campaign::{journal, tested};
 use crate::error::{Result, usage};
-use crate::{folder, journal, tested};
+use crate::stored::folder;
 
 /// Each driver describes its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Kind {
-    pub(crate) command: &'static str,
+pub struct Kind {
+    pub command: &'static str,
     /// What messages call such a campaign.
-    pub(crate) noun: &'static str,
+    pub noun: &'static str,
     /// The file with its results.
-    pub(crate) file: &'static str,
+    pub file: &'static str,
     /// If its directory is also a run directory, its own files are in this folder.
-    pub(crate) subfolder: Option<&'static str>,
+    pub subfolder: Option<&'static str>,
 }
 
 impl Kind {
     /// Where its results, its journal and its jobs are.
-    pub(crate) fn folder(self, dir: &Path) -> PathBuf {
+    pub fn folder(self, dir: &Path) -> PathBuf {
         match self.subfolder {
             Some(name) => dir.join(name),
             None => dir.to_owned(),
         }
     }
 
-    pub(crate) fn results_file(self, dir: &Path) -> PathBuf {
+    pub fn results_file(self, dir: &Path) -> PathBuf {
         self.folder(dir).join(self.file)
     }
 
     /// Whether the directory holds such a campaign.
-    pub(crate) fn is_in(self, dir: &Path) -> bool {
+    pub fn is_in(self, dir: &Path) -> bool {
         self.results_file(dir).symlink_metadata().is_ok()
     }
 
     /// Whether the directory has no more than what such a campaign writes before its first results.
-    pub(crate) fn is_unused(self, dir: &Path) -> bool {
+    pub fn is_unused(self, dir: &Path) -> bool {
         let first_files = [journal::FILE, tested::FILE];
         let has_only_subfolder =
             |name| folder::has_only(dir, &[name]) && folder::has_only(&dir.join(name), &first_files);
         folder::has_only(dir, &first_files) || self.subfolder.is_some_and(has_only_subfolder)
     }
 
-    pub(crate) fn refuse<T>(self, dir: &Path) -> Result<T> {
+    pub fn refuse<T>(self, dir: &Path) -> Result<T> {
         usage(format!(
             "{} exists already, and does not hold this {}: only the same command with the same settings continues \
              there. Use another --out",

@@ -14,46 +14,45 @@ use ordeal_report::{Case, count, shell_word};
 use crate::exit::{Body, Conclusion, Exit};
 
 /// The file with the page, of a campaign as of a run.
-pub(crate) const PAGE: &str = "report.html";
+pub const PAGE: &str = "report.html";
 /// The remark about cases without recorded rules.
-pub(crate) const UNRECORDED: &str =
-    "An earlier release made these runs, and did not record which rules held.";
+pub const UNRECORDED: &str = "An earlier release made these runs, and did not record which rules held.";
 const KNOWN: &str = " (known)";
 
-pub(crate) struct Report {
+pub struct Report {
     /// How much was tried, such as `3 of 8 runs`.
-    pub(crate) tried: String,
+    pub tried: String,
     /// Its first line is the result in a sentence.
-    pub(crate) summary: String,
+    pub summary: String,
     /// How the rules have fared; the findings break further ones. `None` if the result is no verdict on a system.
-    pub(crate) rules: Option<Vec<RuleResult>>,
-    pub(crate) findings: Vec<Finding>,
-    pub(crate) runs: Vec<RunRow>,
-    pub(crate) remarks: Vec<String>,
+    pub rules: Option<Vec<RuleResult>>,
+    pub findings: Vec<Finding>,
+    pub runs: Vec<RunRow>,
+    pub remarks: Vec<String>,
     /// What was not tested, in some or all cases.
-    pub(crate) left_out: BTreeSet<String>,
+    pub left_out: BTreeSet<String>,
     /// The exit code of a finished campaign without a new violation.
-    pub(crate) exit_otherwise: Exit,
+    pub exit_otherwise: Exit,
     /// For JUnit. Without any, the campaign is one test.
-    pub(crate) tests: Vec<Case>,
+    pub tests: Vec<Case>,
 }
 
 /// A group of cases that have not passed.
 #[derive(Default)]
-pub(crate) struct Finding {
-    pub(crate) section: Section,
+pub struct Finding {
+    pub section: Section,
     /// Each way in which its cases have failed. Without any, it does not count as a violation.
-    pub(crate) signatures: Vec<Signature>,
+    pub signatures: Vec<Signature>,
     /// The rule that it breaks, perhaps with an example. Without one, the rule is found by the name of the anomaly.
-    pub(crate) rule: Option<ListedRule>,
+    pub rule: Option<ListedRule>,
     /// How many cases show the violation.
-    pub(crate) cases: u64,
+    pub cases: u64,
 }
 
 /// What `--known` can name.
-pub(crate) struct Signature {
-    pub(crate) symptom: Symptom,
-    pub(crate) impacts: BTreeSet<Impact>,
+pub struct Signature {
+    pub symptom: Symptom,
+    pub impacts: BTreeSet<Impact>,
 }
 
 impl Signature {
@@ -67,7 +66,7 @@ fn flag(cause: &KnownCause) -> String {
 }
 
 impl Finding {
-    pub(crate) fn is_new(&self, known: &BTreeSet<KnownCause>) -> bool {
+    pub fn is_new(&self, known: &BTreeSet<KnownCause>) -> bool {
         self.signatures.iter().any(|it| !known.iter().any(|cause| it.is_covered_by(cause)))
     }
 
@@ -121,7 +120,7 @@ impl Finding {
 }
 
 impl Report {
-    pub(crate) fn new(tried: String, summary: String, exit_otherwise: Exit) -> Self {
+    pub fn new(tried: String, summary: String, exit_otherwise: Exit) -> Self {
         Report {
             tried,
             summary,
@@ -136,7 +135,7 @@ impl Report {
     }
 
     /// A new violation wins over whatever else went wrong. A pass needs a finished campaign.
-    pub(crate) fn exit(&self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Exit {
+    pub fn exit(&self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Exit {
         if self.findings.iter().any(|finding| finding.is_new(known)) {
             Exit::Violation
         } else if is_finished {
@@ -153,12 +152,12 @@ impl Report {
         unused.map(|cause| format!("No violation matches {}.", flag(cause))).collect()
     }
 
-    pub(crate) fn conclude(self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Conclusion {
+    pub fn conclude(self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Conclusion {
         self.conclude_with(known, is_finished, |_| {})
     }
 
     /// `save` gets the page, and may note something in it.
-    pub(crate) fn conclude_with(
+    pub fn conclude_with(
         mut self,
         known: &BTreeSet<KnownCause>,
         is_finished: bool,
@@ -281,7 +280,7 @@ fn text(page: &CampaignPage) -> String {
 }
 
 /// Where the page of the campaign in `dir` links to for a kept case: to its own page, if it has one.
-pub(crate) fn link(dir: &Path, kept: impl AsRef<Path>) -> Option<String> {
+pub fn link(dir: &Path, kept: impl AsRef<Path>) -> Option<String> {
     let kept = kept.as_ref();
     let target = [kept.join(PAGE), kept.to_owned()].into_iter().find(|path| dir.join(path).exists())?;
     Some(target.to_string_lossy().into_owned())

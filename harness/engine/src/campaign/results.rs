@@ -10,27 +10,27 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::Kind;
 use super::report::Report;
+use crate::campaign::shard;
 use crate::error::Result;
-use crate::shard;
 
 /// The part of the results that the engine maintains.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Header {
+pub struct Header {
     /// The arguments that its parts and continuations must share.
-    pub(crate) what: String,
+    pub what: String,
     #[serde(with = "shard")]
-    pub(crate) shard: Option<Shard>,
+    pub shard: Option<Shard>,
     /// How much of the budget is used.
-    pub(crate) seconds: u64,
+    pub seconds: u64,
     /// Whether it has ended by itself.
     #[serde(rename = "finished")]
-    pub(crate) is_finished: bool,
+    pub is_finished: bool,
     /// The violations that do not make it fail.
-    pub(crate) known: BTreeSet<KnownCause>,
+    pub known: BTreeSet<KnownCause>,
 }
 
 /// The file with the results.
-pub(crate) trait Format: Serialize + Sized {
+pub trait Format: Serialize + Sized {
     const KIND: Kind;
     /// A line of the journal.
     type Entry: Serialize + DeserializeOwned;
@@ -62,7 +62,7 @@ pub(crate) trait Format: Serialize + Sized {
 }
 
 /// Results that tell the whole outcome, so that they can be merged without their campaign.
-pub(crate) trait Results: Format {
+pub trait Results: Format {
     /// Whether all its parts test the same target.
     const HAS_ONE_TARGET: bool = true;
 
@@ -74,13 +74,13 @@ pub(crate) trait Results: Format {
 }
 
 /// Whether stored arguments are these. Earlier versions stored them with their secrets.
-pub(crate) fn is_same(stored: &str, what: &str) -> bool {
+pub fn is_same(stored: &str, what: &str) -> bool {
     stored == what || ordeal_os::secrets::conceal(stored) == what
 }
 
 /// The arguments of a campaign without what differs between machines: the target, and the folders of paths. The digests
 /// stand for those.
-pub(crate) fn portable(what: &str) -> String {
+pub fn portable(what: &str) -> String {
     let mut portable = String::new();
     let mut pieces = what.split_inclusive([' ', '=', ':', ',', '\'', '"']);
     while let Some(piece) = pieces.next() {

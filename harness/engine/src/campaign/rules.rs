@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// One entry for each rule, however many cases there are.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RuleTally(Vec<Counted>);
+pub struct RuleTally(Vec<Counted>);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -28,12 +28,12 @@ struct Counted {
 }
 
 impl RuleTally {
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Adds the results of one case.
-    pub(crate) fn add(&mut self, results: Vec<RuleResult>) {
+    pub fn add(&mut self, results: Vec<RuleResult>) {
         for RuleResult { rule, outcome } in results {
             let new = Counted { rule, ..Counted::default() };
             self.put(match outcome {
@@ -47,7 +47,7 @@ impl RuleTally {
     }
 
     /// Adds another part of the campaign.
-    pub(crate) fn merge(&mut self, other: RuleTally) {
+    pub fn merge(&mut self, other: RuleTally) {
         other.0.into_iter().for_each(|counted| self.put(counted));
     }
 
@@ -66,7 +66,7 @@ impl RuleTally {
     }
 
     /// A rule is broken if any case has broken it, and else holds if any has tested it. `unit`: what a case is called.
-    pub(crate) fn results(&self, unit: &str) -> Vec<RuleResult> {
+    pub fn results(&self, unit: &str) -> Vec<RuleResult> {
         let result = |counted: &Counted| {
             let Counted { rule, held, broken, anomalies, cause, reason } = counted.clone();
             let outcome = if broken > 0 {

@@ -26,7 +26,7 @@ impl Pace {
     /// Learns from a run that has begun with this speed.
     pub(super) fn observe(&mut self, begun: u32, was_lowered: bool, events: &Events) {
         self.lowered = if was_lowered { self.lowered + 1 } else { 0 };
-        let lower = crate::speed::lowered(begun);
+        let lower = crate::run::speed::lowered(begun);
         if self.lowered >= LOWERED_IN_A_ROW && lower < self.limit(begun) {
             events.send(Event::CampaignSlowed { from: begun, to: lower });
             *self = Pace { limit: Some(lower), lowered: 0 };

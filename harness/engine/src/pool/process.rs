@@ -17,12 +17,12 @@ use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
 use super::trouble::Trouble;
-use crate::backend::Backend;
 use crate::error::{Context, Error, Result};
 use crate::event::{Event, Events};
-use crate::outcome::{RunOutcome, beside, discard, log, remove_inputs};
-use crate::stage::Directive;
-use crate::{deadline, signals};
+use crate::pool::backend::Backend;
+use crate::pool::stage::Directive;
+use crate::run::{deadline, signals};
+use crate::stored::outcome::{RunOutcome, beside, discard, log, remove_inputs};
 
 const ATTEMPTS_MAX: u32 = 3;
 /// Other jobs may free what this one lacks.

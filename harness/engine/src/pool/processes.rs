@@ -13,10 +13,10 @@ use super::process::{Exited, Process, set_aside};
 use super::usage::Meter;
 use crate::error::{Context, Result};
 use crate::event::{Event, Events};
-use crate::limits::{cores, job_memory};
-use crate::outcome::{RunOutcome, discard};
-use crate::signals;
-use crate::stage::{Completion, Directive, Ended, Job, Stage, TICK};
+use crate::pool::limits::{cores, job_memory};
+use crate::pool::stage::{Completion, Directive, Ended, Job, Stage, TICK};
+use crate::run::signals;
+use crate::stored::outcome::{RunOutcome, discard};
 
 pub(super) fn execute(
     stage: &mut impl Stage,
@@ -169,7 +169,7 @@ mod tests {
 
     use super::*;
     use crate::error::Error;
-    use crate::run_backend::Run;
+    use crate::pool::run_backend::Run;
 
     /// Stands for `ordeal run`. The run `1` ends as soon as `2` has begun, which lasts until it is asked to stop.
     const PROGRAM: &str = r#"#!/bin/sh

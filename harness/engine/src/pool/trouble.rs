@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use ordeal_campaign::internal::Impact;
 use ordeal_runner::internal::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
 
-use crate::backend::{Backend, Failure, Outcome};
+use crate::pool::backend::{Backend, Failure, Outcome};
 
 /// With more free space, a complaint about a full disk has another reason, which a retry would not remove.
 const PLENTY_BYTES: u128 = 1 << 30;

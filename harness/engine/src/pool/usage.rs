@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_campaign::Usage;
 
-use crate::limits::available_bytes;
+use crate::pool::limits::available_bytes;
 
 /// The time over which usage is averaged.
 const WINDOW: Duration = Duration::from_secs(4);

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ordeal_campaign::internal::{Recurrence, Threshold};
 use ordeal_campaign::{Share, Shrinker};
 use ordeal_core::internal::NodeNames;
 use ordeal_core::{Limits, Plan, Timeline};
@@ -12,14 +13,14 @@ use ordeal_runner::RunDir;
 
 use super::outcomes::SHRINK_FOLDER;
 use super::sentence;
-use crate::confirm::Confirmed;
 use crate::error::{Context, Result};
 use crate::event::Events;
-use crate::outcome::discard;
+use crate::pool::stage::Completion;
 use crate::quote::{argument, code_block};
-use crate::stage::Completion;
-use crate::{judge, saved};
-use ordeal_campaign::internal::{Recurrence, Threshold};
+use crate::run::judge;
+use crate::shrink::confirm::Confirmed;
+use crate::stored::outcome::discard;
+use crate::stored::saved;
 
 /// Number of fresh runs that measure the result.
 pub(super) const MEASURING_RUNS: u32 = 10;
@@ -142,7 +143,9 @@ fn set_aside(dir: &RunDir) -> Result<()> {
 fn move_contents(from: &Path, to: &Path) -> Result<()> {
     let moved = || -> std::io::Result<()> {
         for entry in fs::read_dir(from)?.collect::<Result<Vec<_>, _>>()? {
-            if entry.file_name() != SHRINK_FOLDER && entry.file_name() != crate::folder::LOST_AND_FOUND {
+            if entry.file_name() != SHRINK_FOLDER
+                && entry.file_name() != crate::stored::folder::LOST_AND_FOUND
+            {
                 fs::rename(entry.path(), to.join(entry.file_name()))?;
             }
         }

@@ -37,14 +37,14 @@ pub struct Message {
 
 impl Message {
     /// Takes the head of a request from the input, if it is complete.
-    pub(crate) fn request(input: &mut Vec<u8>) -> Option<Message> {
+    pub fn request(input: &mut Vec<u8>) -> Option<Message> {
         let mut message = Message::head(input)?;
         message.next = message.framing().unwrap_or(Next::Nothing);
         Some(message)
     }
 
     /// The same for the answer to a request with this method.
-    pub(crate) fn answer(input: &mut Vec<u8>, method: &str) -> Option<Message> {
+    pub fn answer(input: &mut Vec<u8>, method: &str) -> Option<Message> {
         let mut message = Message::head(input)?;
         if method != "HEAD" && !matches!(message.status(), ..200 | 204 | 304) {
             message.next = message.framing().unwrap_or(Next::Rest);
@@ -144,7 +144,7 @@ impl Message {
     }
 
     /// Takes from the input what belongs to its body.
-    pub(super) fn take(&mut self, input: &mut Vec<u8>) {
+    pub fn take(&mut self, input: &mut Vec<u8>) {
         let mut taken = 0;
         while taken < input.len() && !self.is_whole() {
             let rest = &input[taken..];
@@ -160,14 +160,14 @@ impl Message {
     }
 
     /// The same, but it keeps none of that.
-    pub(crate) fn skip(&mut self, input: &mut Vec<u8>) {
+    pub fn skip(&mut self, input: &mut Vec<u8>) {
         self.take(input);
         self.raw.clear();
         self.content.clear();
     }
 
     /// Its head without what describes the transfer; `None` if the message is too long to be given again.
-    pub(crate) fn bare_head(&self) -> Option<String> {
+    pub fn bare_head(&self) -> Option<String> {
         const TRANSFER: [&str; 5] =
             ["connection:", "content-encoding:", "content-length:", "keep-alive:", "transfer-encoding:"];
         let is_kept = |line: &&str| !TRANSFER.iter().any(|name| line.to_ascii_lowercase().starts_with(name));
@@ -218,7 +218,7 @@ impl Message {
 }
 
 /// Whether these bytes begin with the first line of a request; `None` if more are needed.
-pub(crate) fn is_request(bytes: &[u8]) -> Option<bool> {
+pub fn is_request(bytes: &[u8]) -> Option<bool> {
     let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let method = line.split(|byte| *byte == b' ').next().unwrap_or_default();
     if !method.iter().all(|byte| byte.is_ascii_uppercase() || *byte == b'-') || method == b"CONNECT" {

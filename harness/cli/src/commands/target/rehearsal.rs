@@ -2,8 +2,8 @@
 
 use std::cell::Cell;
 
+use ordeal_commands::rehearsal::{Advice, Rehearsal, Report, StepResult, logs};
 use ordeal_core::{Plan, Workload};
-use ordeal_engine::rehearsal::{Advice, Rehearsal, Report, StepResult, logs};
 use ordeal_planner::Resolved;
 use ordeal_runner::LiveCluster;
 

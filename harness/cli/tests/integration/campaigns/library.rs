@@ -4,10 +4,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use ordeal_core::Limits;
-use ordeal_engine::search::{SearchRequest, search};
 use ordeal_engine::shrink::{ShrinkRequest, shrink};
-use ordeal_engine::{Engine, Event, Events, Options, RunCommand, file};
+use ordeal_engine::stored::file;
+use ordeal_engine::{Engine, Event, Events, Options, RunCommand};
 use ordeal_runner::RunDir;
+use ordeal_search::{SearchRequest, search};
 use serde_json::{Value, json};
 
 #[test]

@@ -88,7 +88,7 @@ fn the_page_of_checks_has_every_rule() {
         ("checkers", ordeal_checkers::internal::RULES),
         ("workloads", ordeal_workloads::internal::RULES),
         ("runs", ordeal_judge::internal::RULES),
-        ("crash tests", ordeal_engine::crash_test::RULES),
+        ("crash tests", ordeal_crash_test::RULES),
     ] {
         let mut text = String::from("| checkers | rule | anomalies | usual cause |\n|---|---|---|---|\n");
         for row in rows(table.iter().flat_map(CheckerRules::all)) {

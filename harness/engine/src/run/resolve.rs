@@ -1,0 +1,24 @@
+//! Asks the planner for a plan, and passes on what it has to say.
+
+use std::path::Path;
+
+use ordeal_core::Plan;
+use ordeal_planner::{Resolved, RunRequest};
+
+use crate::error::Result;
+use crate::event::{Event, Events};
+use crate::stored::file;
+
+/// Resolves the settings, or the plan file that they name.
+pub fn resolve(request: &RunRequest, events: &Events) -> Result<Resolved> {
+    request.plan.as_deref().inspect(|file| file::announce_pipe(file, events));
+    let resolved = ordeal_planner::resolve(request)?;
+    resolved.notes.iter().for_each(|note| events.send(Event::Note(note)));
+    Ok(resolved)
+}
+
+/// Reads a plan.
+pub fn read_plan(file: &Path, events: &Events) -> Result<Plan> {
+    file::announce_pipe(file, events);
+    Ok(ordeal_planner::read_plan(file)?)
+}

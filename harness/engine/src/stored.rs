@@ -1,0 +1,9 @@
+//! Runs and campaigns on disk: their files, what they say, and the page that lists them.
+
+pub mod file;
+pub mod folder;
+pub mod index;
+pub mod outcome;
+pub mod saved;
+pub mod source;
+pub mod stamp;

@@ -1,0 +1,143 @@
+//! Reads an answer: decodes its body, and recognises the forms in which a service says that it could not do its work.
+
+use std::io::Read;
+
+use flate2::read::{MultiGzDecoder, ZlibDecoder};
+use ordeal_proxy::relay::Message;
+use ordeal_test_decisions::{Reply, asks_to_retry};
+use serde_json::Value;
+
+/// The most that is decoded of a body.
+const BODY_BYTES_MAX: usize = 1 << 20;
+/// These errors state something about the data: that it is missing, exists, has changed, or is not the client's.
+const ABOUT_DATA: [u16; 6] = [401, 403, 404, 409, 410, 412];
+/// The same for gRPC, and its success.
+const GRPC_ANSWERS: [u32; 5] = [0, 5, 6, 7, 16];
+
+/// A form of refusal that the user has named: `STATUS`, `TEXT` in the body, or `STATUS:TEXT`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Refusal {
+    status: Option<u16>,
+    text: String,
+}
+
+impl Refusal {
+    /// Reads one.
+    pub(crate) fn parse(form: &str) -> Refusal {
+        let (first, rest) = form.split_once(':').unwrap_or((form, ""));
+        let status = first.parse().ok().filter(|status| (100..600).contains(status));
+        Refusal { status, text: if status.is_some() { rest.trim_start() } else { form }.to_owned() }
+    }
+}
+
+pub(crate) fn read(answer: &Message, own: &[Refusal]) -> Reply {
+    let body = decoded(answer);
+    let text = body.as_deref().unwrap_or_default();
+    let status = answer.status();
+    let is_refusal = asks_to_retry(status)
+        || own.iter().any(|form| form.status.is_none_or(|it| it == status) && text.contains(&form.text))
+        || match status {
+            400.. => !ABOUT_DATA.contains(&status),
+            _ => {
+                grpc_status(answer, text).is_some_and(|code| !GRPC_ANSWERS.contains(&code))
+                    || serde_json::from_str(text).is_ok_and(|json| is_envelope(&json))
+            }
+        };
+    Reply {
+        body: body.map(|text| ordeal_os::secrets::mask(&text).into()),
+        digest: answer.digest(),
+        is_refusal,
+        head: None,
+    }
+}
+
+/// `None` if its encoding is unknown.
+fn decoded(answer: &Message) -> Option<String> {
+    let content = answer.content();
+    let reader: Box<dyn Read + '_> =
+        match answer.header("content-encoding").map(str::to_ascii_lowercase).as_deref() {
+            None | Some("identity") => Box::new(content),
+            Some("gzip" | "x-gzip") => Box::new(MultiGzDecoder::new(content)),
+            Some("deflate") => Box::new(ZlibDecoder::new(content)),
+            Some(_) => return None,
+        };
+    let mut bytes = Vec::new();
+    let is_read = reader.take(BODY_BYTES_MAX as u64).read_to_end(&mut bytes).is_ok();
+    (is_read || content.is_empty()).then(|| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// gRPC-Web may have its trailers at the end of the body.
+fn grpc_status(answer: &Message, body: &str) -> Option<u32> {
+    let in_body =
+        || body.rsplit_once("grpc-status:").filter(|_| answer.has("content-type", "grpc"))?.1.lines().next();
+    answer.header("grpc-status").or_else(in_body)?.trim().parse().ok()
+}
+
+/// The errors of GraphQL, JSON-RPC, tRPC, JSend and their like, alone or in a batch.
+fn is_envelope(json: &Value) -> bool {
+    let is_set = |value: &Value| match value {
+        Value::Null | Value::Number(_) => false,
+        Value::Bool(is_set) => *is_set,
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+    };
+    match json {
+        Value::Array(batch) => batch.iter().any(|it| it["error"].is_object() || is_set(&it["errors"])),
+        _ => {
+            is_set(&json["error"])
+                || is_set(&json["errors"])
+                || json["ok"] == false
+                || json["success"] == false
+                || json["status"] == "error"
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_refusal(head: &str, body: &[u8]) -> bool {
+        let own = ["409:deadlock", "try later", "403"].map(Refusal::parse);
+        let mut input = [format!("HTTP/1.1 {head}\r\n\r\n").as_bytes(), body].concat();
+        let mut message = Message::answer(&mut input, "GET").unwrap();
+        message.take(&mut input);
+        read(&message, &own).is_refusal
+    }
+
+    #[test]
+    fn a_refusal_is_known_by_its_content() {
+        for (head, body, expected) in [
+            ("503", "", true),
+            ("400", "database error", true),
+            ("422", "", true),
+            ("404", r#"{"error":"not found"}"#, false),
+            ("200", r#"{"data":null,"errors":[{"message":"away"}]}"#, true),
+            ("200", r#"{"data":{"errors":[1]},"errors":[],"error":null}"#, false),
+            ("200", r#"[{"result":1},{"error":{"code":-32603}}]"#, true),
+            ("200", r#"{"success":false}"#, true),
+            ("200\r\nGrpc-Status: 14", "", true),
+            ("200\r\ngrpc-status: 5", "", false),
+            ("200\r\nContent-Type: application/grpc-web", "\0\0grpc-status:14\r\n", true),
+            ("200\r\nContent-Type: application/grpc-web", "\0\0grpc-status:0\r\n", false),
+            ("409", "a deadlock", true),
+            ("409", "it exists", false),
+            ("200", "deadlock", false),
+            ("200", "please try later", true),
+            ("403", "", true),
+        ] {
+            assert_eq!(is_refusal(head, body.as_bytes()), expected, "{head} {body}");
+        }
+    }
+
+    #[test]
+    fn an_error_is_found_at_the_end_of_a_long_compressed_body() {
+        let json = format!(r#"{{"data":"{}","errors":[1]}}"#, "x".repeat(100_000));
+        let mut packed = Vec::new();
+        flate2::read::GzEncoder::new(json.as_bytes(), flate2::Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap();
+        assert!(is_refusal("200\r\nContent-Encoding: gzip", &packed));
+    }
+}
