@@ -67,9 +67,10 @@ fn subject(engine: &Engine, candidates: &[Candidate]) -> Subject {
         let mut request = RunRequest::default();
         request.target = Some(target.to_owned());
         request.faults = Some("none".to_owned());
-        ordeal_planner::resolve(&request).is_ok().then_some(request)
+        request
     };
-    let requests = targets.into_iter().filter_map(request).collect();
+    let requests =
+        targets.into_iter().map(request).filter(|request| ordeal_planner::resolve(request).is_ok()).collect();
     Subject { requests, settings: BTreeMap::new(), program: engine.program.clone(), compare: Compare::Common }
 }
 
@@ -81,6 +82,11 @@ struct AuditStage<'a> {
     audit: Audit,
 }
 
+enum Place {
+    Done(Ran),
+    Free(PathBuf),
+}
+
 impl AuditStage<'_> {
     fn take(&mut self, place: usize, seed: u64, run: &Ran) {
         self.audit.take(place, seed, run.clone());
@@ -88,15 +94,15 @@ impl AuditStage<'_> {
         self.campaign.events.send(Event::Audited { subject, seed, run, subjects_done: self.audit.done() });
     }
 
-    /// Returns a new directory for this run, or, as the error, its outcome if it was already done. A run that was cut
+    /// Finds a run that was already made, or else a new directory for it. A run that was cut
     /// short keeps its directory, because nothing on disk is overwritten.
-    fn place(&mut self, place: usize, seed: u64) -> Result<PathBuf, Ran> {
+    fn place(&mut self, place: usize, seed: u64) -> Place {
         let candidate = &self.candidates[place];
         for run in outcome::places(&self.campaign.dir, candidate, seed) {
             match outcome::read(&run, candidate, &mut self.campaign.results.left_out) {
-                Some(ran) => return Err(ran),
+                Some(ran) => return Place::Done(ran),
                 None if run.exists() => {}
-                None => return Ok(run),
+                None => return Place::Free(run),
             }
         }
         unreachable!("there are endless names")
@@ -109,8 +115,8 @@ impl Stage for AuditStage<'_> {
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
         while let Some((place, seed)) = self.audit.next_run() {
             match self.place(place, seed) {
-                Err(ran) => self.take(place, seed, &ran),
-                Ok(out) => {
+                Place::Done(ran) => self.take(place, seed, &ran),
+                Place::Free(out) => {
                     self.campaign.has_run = true;
                     return Ok(Some(Job::new(
                         (place, seed),

@@ -154,8 +154,8 @@ fn check_file(
         let _ = std::fs::remove_file(order);
     }
     let mut file = judged?;
-    let nil_counts = file.findings.pop_if(|_| counts_nil);
-    if let Some(finding) = file.findings.first_mut().filter(|_| is_built_in) {
+    let nil_counts = if counts_nil { file.findings.pop() } else { None };
+    if is_built_in && let Some(finding) = file.findings.first_mut() {
         recheck(request, (input, path), profile, finding, nil_counts.as_ref())?;
     }
     if request.workload.is_some() && profile.null_is_unknown {
@@ -181,7 +181,7 @@ fn check_file(
     ordeal_report::note_faults(&mut judgement, &file.history);
     let has_pattern = !request.promise.iter().any(|promise| promise == "pattern=false");
     note_rules(&mut judgement, &file.history, request.workload.as_deref(), has_pattern);
-    let name = (!file::is_input(path)).then_some(path);
+    let name = if file::is_input(path) { None } else { Some(path) };
     let judged = Judged {
         dir: None,
         file: name,
@@ -193,8 +193,13 @@ fn check_file(
     };
     show(&judged, &file);
     if let Some(page) = &request.report {
-        let usual = || beside(if path.is_file() { path } else { Path::new("history") }, ".html");
-        write_page((&page.clone().unwrap_or_else(usual), page.is_some()), &judged, &file.operations, events)?;
+        let default = || beside(if path.is_file() { path } else { Path::new("history") }, ".html");
+        write_page(
+            (&page.clone().unwrap_or_else(default), page.is_some()),
+            &judged,
+            &file.operations,
+            events,
+        )?;
     }
     Ok(judgement)
 }

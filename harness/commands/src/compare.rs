@@ -53,10 +53,10 @@ fn read_all(folder: &Path, events: &Events) -> Result<Vec<MeasuredRun>> {
         .filter(|path| !path.is_symlink() && path.join("plan.json").is_file())
         .collect();
     runs.sort();
-    match runs.is_empty() {
-        true => usage(format!("{} has no runs", folder.display())),
-        false => runs.iter().map(|run| MeasuredRun::read(run, events)).collect(),
+    if runs.is_empty() {
+        return usage(format!("{} has no runs", folder.display()));
     }
+    runs.iter().map(|run| MeasuredRun::read(run, events)).collect()
 }
 
 /// The runs that [`run_both`] has made.
@@ -113,10 +113,9 @@ impl Stage for InTurn<'_> {
     type Id = String;
 
     fn next(&mut self) -> Result<Option<Job<String>>> {
-        Ok(self
-            .turns
-            .pop_front()
-            .inspect(|job| self.events.send(Event::ComparedRunBegan { name: &job.id, dir: &job.out })))
+        let Some(job) = self.turns.pop_front() else { return Ok(None) };
+        self.events.send(Event::ComparedRunBegan { name: &job.id, dir: &job.out });
+        Ok(Some(job))
     }
 
     fn ended(&mut self, name: String, Ended { out, outcome, interrupted, .. }: Ended<'_>) -> Result<()> {

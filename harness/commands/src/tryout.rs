@@ -111,8 +111,11 @@ impl Attempt<'_> {
             }
         }
         let is_idle = self.history.events.len() == events_before && !workload.functions().is_empty();
-        let idle = is_idle.then(|| "the generator had no operation for any client".to_owned());
-        load.failure().or(idle).map_or(Ok(()), |why| Err(Error::Usage(why)))
+        match load.failure() {
+            Some(why) => Err(Error::Usage(why)),
+            None if is_idle => Err(Error::Usage("the generator had no operation for any client".to_owned())),
+            None => Ok(()),
+        }
     }
 
     /// Reads the end state until it is consistent, since replicas may lag.

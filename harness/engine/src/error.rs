@@ -1,4 +1,4 @@
-//! Why a request was not carried out.
+//! Why a request has failed.
 
 use std::fmt::Display;
 use std::path::Path;

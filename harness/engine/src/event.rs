@@ -1,4 +1,4 @@
-//! What happens while a request is carried out.
+//! What happens while a request is executed.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The conclusion of a request, which is also the exit code of the process that has carried it out.
+//! The conclusion of a request, which is also the exit code of the process that has executed it.
 
 use std::process::ExitCode;
 
@@ -95,7 +95,7 @@ impl Conclusion {
         }
     }
 
-    /// As a JUnit suite of this name, which agrees with the exit code.
+    /// As a JUnit file with this name, which agrees with the exit code.
     pub fn junit(&self, name: &str) -> String {
         let verdict = self.exit.verdict();
         let mut tests = self.tests.clone();

@@ -46,7 +46,7 @@ pub fn read_order(file: &Path) -> Result<Order> {
     serde_json::from_slice(&bytes).map_err(|_| folder::damaged(file))
 }
 
-/// Carries out a plan, and passes the verdict to `show`. If the machine does not keep up, it starts again at a lower speed.
+/// Executes a plan, and passes the verdict to `show`. If the machine does not keep up, it starts again at a lower speed.
 ///
 /// The process forks, so it must have one thread. This returns in each process, which must then exit with the code.
 pub fn run(

@@ -1,9 +1,9 @@
 //! Reduces a run with a violation to the smallest plan that still fails.
 //!
-//! [`ordeal_campaign::Shrinker`] decides what to try; this module carries out the runs and records them.
+//! [`ordeal_campaign::Shrinker`] decides what to try; this module makes the runs and records them.
 //!
-//! The directory of the search becomes the run directory of the result. Its folder `shrink/` has the outcomes of all
-//! runs, so an interrupted search can continue.
+//! Its directory becomes the run directory of the result. Its folder `shrink/` has the outcomes of all
+//! runs, so that it can continue after an interruption.
 
 mod clues;
 pub mod confirm;

@@ -24,7 +24,7 @@ pub(super) fn read(run: &Path, candidate: &Candidate, left_out: &mut BTreeSet<St
     let is_whole = ran.cut_short.is_none();
     let ran = Ran::of(ran.judgement.verdict, candidate.subject.bug, ran.anomalies, found_after_s);
     let is_decided = matches!(ran.outcome, Outcome::Caught | Outcome::FalsePositive);
-    (is_whole || is_decided).then_some(ran)
+    if is_whole || is_decided { Some(ran) } else { None }
 }
 
 /// The outcome of a run that has no verdict or was cut short, with the reason from its findings or its output.

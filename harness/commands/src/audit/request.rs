@@ -23,7 +23,7 @@ pub struct AuditRequest {
 impl AuditRequest {
     /// The duration of the load; `None`: that of a default run.
     pub(super) fn load_ms(&self) -> Option<u64> {
-        self.for_ms.or((!self.blind).then_some(30_000))
+        if self.blind { self.for_ms } else { self.for_ms.or(Some(30_000)) }
     }
 
     pub(super) fn settings(&self, shard: Option<Shard>) -> Settings {

@@ -29,7 +29,8 @@ impl Candidate {
         words.extend(request.load_ms().map(|ms| format!("--for={ms}ms")));
         let anomalies = bug.map_or(&[][..], |bug| bug.anomalies);
         let is_time_bound = anomalies.iter().any(|anomaly| ordeal_judge::is_time_bound(anomaly));
-        let run = Run::of_arguments(words).at_speed(request.speed.filter(|_| !is_time_bound).unwrap_or(1));
+        let speed = if is_time_bound { 1 } else { request.speed.unwrap_or(1) };
+        let run = Run::of_arguments(words).at_speed(speed);
         // Nodes with a bug may not answer the final reads for a long time, and a violation needs none.
         if bug.is_some() { run.stop_at(anomalies, SkipFinalReads::AfterViolation) } else { run }
     }
@@ -69,7 +70,8 @@ pub(super) fn candidates(request: &AuditRequest) -> Result<Vec<Candidate>> {
         }
         for bug in target.bugs.iter().filter(|bug| !request.sound && selects(&request.bugs, bug.name)) {
             let name = format!("{}-{}", target.name, bug.name);
-            add(target, Some(bug), (!request.blind).then(|| bug.faults.to_owned()), name);
+            let faults = if request.blind { None } else { Some(bug.faults.to_owned()) };
+            add(target, Some(bug), faults, name);
         }
     }
     Ok(candidates)

@@ -29,7 +29,9 @@ struct Counts<'c> {
 impl Intake for Counts<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         let f = self.checker.renamed.get(op.f()).map_or(op.f(), String::as_str);
-        if let Some(answer) = op.output().filter(|_| f == "read") {
+        if f == "read"
+            && let Some(answer) = op.output()
+        {
             self.reads += 1;
             self.nil += u64::from(answer.is_null());
         }

@@ -14,9 +14,10 @@ pub(super) fn of(request: &CheckRequest) -> Result<Option<Program>> {
         return Ok(None);
     };
     let mut words = text.split_whitespace();
-    let (path, words) = match Path::new(text).is_file() {
-        true => (text, Vec::new()),
-        false => (words.next().unwrap_or_default(), words.map(str::to_owned).collect()),
+    let (path, words) = if Path::new(text).is_file() {
+        (text, Vec::new())
+    } else {
+        (words.next().unwrap_or_default(), words.map(str::to_owned).collect())
     };
     match Path::new(path) {
         file if ordeal_os::program::is_executable(file) => {

@@ -72,7 +72,7 @@ pub(super) fn nil_reads(request: &CheckRequest, profile: &Profile) -> Result<Opt
         && is_register(request, profile)
         && !is_lin_kv(request)
         && request.initial != Some(Value::Null);
-    is_ambiguous.then(|| Ok(NilReads { renamed: renamed(request)? })).transpose()
+    if is_ambiguous { Ok(Some(NilReads { renamed: renamed(request)? })) } else { Ok(None) }
 }
 
 /// The checkers for the file.
@@ -203,9 +203,10 @@ fn with_renamed(checkers: Vec<Box<dyn Checker>>, request: &CheckRequest) -> Resu
 fn find(name: &str) -> Result<&'static JudgeEntry> {
     ordeal_checkers::judge_named(name).ok_or_else(|| {
         let known: Vec<_> = MODELS.iter().chain(JUDGES).map(|entry| entry.about.name).collect();
-        let meant = match MAELSTROM.iter().any(|(workload, _)| *workload == name) {
-            true => format!(" (did you mean `--workload {name}`?)"),
-            false => names::meant(name, known.iter().copied()),
+        let meant = if MAELSTROM.iter().any(|(workload, _)| *workload == name) {
+            format!(" (did you mean `--workload {name}`?)")
+        } else {
+            names::meant(name, known.iter().copied())
         };
         Error::Usage(format!(
             "there is no model `{name}`{meant}; there are: {}, and programs of your own, like ./model.py",
@@ -215,7 +216,9 @@ fn find(name: &str) -> Result<&'static JudgeEntry> {
 }
 
 fn limited(mut checkers: Vec<Box<dyn Checker>>, request: &CheckRequest) -> Vec<Box<dyn Checker>> {
-    checkers.iter_mut().for_each(|checker| checker.limit(&request.limits));
+    for checker in &mut checkers {
+        checker.limit(&request.limits);
+    }
     checkers
 }
 
@@ -227,8 +230,11 @@ fn renamed(request: &CheckRequest) -> Result<Renamed> {
         }
         _ => usage(format!("--as takes THEIRS=OURS, like get=read, not `{text}`")),
     };
-    let implied = (request.workload.as_deref() == Some("broadcast")).then(|| "broadcast=add".to_owned());
-    implied.iter().chain(&request.renamed).map(pair).collect()
+    let mut pairs = request.renamed.clone();
+    if request.workload.as_deref() == Some("broadcast") {
+        pairs.insert(0, "broadcast=add".to_owned());
+    }
+    pairs.iter().map(pair).collect()
 }
 
 /// Refuses options that the checker would silently ignore.
@@ -265,11 +271,11 @@ fn refuse_choices(request: &CheckRequest, whom: &str, takes: &[Choice]) -> Resul
 /// The options of every search.
 fn search_options(request: &CheckRequest) -> Options {
     let Limits { time_ms, memory_bytes, all } = request.limits;
-    let usual = Budget::default();
+    let default = Budget::default();
     let budget = Budget {
-        time_ms: time_ms.unwrap_or(usual.time_ms),
-        memory_bytes: memory_bytes.unwrap_or(usual.memory_bytes),
-        shrink_ms: request.shrink_limit_ms.unwrap_or(usual.shrink_ms),
+        time_ms: time_ms.unwrap_or(default.time_ms),
+        memory_bytes: memory_bytes.unwrap_or(default.memory_bytes),
+        shrink_ms: request.shrink_limit_ms.unwrap_or(default.shrink_ms),
     };
     Options { budget, all, order: request.order.is_some(), ..Options::default() }
 }
@@ -277,8 +283,10 @@ fn search_options(request: &CheckRequest) -> Options {
 fn judge_options(request: &CheckRequest, profile: &Profile, entry: &JudgeEntry) -> Options {
     let implied = if is_lin_kv(request) { Some(Value::Null) } else { profile.initial(entry.about.name) };
     let mut initial = request.initial.clone().or(implied);
-    if !keeps_floats(request, profile) {
-        initial.iter_mut().for_each(whole_numbers);
+    if let Some(initial) = &mut initial
+        && !keeps_floats(request, profile)
+    {
+        whole_numbers(initial);
     }
     Options {
         level: request.level.unwrap_or_default().level,

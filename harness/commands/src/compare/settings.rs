@@ -34,7 +34,10 @@ pub(super) fn difference(builds: [&[MeasuredRun]; 2]) -> Option<String> {
             && runs.iter().all(|run| times(&run.plan) == times(&runs[0].plan))
     };
     let fixed = times(&builds.into_iter().find(is_fixed)?[0].plan);
-    plans().any(|plan| times(plan) != fixed).then(|| "their faults have different schedules".to_owned())
+    if plans().any(|plan| times(plan) != fixed) {
+        return Some("their faults have different schedules".to_owned());
+    }
+    None
 }
 
 /// The fields of a plan that depend on neither the seed nor the build.

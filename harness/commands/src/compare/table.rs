@@ -73,7 +73,8 @@ fn conclude(rows: &[Row], violations: [Share; 2], undecided: [u32; 2]) -> (Strin
 
 fn violations_row([a, b]: [Share; 2]) -> Row {
     let worse = b.exceeds(a);
-    let word = in_words((worse || a.exceeds(b)).then_some(worse));
+    let differs = worse || a.exceeds(b);
+    let word = in_words(if differs { Some(worse) } else { None });
     let values = [a.to_string(), b.to_string()];
     Row { name: "decided runs with a violation", values, difference: word.to_owned(), worse }
 }

@@ -134,7 +134,8 @@ impl<'a> Probe<'a> {
         }
         for node in self.serving.clone() {
             if let Ok(Some(key)) = self.write(node).await? {
-                return Ok((self.is_empty(&key).await? == Some(false)).then_some(key));
+                let is_stored = self.is_empty(&key).await? == Some(false);
+                return Ok(if is_stored { Some(key) } else { None });
             }
         }
         Ok(None)

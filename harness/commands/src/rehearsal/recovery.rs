@@ -126,7 +126,9 @@ impl Course<'_> {
             let ready = began.elapsed();
             let (node, lack, error) = match self.until_serving(nodes).await? {
                 Service::Since(at) => {
-                    after_exits.into_iter().for_each(|advice| self.advise(advice));
+                    for advice in after_exits {
+                        self.advise(advice);
+                    }
                     return Ok(Recovery::Served { ready, served: at - began });
                 }
                 Service::Exit => continue,

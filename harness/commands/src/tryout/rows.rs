@@ -142,11 +142,14 @@ impl Tried {
 
     /// Success if every kind of operation succeeded and the answers are consistent.
     pub fn exit(&self) -> Exit {
-        match self.rows.iter().all(|row| matches!(row.outcome, Outcome::Ok(_))) {
-            _ if self.client_errors > 0 => Exit::Usage,
-            _ if !self.violations.is_empty() => Exit::Violation,
-            true => Exit::Valid,
-            false => Exit::Undecided,
+        if self.client_errors > 0 {
+            Exit::Usage
+        } else if !self.violations.is_empty() {
+            Exit::Violation
+        } else if self.rows.iter().all(|row| matches!(row.outcome, Outcome::Ok(_))) {
+            Exit::Valid
+        } else {
+            Exit::Undecided
         }
     }
 }
@@ -177,9 +180,10 @@ fn body(prefix: &str, body: &Value) -> String {
 }
 
 fn short(text: &str) -> String {
-    match text.chars().count() > SHOWN_CHARS {
-        true => text.chars().take(SHOWN_CHARS).chain(['…']).collect(),
-        false => text.to_owned(),
+    if text.chars().count() > SHOWN_CHARS {
+        text.chars().take(SHOWN_CHARS).chain(['…']).collect()
+    } else {
+        text.to_owned()
     }
 }
 

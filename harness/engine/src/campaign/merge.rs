@@ -37,14 +37,16 @@ pub fn merge<R: Results>(dirs: &[&Path], events: &Events) -> Result<Conclusion> 
     }
     let (parts, missing) = once(read, events);
     let mut tested = Tested::default();
-    parts.iter().for_each(|part| tested.extend(part.tested.clone().unwrap_or_else(Tested::unknown)));
+    for part in &parts {
+        tested.extend(part.tested.clone().unwrap_or_else(Tested::unknown));
+    }
     let gaps = gaps(&parts, missing);
     let header = Header {
         seconds: parts.iter().map(|part| part.header.seconds).max().unwrap_or(0),
         is_finished: parts.iter().all(|part| part.header.is_finished),
         known: parts.iter().flat_map(|part| part.header.known.clone()).collect(),
         // A part alone is shown as that part.
-        shard: parts.first().filter(|_| parts.len() == 1).and_then(|part| part.header.shard),
+        shard: if let [part] = &parts[..] { part.header.shard } else { None },
         what: parts.first().map(|part| part.header.what.clone()).unwrap_or_default(),
     };
     let mut results = parts.into_iter().map(|part| (part.dir, part.results));
@@ -128,7 +130,9 @@ fn once<R: Results>(mut read: Vec<Part<R>>, events: &Events) -> (Vec<Part<R>>, u
             Some(known) => {
                 events.send(Event::DuplicatePart { shard: part.shard, used: &known.dir, ignored: &part.dir });
             }
-            None => _ = parts.insert(part.shard.part, part),
+            None => {
+                parts.insert(part.shard.part, part);
+            }
         }
     }
     let missing = of as usize - parts.len();

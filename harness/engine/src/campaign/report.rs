@@ -57,7 +57,10 @@ pub struct Signature {
 
 impl Signature {
     fn is_covered_by(&self, cause: &KnownCause) -> bool {
-        cause.covers(&self.symptom, &self.impacts)
+        // The flag that a report prints has its secrets masked.
+        let masked =
+            Symptom { fatal_line: self.symptom.fatal_line.as_deref().map(mask), ..self.symptom.clone() };
+        cause.covers(&self.symptom, &self.impacts) || cause.covers(&masked, &self.impacts)
     }
 }
 
@@ -174,8 +177,12 @@ impl Report {
             headline += &format!(" ({} known, {new} new)", violations - new);
             tried += &format!(" Accepted {}.", count((violations - new) as u64, "known violation"));
         }
-        self.findings.iter_mut().for_each(|finding| finding.complete(known));
-        self.runs.iter_mut().for_each(|run| run.found = mask(&run.found));
+        for finding in &mut self.findings {
+            finding.complete(known);
+        }
+        for run in &mut self.runs {
+            run.found = mask(&run.found);
+        }
         let rules = self.rules.map(|results| rule_list(results, &self.findings, known));
         let is_verdict = rules.is_some();
         let (listed, others): (Vec<_>, Vec<_>) =
@@ -215,7 +222,9 @@ fn rule_list(results: Vec<RuleResult>, findings: &[Finding], known: &BTreeSet<Kn
     }
     let has_violation = !rules.is_empty();
     // The same cases are counted there.
-    recorded.into_iter().for_each(|rule| add(&mut rules, rule, u64::max));
+    for rule in recorded {
+        add(&mut rules, rule, u64::max);
+    }
     for rule in rules.iter_mut().filter(|rule| has_violation && rule.is_broken()) {
         let is_side_effect = rule.examples.is_empty();
         if is_side_effect {
@@ -257,7 +266,7 @@ fn evidence(section: Section) -> Option<Section> {
     let Section { title, detail, link, drawings, .. } = section;
     let detail = if is_whole { String::new() } else { detail };
     let has_more = link.is_some() || !drawings.is_empty() || !is_whole;
-    has_more.then(|| Section { title, detail, link, drawings, ..Section::default() })
+    if has_more { Some(Section { title, detail, link, drawings, ..Section::default() }) } else { None }
 }
 
 /// A result that is no verdict on a system.
@@ -411,7 +420,7 @@ INVALID  Tried 9 runs.
         report.left_out.insert(secret.to_owned());
         let mut html = String::new();
         let conclusion = report
-            .conclude_with(&BTreeSet::new(), true, |page| html = page.html(Path::new(""), "search", ""));
+            .conclude_with(&BTreeSet::new(), true, |page| html = page.html(Path::new(""), "repeat", ""));
         for form in [conclusion.junit("ordeal"), html, conclusion.text(Style::default())] {
             assert!(form.contains("****") && !form.contains("password"), "{form}");
         }

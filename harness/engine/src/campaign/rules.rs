@@ -19,7 +19,7 @@ struct Counted {
     broken: u64,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     anomalies: BTreeSet<String>,
-    /// Their usual cause.
+    /// Their most common cause.
     #[serde(skip_serializing_if = "String::is_empty")]
     cause: String,
     /// The first reason why a case has not tested it.
@@ -48,7 +48,9 @@ impl RuleTally {
 
     /// Adds another part of the campaign.
     pub fn merge(&mut self, other: RuleTally) {
-        other.0.into_iter().for_each(|counted| self.put(counted));
+        for counted in other.0 {
+            self.put(counted);
+        }
     }
 
     fn put(&mut self, new: Counted) {

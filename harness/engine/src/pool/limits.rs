@@ -1,4 +1,4 @@
-//! The processors and the memory that this job may use. Slurm may allot them without a cgroup that enforces it.
+//! The CPUs and the memory that this job may use. Slurm may allot them without a cgroup that enforces it.
 
 mod cgroup;
 

@@ -113,11 +113,7 @@ impl Backend for Run {
 
 /// Describes each symptom of the run in this directory.
 pub fn failures(run: &RunOutcome, out: &Path) -> Vec<Failure> {
-    let mut of_harness = Vec::new();
-    saved::read_events(&RunDir::open(out), |event| {
-        of_harness.extend(event.process.client().is_none().then(|| event.clone()));
-    });
-    let injections = Timeline::of(&of_harness).injections;
+    let injections = Timeline::of(&saved::harness_events(&RunDir::open(out)).events).injections;
     let detections = run.detections(out);
     let failure = |symptom: Symptom| {
         let detection = detections.get(&symptom.anomaly);

@@ -36,7 +36,7 @@ impl Trouble {
             Outcome::Undecided(why) => why.contains(FAILED_ON_FULL_DISK),
             Outcome::NotRun(why) => names_full_disk(&[why]),
         };
-        is_spoiled.then_some(Trouble::DiskFull)
+        if is_spoiled { Some(Trouble::DiskFull) } else { None }
     }
 
     pub(super) fn remedy(&self) -> &'static str {

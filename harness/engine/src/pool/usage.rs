@@ -27,7 +27,10 @@ impl Meter {
 
     /// The usage of this many runs, once in each window.
     pub(super) fn read(&mut self, runs: usize) -> Option<Usage> {
-        let window = Some(self.since.elapsed()).filter(|window| *window >= WINDOW)?;
+        let window = self.since.elapsed();
+        if window < WINDOW {
+            return None;
+        }
         let (used_ticks, used_bytes) = descendants();
         let before =
             std::mem::replace(self, Meter { since: Instant::now(), used_ticks, idle_ticks: idle_ticks() });
@@ -40,11 +43,11 @@ impl Meter {
         usage.idle_cores = cores(self.idle_ticks, before.idle_ticks);
         usage.used_cores = cores(used_ticks, before.used_ticks);
         // The time of a killed node's processes may be added to no parent.
-        (used_ticks >= before.used_ticks).then_some(usage)
+        if used_ticks < before.used_ticks { None } else { Some(usage) }
     }
 }
 
-/// The processor time, also of processes that have ended, and the resident bytes.
+/// The CPU time, also of processes that have ended, and the resident bytes.
 fn descendants() -> (u64, u64) {
     let page_bytes = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok().flatten().unwrap_or(4_096);
     let mut children = HashMap::<u64, Vec<u64>>::new();

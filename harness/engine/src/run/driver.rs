@@ -81,7 +81,7 @@ fn stop_early(config: &mut RunConfig, stop: EarlyStop, events: Events) {
     });
 }
 
-/// Carries out the plan, and returns the check that has followed it. A load command gets the control socket.
+/// Executes the plan, and returns the check that has followed it. A load command gets the control socket.
 async fn follow_plan(
     config: RunConfig,
     endpoint: Option<Endpoint>,

@@ -104,7 +104,7 @@ impl<'a> Recording<'a> {
         emptied().context(format!("cannot empty {}", self.dir.path().display()))
     }
 
-    /// The exit code of the process that has carried out the run; `None` in that process.
+    /// The exit code of the process that has executed the run; `None` in that process.
     pub fn code_of(&self, entered: &Entered) -> Result<Option<i32>> {
         match *entered {
             Entered::Inside => Ok(None),

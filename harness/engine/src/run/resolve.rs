@@ -11,9 +11,13 @@ use crate::stored::file;
 
 /// Resolves the settings, or the plan file that they name.
 pub fn resolve(request: &RunRequest, events: &Events) -> Result<Resolved> {
-    request.plan.as_deref().inspect(|file| file::announce_pipe(file, events));
+    if let Some(plan) = &request.plan {
+        file::announce_pipe(plan, events);
+    }
     let resolved = ordeal_planner::resolve(request)?;
-    resolved.notes.iter().for_each(|note| events.send(Event::Note(note)));
+    for note in &resolved.notes {
+        events.send(Event::Note(note));
+    }
     Ok(resolved)
 }
 

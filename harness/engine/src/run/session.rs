@@ -33,14 +33,16 @@ pub fn up(
     events: &Events,
     show: &dyn Fn(&Judged<'_>),
 ) -> Result<u8> {
-    let terminal = Terminal::find().filter(|_| !options.serve);
+    let terminal = if options.serve { None } else { Terminal::find() };
     let owner = if options.serve { Owner::parent() } else { Owner::child(options.command.clone(), terminal) };
     let endpoint = Endpoint::new()?;
     let recording = Recording::create(&options.files, &resolved, events)?;
     match recording.enter_sandbox(&resolved).transpose() {
         None => inside(resolved, &recording, endpoint, owner, options, show),
         Some(ended) => {
-            terminal.inspect(|terminal| terminal.take());
+            if let Some(terminal) = terminal {
+                terminal.take();
+            }
             Ok(ended? as u8)
         }
     }

@@ -46,7 +46,8 @@ fn watch_signals(on_signal: Box<dyn Fn(bool) + Send>) -> Result<watch::Receiver<
     for heeded in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().filter(|it| !is_ignored(*it))
     {
         let mut arrivals = signal(SignalKind::from_raw(heeded as i32)).context("cannot watch for signals")?;
-        let (interrupt, on_signal) = (interrupt.clone(), Arc::clone(&on_signal));
+        let interrupt = interrupt.clone();
+        let on_signal = Arc::clone(&on_signal);
         tokio::spawn(async move {
             while arrivals.recv().await.is_some() {
                 IS_TERMINATED.fetch_or(heeded == Signal::SIGTERM, Ordering::Relaxed);

@@ -70,10 +70,10 @@ async fn until_late(progress: &Progress) {
     loop {
         let began = Instant::now();
         tokio::time::sleep(BEAT).await;
-        let Some((so_far, planned)) = progress.elapsed().filter(|_| progress.phase() == Some(Phase::Load))
-        else {
+        if progress.phase() != Some(Phase::Load) {
             continue;
-        };
+        }
+        let Some((so_far, planned)) = progress.elapsed() else { continue };
         lateness.add(began.elapsed().saturating_sub(BEAT));
         if progress.is_load_over() || so_far > (planned / 2).max(2 * OBSERVED) {
             return std::future::pending().await;

@@ -20,8 +20,12 @@ pub(super) fn read(run: &Path, outcome: &RunOutcome, name: &str, plan: &Plan) ->
     let mut cited = Vec::new();
     let mut of_harness = Vec::new();
     saved::read_events(&RunDir::open(run), |event| {
-        cited.extend(events.contains(&event.index).then(|| event.clone()));
-        of_harness.extend(event.process.client().is_none().then(|| event.clone()));
+        if events.contains(&event.index) {
+            cited.push(event.clone());
+        }
+        if event.process.client().is_none() {
+            of_harness.push(event.clone());
+        }
     })?;
     let starts = Starts::read(run, &mut [].into())?;
     let node = details["node"].as_str().or(cited.last()?.node.as_deref());
@@ -35,7 +39,9 @@ pub(super) fn read(run: &Path, outcome: &RunOutcome, name: &str, plan: &Plan) ->
         let nearest = of_kind.min_by_key(|place| plan.faults[*place].at_ms.abs_diff(at_ms).max(LAG_MS));
         let Some(place) = nearest else { continue };
         unused.remove(&place);
-        on_its_node.extend(node.is_some_and(|node| hits(injection, node)).then_some(place));
+        if node.is_some_and(|node| hits(injection, node)) {
+            on_its_node.push(place);
+        }
     }
     Some(Clues {
         since_ms: Some(starts.until(cited.first()?.time).load.ms),

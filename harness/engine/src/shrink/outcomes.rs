@@ -57,7 +57,7 @@ impl Format for Origin {
             return Ok(self);
         }
         usage(format!(
-            "{} holds a search from another run, or with other settings or images: use another --out",
+            "{} holds the shrinking of another run, or with other settings or images: use another --out",
             dir.display()
         ))
     }

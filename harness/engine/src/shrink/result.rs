@@ -1,4 +1,4 @@
-//! The result of a search: a run directory with the plan, a failing run, and the commands to repeat it.
+//! The result of shrinking: a run directory with the plan, a failing run, and the commands to repeat it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ pub struct Smallest {
     pub completion: Completion,
 }
 
-/// A search that has ended.
+/// Shrinking that has ended.
 pub(super) struct Finished<'a> {
     pub(super) shrinker: &'a Shrinker,
     pub(super) original: &'a Path,
@@ -52,12 +52,12 @@ pub(super) struct Finished<'a> {
     pub(super) completion: Completion,
 }
 
-/// Turns the directory of the search into a run directory of the smallest plan.
-pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> {
-    let &Finished { original, anomaly, failing, confirmed, completion, .. } = search;
-    let best = search.shrinker.best();
+/// Turns the directory of the campaign into a run directory of the smallest plan.
+pub(super) fn write(finished: &Finished<'_>, events: &Events) -> Result<Smallest> {
+    let &Finished { original, anomaly, failing, confirmed, completion, .. } = finished;
+    let best = finished.shrinker.best();
     let speed = best.candidate.plan.speed();
-    let dir = RunDir::open(search.dir);
+    let dir = RunDir::open(finished.dir);
     let mut plan = best.candidate.plan.clone();
     if let Some(run) = failing {
         plan.set_speed(ordeal_planner::read_plan(&RunDir::open(run).plan())?.speed());
@@ -67,7 +67,7 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
         set_aside(&dir)?;
     }
     if let Some(run) = failing {
-        move_contents(run, search.dir)?;
+        move_contents(run, finished.dir)?;
         discard(run);
     }
     saved::replace(&dir.plan(), json.as_bytes())?;
@@ -92,14 +92,14 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
     };
     let first = format!("{faults}: {share} runs fail with `{anomaly}`{speeds}.");
     let mut text = format!("{first}\n{}; {}\n", share.in_words(), plan_size(&plan));
-    let bound = search.shrinker.settings().bound;
+    let bound = finished.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);
     if let Some(why) = &shortfall {
         text += why;
-    } else if search.shrinker.steps().len() == 1 {
+    } else if finished.shrinker.steps().len() == 1 {
         text += "No smaller plan was found that fails as often.\n";
     }
-    let steps = search.shrinker.steps().iter().skip(1);
+    let steps = finished.shrinker.steps().iter().skip(1);
     let steps: String =
         steps.map(|step| format!("- {} ({} runs failed)\n", step.reduction, step.tally.share())).collect();
     let summary = code_block(&format!(
@@ -107,7 +107,7 @@ pub(super) fn write(search: &Finished<'_>, events: &Events) -> Result<Smallest> 
         original.display(),
     ));
     let page = format!("{summary}\n{BEFORE_SHARING}\n\n{report}");
-    saved::replace(&search.dir.join("README.md"), page.as_bytes())?;
+    saved::replace(&finished.dir.join("README.md"), page.as_bytes())?;
     let text = format!("{text}Run again: ordeal run --plan {}\n{BEFORE_SHARING}\n", argument(dir.plan()));
     Ok(Smallest { plan, summary: first, text, is_confirmed: shortfall.is_none(), completion })
 }
@@ -129,12 +129,13 @@ fn shortfall(measured: Share, bound: f64) -> Option<String> {
     }
 }
 
-/// Moves the result of an earlier search out of the way. It was announced, so it is kept.
+/// Moves the result of an earlier invocation out of the way. It was announced, so it is kept.
 fn set_aside(dir: &RunDir) -> Result<()> {
-    let mut places = (1_u32..).map(|number| dir.path().join(SHRINK_FOLDER).join(format!("earlier-{number}")));
-    let Some(place) = places.find(|place| !place.exists()).filter(|_| dir.plan().exists()) else {
+    if !dir.plan().exists() {
         return Ok(());
-    };
+    }
+    let mut places = (1_u32..).map(|number| dir.path().join(SHRINK_FOLDER).join(format!("earlier-{number}")));
+    let Some(place) = places.find(|place| !place.exists()) else { return Ok(()) };
     fs::create_dir(&place).at(&place)?;
     move_contents(dir.path(), &place)
 }

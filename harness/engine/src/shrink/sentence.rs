@@ -16,7 +16,9 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
         return counted(plan);
     }
     let mut left: BTreeMap<&str, Vec<&FaultWindow>> = BTreeMap::new();
-    seen.iter().rev().for_each(|window| left.entry(&window.fault).or_default().push(window));
+    for window in seen.iter().rev() {
+        left.entry(&window.fault).or_default().push(window);
+    }
     let mut phrase = String::new();
     let mut end_ms = 0;
     for (place, step) in plan.faults.iter().enumerate() {
@@ -37,7 +39,9 @@ pub(super) fn faults(plan: &Plan, seen: &[FaultWindow]) -> String {
 /// `5 faults (kill 3, partition 2)`
 fn counted(plan: &Plan) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    plan.faults.iter().for_each(|step| *counts.entry(&step.fault).or_default() += 1);
+    for step in &plan.faults {
+        *counts.entry(&step.fault).or_default() += 1;
+    }
     let kinds: Vec<String> = counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     format!("{} faults ({})", plan.faults.len(), kinds.join(", "))
 }

@@ -42,7 +42,7 @@ pub(super) struct Trials {
     original: RunOutcome,
     recalled: Recalled,
     /// Trials to repeat, because their runs were aborted.
-    again: Vec<Trial>,
+    aborted: Vec<Trial>,
     /// For each candidate that still matters, the directory of a failing run.
     failing: HashMap<String, PathBuf>,
     /// The number of the last trial that was to give the result a complete run.
@@ -74,7 +74,7 @@ impl Trials {
             tried: earlier.len() as u64,
             original,
             recalled: Recalled::new(earlier),
-            again: Vec::new(),
+            aborted: Vec::new(),
             failing: HashMap::new(),
             complete_trial: None,
             rounds: f64::from(MEASURING_RUNS) / jobs as f64,
@@ -132,14 +132,14 @@ impl Trials {
         if measures && !is_under_way && !self.failing.contains_key(&complete) {
             self.complete_trial = Some(trial.number);
             SkipFinalReads::Never
-        } else if self.searched(trial).whole {
+        } else if self.reduced(trial).whole {
             SkipFinalReads::AfterViolation
         } else {
             SkipFinalReads::Always
         }
     }
 
-    /// The candidate of a trial, as the search has run it.
+    /// The candidate of a trial, as it was run while the plan was reduced.
     fn searched<'a>(&'a self, trial: &'a Trial) -> &'a Candidate {
         if trial.reduction.is_none() { &self.shrinker.best().candidate } else { &trial.candidate }
     }
@@ -181,7 +181,7 @@ impl Trials {
     }
 }
 
-/// The keys in `failing` for runs of a candidate: first a complete run that measured it, then one of the search.
+/// The keys in `failing` for runs of a candidate: first a complete run that measured it, then one that has tried it.
 fn places(candidate: &Candidate) -> [String; 2] {
     let measured = Candidate { whole: true, ..candidate.clone() };
     [format!("measured {}", measured.key()), candidate.key()]
@@ -199,14 +199,18 @@ impl Stage for Trials {
             self.shrinker.finish();
         }
         loop {
-            let again = self.again.pop().filter(|trial| self.shrinker.is_wanted(trial.number));
-            let next = again.map_or_else(|| self.shrinker.next_trial(), |trial| Next::Run(Box::new(trial)));
+            let next = match self.aborted.pop() {
+                Some(trial) if self.shrinker.is_wanted(trial.number) => Next::Run(Box::new(trial)),
+                _ => self.shrinker.next_trial(),
+            };
             let trial = match next {
                 Next::Run(trial) if !self.campaign.budget.left().is_zero() => *trial,
                 _ => return Ok(None),
             };
-            let measures = trial.reduction.is_none();
-            if let Some(outcome) = self.recalled.take(&trial.candidate).filter(|_| !measures) {
+            // The result is measured by fresh runs.
+            if let Some(outcome) = self.recalled.take(&trial.candidate)
+                && trial.reduction.is_some()
+            {
                 self.take(&trial, outcome);
                 continue;
             }
@@ -240,14 +244,14 @@ impl Stage for Trials {
                 let why = why_not_run(out);
                 discard(out);
                 self.campaign.count_error(Some(&why))?;
-                self.again.push(trial);
+                self.aborted.push(trial);
                 return Ok(());
             }
             None => Outcome::Impossible,
         };
         self.campaign.count_error(None)?;
-        self.run_time = (self.run_time + took) / if self.run_time.is_zero() { 1 } else { 2 };
-        let [complete, tried] = places(self.searched(&trial));
+        self.run_time = if self.run_time.is_zero() { took } else { (self.run_time + took) / 2 };
+        let [complete, tried] = places(self.reduced(&trial));
         let key = if self.complete_trial == Some(trial.number) { complete } else { tried };
         match outcome {
             Outcome::Failed(_) if !self.failing.contains_key(&key) => {

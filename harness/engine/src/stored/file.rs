@@ -35,7 +35,8 @@ pub struct Rereadable<'p> {
 
 impl<'p> Rereadable<'p> {
     pub fn new(path: &'p Path, options: ReadOptions) -> Self {
-        Rereadable { path, options, copy: Rc::new(RefCell::new(is_pipe(path).then(Vec::new))) }
+        let copy = if is_pipe(path) { Some(Vec::new()) } else { None };
+        Rereadable { path, options, copy: Rc::new(RefCell::new(copy)) }
     }
 
     /// Opens it for the first time.
@@ -61,16 +62,16 @@ fn is_pipe(path: &Path) -> bool {
 }
 
 fn open_copying(path: &Path, options: &ReadOptions, copy: PipeCopy) -> Result<(Reader, Reading)> {
-    let (bytes, all, file): (Box<dyn Read>, _, _) = match is_input(path) {
-        true => (Box::new(stdin().lock()), None, None),
-        false => {
-            let file = File::open(path).map_err(unusable(path))?;
-            let length = file.metadata().ok().filter(Metadata::is_file).map(|metadata| metadata.len());
-            let again = file.try_clone().ok();
-            (Box::new(file), length, again)
-        }
+    let mut reading = Reading::default();
+    let mut file = None;
+    let bytes: Box<dyn Read> = if is_input(path) {
+        Box::new(stdin().lock())
+    } else {
+        let opened = File::open(path).map_err(unusable(path))?;
+        reading.all = opened.metadata().ok().filter(Metadata::is_file).map(|metadata| metadata.len());
+        file = opened.try_clone().ok();
+        Box::new(opened)
     };
-    let reading = Reading { all, ..Reading::default() };
     let bytes = Box::new(Counting { bytes, read: Arc::clone(&reading.read), copy });
     let mut reader = or_usage(path, Reader::open(bytes, options))?;
     if let Some(file) = file {

@@ -25,7 +25,7 @@ const HEAD_BYTES: u64 = 1_000;
 /// The depth of the deepest runs: `TARGET-WORKLOAD/RUN`, `audit/TIME/RUN`, `compare/TIME/BUILD/RUN`.
 pub const DEPTH: usize = 4;
 
-/// The usual folder of runs. If Ordeal creates it, git ignores it.
+/// The default folder of runs. If Ordeal creates it, git ignores it.
 pub fn results() -> &'static Path {
     let results = Path::new(RESULTS);
     // Whoever then creates a run in it reports why that fails.
@@ -58,7 +58,7 @@ pub fn update_after(out: Option<&Path>, dir: &Path, events: &Events) {
     }
 }
 
-/// Updates the page for a directory in its usual place, `results/KIND/NAME`.
+/// Updates the page for a directory in its default place, `results/KIND/NAME`.
 pub fn update_above(dir: &Path, events: &Events) {
     if let Some(results) = dir.ancestors().nth(2) {
         update(results, events);
@@ -68,11 +68,11 @@ pub fn update_above(dir: &Path, events: &Events) {
 /// Updates the pages that list a directory anywhere: that of a parent folder, or that of the working directory. Creates
 /// none.
 pub fn update_around(dir: &Path, events: &Events) {
-    let usual = Path::new(RESULTS);
+    let default = Path::new(RESULTS);
     if let Some((results, _)) = index_above(dir) {
         update(&results, events);
-    } else if has_page(usual) && !elsewhere::is_in_campaign(dir) {
-        update(usual, events);
+    } else if has_page(default) && !elsewhere::is_in_campaign(dir) {
+        update(default, events);
     }
 }
 

@@ -13,7 +13,7 @@ use ordeal_runner::RunDir;
 
 use crate::stored::saved;
 
-/// How much of the end of a run's output is searched for its error.
+/// How much of the end of a run's output is read to find its error.
 const OUTPUT_BYTES: u64 = 64 << 10;
 
 /// A run with a verdict.
@@ -97,9 +97,10 @@ impl RunOutcome {
     pub fn detections(&self, run: &Path) -> BTreeMap<String, Detection> {
         let events = violations(&self.judgement).flat_map(|anomaly| &anomaly.events);
         let mut times: BTreeMap<u64, Option<u64>> = events.map(|index| (*index, None)).collect();
-        let Some(starts) = (!times.is_empty()).then(|| Starts::read(run, &mut times)).flatten() else {
+        if times.is_empty() {
             return BTreeMap::new();
-        };
+        }
+        let Some(starts) = Starts::read(run, &mut times) else { return BTreeMap::new() };
         let mut seen: BTreeMap<String, u64> = BTreeMap::new();
         for anomaly in violations(&self.judgement) {
             let times = anomaly.events.iter().filter_map(|index| times.get(index).copied().flatten());

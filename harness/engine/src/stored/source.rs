@@ -29,7 +29,10 @@ impl Source {
             saved::expect_regular(&RunDir::open(path))?;
         }
         let plan = resolve::read_plan(&file, events)?;
-        let outcome = file.parent().filter(|_| file.ends_with("plan.json")).and_then(RunOutcome::read);
+        let outcome = match file.parent() {
+            Some(run) if file.ends_with("plan.json") => RunOutcome::read(run),
+            _ => None,
+        };
         Ok(Source { file, plan, outcome })
     }
 

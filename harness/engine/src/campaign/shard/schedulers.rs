@@ -57,7 +57,7 @@ impl Indices {
     fn shard(&self, index: u32) -> Option<Shard> {
         let place =
             index.checked_sub(self.first).filter(|offset| offset.is_multiple_of(self.step))? / self.step;
-        (place < self.count).then(|| Shard { part: place + 1, parts: self.count })
+        if place < self.count { Some(Shard { part: place + 1, parts: self.count }) } else { None }
     }
 }
 

@@ -16,7 +16,7 @@ use super::record::Tested;
 const ENTRIES_MAX: usize = 20_000;
 /// After so much data of one tree, only the lengths of files count.
 const DATA_BYTES_MAX: u64 = 1 << 30;
-/// The most scripts that are searched for names, and the size of the largest.
+/// The most scripts in which names are looked up, and the size of the largest.
 const SCRIPTS_MAX: usize = 100;
 const SCRIPT_BYTES_MAX: u64 = 256 << 10;
 /// Folders of servers that may not be in PATH.
@@ -74,7 +74,9 @@ impl<'a> Files<'a> {
     /// Adds a file or folder that the nodes get a copy of, and so cannot change.
     pub(super) fn add_given(&mut self, path: &Path) {
         let name = self.add_path(path, Take::All);
-        self.tested.programs.extend(name.filter(|_| path.is_file()));
+        if path.is_file() {
+            self.tested.programs.extend(name);
+        }
     }
 
     /// Adds the files of a command whose relative paths start at `base`.
@@ -98,28 +100,31 @@ impl<'a> Files<'a> {
     pub(super) fn add_load(&mut self, script: &str, base: &Path) {
         self.add_programs_of_shell(script, base);
         self.add_word(script, base);
-        for words in commands_in(script) {
-            let is_runner = |word: &&str| TEST_RUNNERS.contains(word) || TASK_RUNNERS.contains(word);
-            // As a first word, `test` is that of the shell.
-            let Some(runner) = words.iter().position(is_runner).filter(|_| words[0] != "test") else {
-                continue;
-            };
-            let takes_paths = !TASK_RUNNERS.contains(&words[runner]);
-            let arguments = words[runner + 1..].iter().filter(|_| takes_paths);
-            let arguments = arguments.take_while(|word| !word.contains(['<', '>']));
-            let names = arguments.filter_map(|word| word.split("::").next());
-            let named: Vec<PathBuf> = names
-                .map(|name| base.join(name))
-                .filter(|path| (path.is_dir() || (path.is_file() && is_code(path))) && !self.is_foreign(path))
-                .collect();
-            if named.is_empty() {
-                self.add_path(base, Take::Programs);
+        // As a first word, `test` is that of the shell.
+        for words in commands_in(script).filter(|words| words[0] != "test") {
+            match words.iter().position(|word| TEST_RUNNERS.contains(word) || TASK_RUNNERS.contains(word)) {
+                Some(runner) if TASK_RUNNERS.contains(&words[runner]) => self.add_tests(&[], base),
+                Some(runner) => self.add_tests(&words[runner + 1..], base),
+                None => {}
             }
-            for path in named {
-                self.add_path(&path, Take::Programs);
-                for folder in path.ancestors().take_while(|folder| folder.starts_with(base)) {
-                    self.add_path(&folder.join("conftest.py"), Take::Programs);
-                }
+        }
+    }
+
+    /// Adds the tests that these arguments of a test runner name; if they name none, all programs in `base`.
+    fn add_tests(&mut self, arguments: &[&str], base: &Path) {
+        let before_redirection = arguments.iter().take_while(|word| !word.contains(['<', '>']));
+        let named: Vec<PathBuf> = before_redirection
+            .filter_map(|word| word.split("::").next())
+            .map(|name| base.join(name))
+            .filter(|path| (path.is_dir() || (path.is_file() && is_code(path))) && !self.is_foreign(path))
+            .collect();
+        if named.is_empty() {
+            self.add_path(base, Take::Programs);
+        }
+        for path in named {
+            self.add_path(&path, Take::Programs);
+            for folder in path.ancestors().take_while(|folder| folder.starts_with(base)) {
+                self.add_path(&folder.join("conftest.py"), Take::Programs);
             }
         }
     }
@@ -155,22 +160,30 @@ impl<'a> Files<'a> {
 
     /// Adds the first word of each command of a shell.
     fn add_programs_of_shell(&mut self, script: &str, base: &Path) {
-        commands_in(script).for_each(|words| self.add_program(words[0], base));
+        for words in commands_in(script) {
+            self.add_program(words[0], base);
+        }
     }
 
     /// Adds what a script names beside itself or in the target's folder: modules, programs, configuration.
     fn add_named_in(&mut self, script: &Path) {
         let is_small = script.metadata().is_ok_and(|metadata| metadata.len() <= SCRIPT_BYTES_MAX);
-        let is_read = self.scripts < SCRIPTS_MAX && is_small && may_be_script(script);
-        let Some(text) = is_read.then(|| fs::read_to_string(script).ok()).flatten() else { return };
+        if self.scripts >= SCRIPTS_MAX || !is_small || !may_be_script(script) {
+            return;
+        }
+        let Ok(text) = fs::read_to_string(script) else { return };
         self.scripts += 1;
         let beside = script.parent().unwrap_or(script).to_owned();
         let first = text.lines().next().unwrap_or_default();
-        let extension = script.extension().and_then(|extension| extension.to_str());
-        let extension = extension.or(first.contains("python").then_some("py"));
+        let extension = match script.extension().and_then(|extension| extension.to_str()) {
+            None if first.contains("python") => Some("py"),
+            own => own,
+        };
         let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
         if extension == Some("sh") || (first.starts_with("#!") && first.contains("sh")) {
-            code.iter().for_each(|line| self.add_programs_of_shell(line, &beside));
+            for line in &code {
+                self.add_programs_of_shell(line, &beside);
+            }
         }
         let mut bases = vec![beside.join("node_modules"), self.folder.clone(), beside];
         // Any word is the name of some program in a folder like /usr/bin.
@@ -183,14 +196,16 @@ impl<'a> Files<'a> {
             // What comes before a slash may be a variable.
             let ends = name.match_indices('/').map(|(at, _)| &name[at + 1..]).chain([name]);
             for end in ends.filter(|end| !end.starts_with('/')) {
-                bases.iter().for_each(|base| self.add_module(end, base, extension));
+                for base in &bases {
+                    self.add_module(end, base, extension);
+                }
             }
         }
     }
 
     /// Adds the file or package that a name like `lib/util`, `pkg.module` or `run.sh` stands for in a folder.
     fn add_module(&mut self, name: &str, base: &Path, extension: Option<&str>) {
-        let package = name.split('.').find(|part| !part.is_empty()).filter(|_| !name.contains('/'));
+        let package = if name.contains('/') { None } else { name.split('.').find(|part| !part.is_empty()) };
         for name in [name].into_iter().chain(package).filter(|name| name.contains(char::is_alphanumeric)) {
             for name in [name.to_owned()].into_iter().chain(extension.map(|it| format!("{name}.{it}"))) {
                 let names = self.listings.entry(base.to_owned()).or_insert_with(|| {
@@ -219,17 +234,17 @@ impl<'a> Files<'a> {
         let named =
             path.parent().and_then(|parent| Some(parent.canonicalize().ok()?.join(path.file_name()?)));
         let named = named.unwrap_or_else(|| real.clone());
-        let inside = named.strip_prefix(&self.folder).ok().filter(|_| self.folder.is_absolute());
-        let name = match inside {
-            Some(inside) => inside.to_owned(),
-            None if self.folder.starts_with(&real) => PathBuf::from(".."),
-            None => named.file_name()?.into(),
+        let name = match named.strip_prefix(&self.folder) {
+            Ok(inside) if self.folder.is_absolute() => inside.to_owned(),
+            _ if self.folder.starts_with(&real) => PathBuf::from(".."),
+            _ => named.file_name()?.into(),
         };
         if real.is_file() {
             let name = self.add_file(&real, &name);
             // A shell also starts a script without a header.
-            let is_started = take == Take::Started && ordeal_os::program::is_executable(&real);
-            self.tested.programs.extend(is_started.then(|| name.clone()));
+            if take == Take::Started && ordeal_os::program::is_executable(&real) {
+                self.tested.programs.insert(name.clone());
+            }
             return Some(name);
         }
         if real.is_dir() && self.seen_trees.insert((real.clone(), take)) {
@@ -254,7 +269,9 @@ impl<'a> Files<'a> {
         let digest = self.digests.of_file(real, is_program);
         let name = self.insert(name.display().to_string(), digest);
         self.seen_files.insert(real.to_owned(), name.clone());
-        self.tested.programs.extend(is_program.then(|| name.clone()));
+        if is_program {
+            self.tested.programs.insert(name.clone());
+        }
         self.add_named_in(real);
         name
     }
@@ -265,7 +282,9 @@ impl<'a> Files<'a> {
         let mut left = vec![root.to_owned()];
         let mut entries = 0;
         let mut data_bytes = 0;
-        while let Some(folder) = left.pop().filter(|_| entries <= ENTRIES_MAX) {
+        while entries <= ENTRIES_MAX
+            && let Some(folder) = left.pop()
+        {
             let listing = fs::read_dir(&folder).into_iter().flatten().flatten().map(|entry| entry.path());
             let mut paths: BTreeSet<PathBuf> = listing.collect();
             entries += paths.len();
@@ -274,14 +293,18 @@ impl<'a> Files<'a> {
             paths.retain(|path| !is_aside(path) && !self.is_foreign(path) && !self.is_output(path));
             for path in paths {
                 let within = path.strip_prefix(root).unwrap_or(&path).to_owned();
-                if path.is_dir() {
-                    left.extend((!path.is_symlink()).then_some(path));
+                if path.is_dir() && !path.is_symlink() {
+                    left.push(path);
                 } else if path.is_file() && is_program(&path) {
                     self.add_file(&path, &name.join(within));
                 } else if path.is_file() && takes_data {
                     let length = path.metadata().map_or(0, |metadata| metadata.len());
-                    let digest = (data_bytes <= DATA_BYTES_MAX).then(|| self.digests.of_file(&path, false));
-                    data += &format!("{} {length} {}\n", within.display(), digest.unwrap_or_default());
+                    let digest = if data_bytes <= DATA_BYTES_MAX {
+                        self.digests.of_file(&path, false)
+                    } else {
+                        String::new()
+                    };
+                    data += &format!("{} {length} {digest}\n", within.display());
                     data_bytes += length;
                 }
             }
@@ -290,8 +313,9 @@ impl<'a> Files<'a> {
         if !data.is_empty() {
             self.insert(format!("the data in {name}"), of_text(&data));
         }
-        let is_cut = entries > ENTRIES_MAX || data_bytes > DATA_BYTES_MAX;
-        self.tested.ignored.extend(is_cut.then(|| format!("part of {name}")));
+        if entries > ENTRIES_MAX || data_bytes > DATA_BYTES_MAX {
+            self.tested.ignored.insert(format!("part of {name}"));
+        }
     }
 
     /// Files outside the target's folder may have the same name.

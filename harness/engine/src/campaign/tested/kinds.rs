@@ -71,14 +71,14 @@ pub(super) fn is_foreign(path: &Path, own: &Path) -> bool {
     let is_own = is_of_machine(own) && path.starts_with(own);
     let contains = |name| path.join(name).exists();
     let has_runs = || contains("runs.jsonl") || (contains("plan.json") && contains("history.jsonl"));
-    is_tool
-        || (is_of_machine(path) && !is_own)
-        || match path.is_dir() {
-            true => {
-                is_shared(path) || (path != own && (has(BYPRODUCT_FOLDERS, path.file_name()) || has_runs()))
-            }
-            false => has(BYPRODUCTS, path.extension()) && !can_be_started(path),
-        }
+    if is_tool || (is_of_machine(path) && !is_own) {
+        return true;
+    }
+    if !path.is_dir() {
+        return has(BYPRODUCTS, path.extension()) && !can_be_started(path);
+    }
+    let has_results = || has(BYPRODUCT_FOLDERS, path.file_name()) || has_runs();
+    is_shared(path) || (path != own && has_results())
 }
 
 fn is_of_machine(path: &Path) -> bool {

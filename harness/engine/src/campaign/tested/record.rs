@@ -82,11 +82,18 @@ impl Tested {
 
     /// What the record cannot vouch for, as lines for the result.
     pub fn doubts(&self) -> Vec<String> {
-        let older = "Some runs are of an earlier version of ordeal, which did not record what it tested.";
-        let ignored = listed(self.ignored.iter().cloned().collect()).map(|names| {
-            format!("Not watched for changes, because runs write it or it is too large: {names}.")
-        });
-        ignored.into_iter().chain(self.has_older_runs.then(|| older.to_owned())).collect()
+        let mut doubts = Vec::new();
+        if let Some(names) = listed(self.ignored.iter().cloned().collect()) {
+            doubts
+                .push(format!("Not watched for changes, because runs write it or it is too large: {names}."));
+        }
+        if self.has_older_runs {
+            doubts.push(
+                "Some runs are of an earlier version of ordeal, which did not record what it tested."
+                    .to_owned(),
+            );
+        }
+        doubts
     }
 }
 
@@ -95,5 +102,5 @@ pub(super) fn listed(mut names: Vec<String>) -> Option<String> {
         let more = names.split_off(NAMED_MAX).len();
         names.push(format!("and {more} more"));
     }
-    (!names.is_empty()).then(|| names.join(", "))
+    if names.is_empty() { None } else { Some(names.join(", ")) }
 }

@@ -26,7 +26,9 @@ impl Survey for Scripts {
     fn survey(&self, digests: &mut Digests) -> Result<Tested> {
         let nowhere = Path::new("");
         let mut files = Files::new(nowhere, &[], digests);
-        self.0.iter().for_each(|script| files.add_load(script, nowhere));
+        for script in &self.0 {
+            files.add_load(script, nowhere);
+        }
         Ok(files.into_tested())
     }
 
@@ -98,9 +100,15 @@ impl Subject {
         }
 
         let mut files = Files::new(&inputs.folder, &inputs.outputs, digests);
-        inputs.files.iter().for_each(|path| files.add_given(path));
-        inputs.commands.iter().for_each(|command| files.add_command(command, &inputs.folder));
-        inputs.words.iter().for_each(|word| files.add_word(word, &inputs.folder));
+        for path in &inputs.files {
+            files.add_given(path);
+        }
+        for command in &inputs.commands {
+            files.add_command(command, &inputs.folder);
+        }
+        for word in &inputs.words {
+            files.add_word(word, &inputs.folder);
+        }
         for check in &plan.checks {
             match &check.command[..] {
                 [.., folder, script] if plan.load_command() == Some(check) => {
@@ -121,7 +129,9 @@ impl Subject {
         }
         // Other commands, such as checks, may write the files that they name.
         if let Ok(Some(launch)) = first_launch(&**target, plan.nodes, plan.joining) {
-            launch.args.iter().for_each(|word| files.mark_configuration(word));
+            for word in &launch.args {
+                files.mark_configuration(word);
+            }
         }
         let mut tested = files.into_tested();
         tested.programs.extend(own.keys().cloned());

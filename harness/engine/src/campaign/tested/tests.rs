@@ -49,7 +49,9 @@ struct Copy(TempDir);
 impl Copy {
     fn new() -> Copy {
         let copy = Copy(tempfile::tempdir().unwrap());
-        USED.iter().for_each(|(name, text)| copy.append(name, text));
+        for (name, text) in USED {
+            copy.append(name, text);
+        }
         copy.append("mine/out/runs.jsonl", "");
         copy
     }
@@ -95,7 +97,8 @@ fn a_change_of_any_file_that_the_target_uses_is_refused_by_its_name() {
 
 #[test]
 fn neither_the_place_nor_results_and_caches_matter() {
-    let (here, there) = (Copy::new(), Copy::new());
+    let here = Copy::new();
+    let there = Copy::new();
     for file in [
         "mine/__pycache__/helper.pyc",
         "mine/pkg/__pycache__/x.pyc",

@@ -57,14 +57,17 @@ pub(super) fn memory(cgroup: &str, mountinfo: &str) -> Vec<Memory> {
 impl Version {
     fn group<'a>(&self, line: &'a str) -> Option<&'a Path> {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        controllers.split(',').any(|it| it == self.controller).then_some(Path::new(path))
+        if controllers.split(',').any(|it| it == self.controller) { Some(Path::new(path)) } else { None }
     }
 
     /// The cgroup that is mounted, and where. The mounts of other controllers have no files about memory.
     fn mount<'a>(&self, line: &'a str) -> Option<(&'a Path, &'a Path)> {
         let (mount, source) = line.split_once(" - ")?;
+        if source.split(' ').next() != Some(self.file_system) {
+            return None;
+        }
         let mut paths = mount.split(' ').skip(3).map(Path::new);
-        paths.next().zip(paths.next()).filter(|_| source.split(' ').next() == Some(self.file_system))
+        Some((paths.next()?, paths.next()?))
     }
 
     fn memory(&self, group: &Path) -> Option<Memory> {

@@ -119,9 +119,13 @@ fn has_contents(path: &Path, mut contents: impl Read) -> io::Result<bool> {
 
 /// Tidies as much as it can, and returns the first error.
 pub(super) fn tidy(dir: &RunDir, given: &Given) -> io::Result<()> {
-    given.disks.iter().for_each(|disk| _ = unmount(disk));
+    for disk in &given.disks {
+        let _ = unmount(disk);
+    }
     // What cannot be deleted is tidied like everything else.
-    given.scratch.iter().for_each(|folder| _ = beneath::remove(dir.path(), folder));
+    for folder in &given.scratch {
+        let _ = beneath::remove(dir.path(), folder);
+    }
     let mut tidying = Tidying { dir, given, links: Vec::new(), lines: Vec::new() };
     let walked = tidying.folder(dir.path());
     let unlinked = tidying.remove_stray_links();
@@ -220,12 +224,14 @@ impl Tidying<'_> {
         let is_log = path.extension().is_some_and(|ending| ending == "log")
             && path.ancestors().take(4).any(|folder| folder == dir.path());
         let mut file = File::open(path)?;
-        let (mut stream, mut piece) = (secrets::Stream::default(), vec![0; PIECE_BYTES]);
+        let mut stream = secrets::Stream::default();
+        let mut piece = vec![0; PIECE_BYTES];
         let mut length = file.read(&mut piece)?;
         if !is_log && piece[..length].contains(&0) {
             return Ok(());
         }
-        let (mut written, mut offset) = (None, 0);
+        let mut written = None;
+        let mut offset = 0;
         loop {
             let masked = stream.push(&piece[..length]);
             if stream.has_masked() && written.is_none() {
@@ -236,7 +242,9 @@ impl Tidying<'_> {
                 fs::set_permissions(path, Permissions::from_mode(metadata.mode() | 0o600))?;
                 written = Some(File::options().write(true).open(path)?);
             }
-            written.as_ref().map_or(Ok(()), |file| file.write_all_at(&masked, offset))?;
+            if let Some(file) = &written {
+                file.write_all_at(&masked, offset)?;
+            }
             offset += masked.len() as u64;
             if length == 0 {
                 return Ok(());
