@@ -67,15 +67,8 @@ pub fn survives_kill(resolved: &Resolved, nodes: &[usize]) -> bool {
     let Some(claims) = survived_faults(&*resolved.target) else { return true };
     let topology = resolved.target.topology();
     let covers = |claim: &Clause| {
-        let mut named = Vec::new();
-        let mut limits_count = false;
-        for word in claim.node_words(&topology) {
-            match (topology.role(word), topology.node(word).or_else(|| names::index(word))) {
-                (Some(role), _) => named.extend(&role.nodes),
-                (None, Some(node)) => named.push(node),
-                (None, None) => limits_count = true,
-            }
-        }
+        let (named, others) = claim.named_nodes(&topology);
+        let limits_count = !others.is_empty();
         (named.is_empty() || nodes.iter().all(|node| named.contains(node)))
             && (!limits_count || nodes.len() == 1)
     };

@@ -170,19 +170,9 @@ fn outage(
 
 /// Whether a clause allows a fault on all nodes of the role at once.
 fn covers(clause: &Clause, role: &Role, topology: &Topology) -> bool {
-    let mut words = clause.node_words(topology);
-    if role.nodes.len() == 1 {
-        words.remove("one");
-    }
-    let mut named = Vec::new();
-    for word in &words {
-        match (topology.role(word), topology.node(word).or_else(|| names::index(word))) {
-            (Some(role), _) => named.extend(&role.nodes),
-            (None, Some(node)) => named.push(node),
-            (None, None) => return false,
-        }
-    }
-    words.is_empty() || role.nodes.iter().all(|node| named.contains(node))
+    let (named, others) = clause.named_nodes(topology);
+    let limits_count = others.iter().any(|word| *word != "one" || role.nodes.len() != 1);
+    !limits_count && (named.is_empty() || role.nodes.iter().all(|node| named.contains(node)))
 }
 
 #[cfg(test)]

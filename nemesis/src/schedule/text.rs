@@ -72,6 +72,21 @@ impl Clause {
         };
         self.words.iter().filter(restricts).collect()
     }
+
+    /// The nodes that its arguments name, also by a role, and the other [node words](Self::node_words), such as `one`.
+    #[doc(hidden)]
+    pub fn named_nodes(&self, topology: &Topology) -> (Vec<usize>, Vec<&str>) {
+        let mut nodes = Vec::new();
+        let mut others = Vec::new();
+        for word in self.node_words(topology) {
+            match (topology.role(word), topology.node(word).or_else(|| names::index(word))) {
+                (Some(role), _) => nodes.extend(&role.nodes),
+                (None, Some(node)) => nodes.push(node),
+                (None, None) => others.push(word),
+            }
+        }
+        (nodes, others)
+    }
 }
 
 /// Reads a schedule.
