@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Effect, Plan, Regions, Target, Workload, names};
+use ordeal_core::{Effect, Plan, Regions, Target, Workload};
 use ordeal_nemesis::internal::{Leeway, Registry, no_other_users, schedule_framed};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 

@@ -3,7 +3,7 @@
 //! Drawn faults last a few seconds. That is too short to replace most primaries, and to exhaust the retries of a
 //! program that has lost its broker or database.
 
-use ordeal_core::{Condition, Effect, FaultStep, Rng, Role, Topology, Words, names};
+use ordeal_core::{Condition, Effect, FaultStep, Rng, Role, Topology, Words};
 
 use super::pacing::Failovers;
 use super::{Asked, Clause, Setting, When, arguments, plan};

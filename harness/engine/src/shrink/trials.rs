@@ -140,7 +140,7 @@ impl Trials {
     }
 
     /// The candidate of a trial, as it was run while the plan was reduced.
-    fn searched<'a>(&'a self, trial: &'a Trial) -> &'a Candidate {
+    fn reduced<'a>(&'a self, trial: &'a Trial) -> &'a Candidate {
         if trial.reduction.is_none() { &self.shrinker.best().candidate } else { &trial.candidate }
     }
 
