@@ -36,6 +36,24 @@ fn name(impact: Impact) -> String {
     json!(impact).as_str().unwrap_or_default().to_owned()
 }
 
+/// Whether a line says more than numbers and paths do, which differ between runs.
+fn has_words(line: &str) -> bool {
+    general_line(line).contains(char::is_alphabetic)
+}
+
+/// The line without what a report would escape, and with single spaces. Lines are printed and compared in this form.
+fn printable(line: &str) -> String {
+    let is_visible = |c: char| c.is_ascii_graphic() || c.escape_debug().len() == 1;
+    let words = line.split(|c: char| c.is_whitespace() || !is_visible(c)).filter(|word| !word.is_empty());
+    // GitHub Actions takes `##[` for a command.
+    Vec::from_iter(words).join(" ").replace("##[", "## [")
+}
+
+/// The same for the name of an anomaly, which a user's check may choose. It must not look like the other parts of a cause.
+fn nameable(anomaly: &str) -> String {
+    printable(&anomaly.replace(':', " ")).replace(" after", "-after")
+}
+
 impl fmt::Display for KnownCauseError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -62,25 +80,29 @@ impl KnownCause {
         KnownCause::after(cause.variants[0].symptom.clone(), cause.impacts().first().copied())
     }
 
-    /// The runs with this symptom that had this impact, if one is given.
+    /// The runs with this symptom: those with its fatal line if it has one, and else those that had this impact.
+    /// Its text can be printed and parsed again unchanged.
     pub fn after(Symptom { anomaly, fatal_line }: Symptom, impact: Option<Impact>) -> Self {
-        KnownCause { anomaly, impact, line: fatal_line.filter(|line| line.contains(char::is_alphabetic)) }
+        let anomaly = nameable(&anomaly);
+        match fatal_line.as_deref().map(printable).filter(|line| has_words(line)) {
+            Some(line) => KnownCause { anomaly, impact: None, line: Some(line) },
+            None => KnownCause { anomaly, impact, line: None },
+        }
     }
 
     /// Whether it covers runs with this symptom, all of which had these impacts.
     pub fn covers(&self, symptom: &Symptom, impacts: &BTreeSet<Impact>) -> bool {
         let has_line = |wanted: &String| {
-            symptom
-                .fatal_line
-                .as_ref()
-                .is_some_and(|line| line.contains(wanted) || line.contains(&general_line(wanted)))
+            let Some(line) = symptom.fatal_line.as_deref().map(printable) else { return false };
+            let wanted = printable(wanted);
+            line.contains(&wanted) || line.contains(&general_line(&wanted))
         };
         // A power loss also stops the node.
         let has_impact = |impact| {
             impacts.contains(&impact)
                 || impact == Impact::Other(Effect::Stopped) && impacts.contains(&Impact::UnsyncedLost)
         };
-        self.anomaly == symptom.anomaly
+        nameable(&self.anomaly) == nameable(&symptom.anomaly)
             && self.line.as_ref().is_none_or(has_line)
             && self.impact.is_none_or(has_impact)
     }
@@ -104,9 +126,7 @@ impl FromStr for KnownCause {
             head.split_once(" after ").map_or((head, None), |(name, it)| (name, Some(it.trim())));
         let anomaly = anomaly.trim();
         let is_whole = !anomaly.is_empty() && !anomaly.ends_with(':') && !anomaly.ends_with(" after");
-        if !is_whole
-            || line.is_some_and(|line| impact.is_some() || !general_line(line).contains(char::is_alphabetic))
-        {
+        if !is_whole || line.is_some_and(|line| impact.is_some() || !has_words(line)) {
             return Err(KnownCauseError::Form);
         }
         let named = |word: &str| {
