@@ -138,3 +138,6 @@ impl Stage for Repeat<'_> {
         if self.campaign.budget.left().is_zero() { Directive::EndLoad } else { Directive::Continue }
     }
 }
+
+#[cfg(test)]
+mod tests;
