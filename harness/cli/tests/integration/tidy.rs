@@ -75,13 +75,28 @@ const LAYERS: &[(&str, &str)] = &[
     ("targets/images", "core formats os"),
     ("targets", "core images os workloads"),
     ("harness/campaign", "core nemesis"),
-    ("harness/proxy", "campaign core os"),
-    ("harness/judge", "campaign checkers core formats nemesis os report runner workloads"),
+    ("harness/crash-test/decisions", "campaign core nemesis"),
+    ("harness/test/decisions", "campaign core nemesis"),
+    ("harness/proxy", "core"),
+    ("harness/judge", "campaign checkers core formats nemesis os report runner test-decisions workloads"),
     ("harness/planner", "campaign core nemesis os proxy runner targets workloads"),
     ("harness/control", "core judge os planner report runner workloads"),
+    ("harness/engine", "campaign control core formats judge nemesis os planner proxy report runner targets"),
     (
-        "harness/engine",
-        "campaign checkers control core formats judge nemesis os planner proxy report runner targets workloads",
+        "harness/crash-test/driver",
+        "campaign core crash-test-decisions engine judge nemesis os planner report runner",
+    ),
+    (
+        "harness/search/driver",
+        "campaign core crash-test engine judge nemesis os planner report runner targets workloads",
+    ),
+    (
+        "harness/test/driver",
+        "campaign core engine judge nemesis os planner proxy report runner test-decisions",
+    ),
+    (
+        "harness/commands",
+        "campaign checkers core crash-test engine formats judge os planner report runner search targets test workloads",
     ),
 ];
 
@@ -105,9 +120,43 @@ fn crates_depend_only_on_lower_layers() {
     assert!(!dependencies("harness/engine").contains("clap"), "only the CLI parses arguments");
 }
 
+/// It has what all commands share, so a change of one bug finder stays in that one's folder.
+#[test]
+fn the_engine_is_small_and_names_no_bug_finder() {
+    let names = [
+        "search",
+        "crash test",
+        "crash-test",
+        "crash_test",
+        "crashtest",
+        "ordeal test",
+        "`test`",
+        "ordeal_test",
+        "suite",
+        "stacks",
+    ];
+    let mut lines = 0;
+    for (path, text) in sources("harness/engine/src") {
+        for name in names {
+            assert!(!text.to_lowercase().contains(name), "{} names {name}", path.display());
+        }
+        if !path.ends_with("tests.rs") {
+            lines += text.split("#[cfg(test)]\nmod tests {").next().unwrap_or("").lines().count();
+        }
+    }
+    assert!(lines < 9_000, "the engine has {lines} lines without tests; move what only one command needs");
+}
+
 #[test]
 fn core_simulator_and_decisions_do_no_io() {
-    let pure = ["harness/core/src", "harness/simulator/src", "harness/campaign/src"];
+    let pure = [
+        "harness/core/src",
+        "harness/simulator/src",
+        "harness/campaign/src",
+        "harness/search/decisions",
+        "harness/crash-test/decisions",
+        "harness/test/decisions",
+    ];
     for (path, text) in pure.map(sources).concat() {
         for forbidden in
             ["std::fs", "std::io", "std::thread", "Instant::now", "SystemTime", "std::process", "tokio"]
@@ -134,7 +183,7 @@ fn nodes_do_not_depend_on_the_harness() {
 fn only_the_cli_prints() {
     let printing = ["println!", "eprintln!", "print!(", "eprint!("];
     let libraries = LAYERS.iter().map(|(folder, _)| format!("{folder}/src"));
-    for folder in libraries.chain(["targets/patterns".to_owned()]) {
+    for folder in libraries.chain(["targets/patterns", "harness/search/decisions"].map(str::to_owned)) {
         for (path, text) in sources(&folder) {
             // Tests may print that they skip something.
             let test = path.components().any(|c| c.as_os_str() == "tests") || path.ends_with("tests.rs");

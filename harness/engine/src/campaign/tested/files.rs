@@ -100,7 +100,7 @@ impl<'a> Files<'a> {
     pub(super) fn add_load(&mut self, script: &str, base: &Path) {
         self.add_programs_of_shell(script, base);
         self.add_word(script, base);
-        // As a first word, `test` is that of the shell.
+        // As a first word, "test" is the command of the shell.
         for words in commands_in(script).filter(|words| words[0] != "test") {
             match words.iter().position(|word| TEST_RUNNERS.contains(word) || TASK_RUNNERS.contains(word)) {
                 Some(runner) if TASK_RUNNERS.contains(&words[runner]) => self.add_tests(&[], base),
