@@ -44,6 +44,7 @@ mod sentences;
 mod sessions;
 mod sharing;
 mod slowness;
+mod smoke;
 mod speed;
 mod stack;
 mod suite;
