@@ -26,13 +26,12 @@ pub use child::{in_namespaces, in_own_process};
 pub use generated::assert_generated;
 #[doc(hidden)]
 pub use inventory;
+#[doc(hidden)]
+pub use needs::lacks_program;
 pub use needs::{corpora, need_namespaces, need_program};
 pub use ordeal_test_attribute::test;
-use skipped::Skipped;
 pub use skipped::skip;
-
-/// If this environment variable is set, a test fails instead of being skipped.
-const NO_SKIP: &str = "ORDEAL_TEST_NO_SKIP";
+use skipped::{NO_SKIP, Skipped};
 
 thread_local! {
     /// The name of the test that this thread runs.

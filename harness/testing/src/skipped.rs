@@ -2,6 +2,9 @@
 
 use std::panic::resume_unwind;
 
+/// If this environment variable is set, a test fails instead of being skipped.
+pub(crate) const NO_SKIP: &str = "ORDEAL_TEST_NO_SKIP";
+
 /// The payload with which a skipped test unwinds: what is missing, and how to get it.
 pub(crate) enum Skipped {
     /// A machine for CI has it.

@@ -220,7 +220,8 @@ impl Recorder {
 #[tokio::test]
 #[ignore = "writes a recording, as the load of a run: see the README"]
 async fn record() {
-    let name = std::env::var("WORKLOAD").unwrap();
+    // This is a tool, and `--ignored` also selects it along with the long tests.
+    let Ok(name) = std::env::var("WORKLOAD") else { return };
     let turns = std::env::var("TURNS").map_or(25, |turns| turns.parse().unwrap());
     let addresses = std::env::var("ORDEAL_NODES").unwrap();
     let nodes: Vec<_> = addresses.split(',').map(|ip| SocketAddr::new(ip.parse().unwrap(), 8080)).collect();

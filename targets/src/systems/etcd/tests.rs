@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{ActionPart, Key, Op};
+use ordeal_testing::lacks_program;
 use ordeal_workloads::http::{Failure, Reply};
 use ordeal_workloads::register::RegisterOp;
 use serde_json::{Value, json};
@@ -63,8 +64,11 @@ async fn ask(client: &mut Box<dyn Client>, op: RegisterOp) -> Outcome {
 }
 
 #[tokio::test]
-#[ignore = "needs etcd; CI runs it"]
+#[ignore = "starts etcd"]
 async fn registers_count_their_versions() {
+    if lacks_program("etcd", "etcd-server") {
+        return;
+    }
     let etcd = Etcd::new(&config(&[("txn-guards", "3"), ("value-bytes", "65536")])).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster(dir.path(), 0);
@@ -115,8 +119,11 @@ async fn delivered(client: &mut Box<dyn Client>, from: u64) -> Outcome {
 }
 
 #[tokio::test]
-#[ignore = "needs etcd; CI runs it"]
+#[ignore = "starts etcd"]
 async fn watches_and_leases_work_across_maintenance() {
+    if lacks_program("etcd", "etcd-server") {
+        return;
+    }
     let options =
         [("snapshot-count", "2"), ("compaction-batch", "10"), ("kept-files", "1"), ("value-bytes", "4096")];
     let etcd = Etcd::new(&config(&options)).unwrap();
