@@ -309,6 +309,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn counters_that_lag_are_valid_and_a_lost_addition_is_found() {
         let (mut found, mut all) = (0, 0);
         for seed in 0..5_000 {

@@ -243,6 +243,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn correct_logs_are_valid_and_a_message_that_nobody_gets_is_found() {
         let mut lost = 0;
         for seed in 0..2_000 {

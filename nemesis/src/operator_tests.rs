@@ -43,6 +43,7 @@ fn an_action_is_undone_only_where_it_was_started() {
 }
 
 #[test]
+#[ignore = "long"]
 fn healing_reports_why_an_upgrade_cannot_be_finalised() {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let cluster = MockCluster::new(Path::new(""));

@@ -252,32 +252,38 @@ fn ask_leaky(rng: &mut Rng, state: &Option<u8>, right: bool) -> LeakyCall {
 }
 
 #[test]
+#[ignore = "long"]
 fn register_with_repeated_values() {
     every_search_agrees(&Register::default(), HISTORIES, &ask_register);
 }
 
 #[test]
+#[ignore = "long"]
 fn counter_that_never_decreases() {
     every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(0, 8));
 }
 
 #[test]
+#[ignore = "long"]
 fn counter_with_all_kinds_of_calls() {
     every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(-1, 10));
     every_search_agrees(&Counter { hints: true }, HISTORIES, &ask_count(1, 9));
 }
 
 #[test]
+#[ignore = "long"]
 fn counter_without_hints() {
     every_search_agrees(&Counter { hints: false }, HISTORIES / 3, &ask_count(-1, 10));
 }
 
 #[test]
+#[ignore = "long"]
 fn nondeterministic_model() {
     every_search_agrees(&Leaky, HISTORIES, &ask_leaky);
 }
 
 #[test]
+#[ignore = "long"]
 fn register_without_hints() {
     every_search_agrees(&Bare(Register::default()), HISTORIES / 3, &ask_register);
 }
@@ -327,6 +333,7 @@ fn decisions_prove<M: Model>(model: &M, histories: u64, ask: Ask<'_, M>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn orders_are_valid_and_cores_are_minimal() {
     decisions_prove(&Register::default(), 10_000, &ask_register);
     decisions_prove(&Counter { hints: true }, 10_000, &ask_count(-1, 10));

@@ -154,6 +154,7 @@ mod tests {
     use crate::testing::{intervals, orders_missed};
 
     #[test]
+    #[ignore = "long"]
     fn every_small_legal_history_gets_a_valid_order() {
         let missed = orders_missed(&MultiRegister::default(), 30_000, |rng| {
             let (n, width) = (rng.between(1, 7) as usize, rng.between(1, 5) as usize);

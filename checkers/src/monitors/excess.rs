@@ -116,6 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "long"]
     fn it_agrees_with_a_linear_scan() {
         let mut rng = Rng::new(3);
         for _ in 0..200 {

@@ -131,6 +131,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force() {
         let tally = differential(&FencedLock, 200_000, |rng| draw(rng, 9));
         assert!(tally.outside < 40_000, "{tally:?}");

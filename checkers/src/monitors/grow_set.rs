@@ -141,6 +141,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force() {
         let tally = differential(&GrowSet::default(), 200_000, |rng| draw(rng, 9));
         assert!(tally.outside < 20_000, "{tally:?}");

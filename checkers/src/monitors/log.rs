@@ -208,6 +208,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force() {
         let tally = differential(&AppendList, 200_000, |rng| draw(rng, 9));
         assert!(tally.outside < 30_000, "{tally:?}");

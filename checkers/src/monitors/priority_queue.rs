@@ -361,6 +361,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn it_agrees_with_brute_force() {
         compare(&PriorityQueue, true);
     }

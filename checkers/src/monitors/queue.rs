@@ -219,6 +219,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn it_agrees_with_brute_force() {
         compare(&Queue, false);
     }

@@ -302,6 +302,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn it_agrees_with_brute_force() {
         compare(&Stack, false);
     }

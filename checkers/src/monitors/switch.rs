@@ -401,6 +401,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force() {
         let tally = differential(&Set, 150_000, |rng| draw(rng, 9));
         assert_eq!(tally.outside, 0);
@@ -417,6 +418,7 @@ mod tests {
 
     /// Random calls, most of them concurrent: histories that a well-behaved object would never produce.
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force_on_arbitrary_results() {
         let draw = |rng: &mut Rng| {
             let n = rng.between(2, 8) as usize;

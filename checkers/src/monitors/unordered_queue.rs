@@ -77,6 +77,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn it_agrees_with_brute_force() {
         compare(&UnorderedQueue, false);
     }

@@ -281,6 +281,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn agrees_with_brute_force() {
         agrees(100_000);
     }

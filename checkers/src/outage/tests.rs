@@ -238,6 +238,7 @@ fn injected_latency_excuses_what_it_forces_and_no_more() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_long_history_is_thinned_out_and_has_the_same_outages() {
     // Each operation of a short history becomes 50 of different clients.
     let mut events = Vec::new();

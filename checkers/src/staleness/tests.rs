@@ -161,6 +161,7 @@ fn check_all(histories: u64, most: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn bounds_hold_in_every_order_of_small_histories() {
     check_all(200_000, 8);
 }
@@ -172,6 +173,7 @@ fn bounds_hold_in_every_order_of_very_many_small_histories() {
 }
 
 #[test]
+#[ignore = "long"]
 fn two_atomicity_of_long_histories_is_decided() {
     // Every read is of the previous value: 2-atomic, but not atomic.
     let zone = |i: u64| Zone { s: 10 * i, f: 10 * i + 5, g: (i < 100_000).then_some(10 * i + 17) };

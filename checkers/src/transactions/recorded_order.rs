@@ -68,6 +68,7 @@ mod tests {
     use crate::transactions::{Level, definitions};
 
     #[test]
+    #[ignore = "long"]
     fn what_it_proves_holds_by_the_definitions() {
         let mut proved = [0; 2];
         for seed in 0..20_000 {

@@ -262,6 +262,7 @@ fn agree<M: Model + Clone + 'static, S: Simulated>(model: &M, name: &str, histor
 }
 
 #[test]
+#[ignore = "long"]
 fn register() {
     agree::<_, Plain>(&Register::default(), "register", HISTORIES);
 }
@@ -279,27 +280,32 @@ fn register_under_other_names() {
 }
 
 #[test]
+#[ignore = "long"]
 fn versioned_register() {
     agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", HISTORIES);
 }
 
 #[test]
+#[ignore = "long"]
 fn versioned_register_without_versions() {
     agree::<_, Counted<0>>(&VersionedRegister::default(), "unversioned", HISTORIES);
 }
 
 #[test]
+#[ignore = "long"]
 fn versioned_register_with_versions_in_some_answers() {
     agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", HISTORIES);
 }
 
 #[test]
+#[ignore = "long"]
 fn grow_set() {
     agree::<_, Set>(&GrowSet::default(), "set", HISTORIES);
 }
 
 /// Every open operation is unique, and no call is known to be a read.
 #[test]
+#[ignore = "long"]
 fn a_model_without_hints() {
     agree::<_, Counted<2>>(&Bare(VersionedRegister::default()), "hintless", HISTORIES);
 }

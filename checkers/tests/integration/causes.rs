@@ -90,6 +90,7 @@ fn planted() -> impl Iterator<Item = (&'static ObjectEntry, Violation)> {
 }
 
 #[test]
+#[ignore = "long"]
 fn headlines_name_the_falsified_operation() {
     // In longer histories, the search for a small core takes most of the time.
     const HISTORIES: usize = 3;

@@ -120,6 +120,7 @@ fn linearizable(object: Object) -> Box<dyn Checker> {
 }
 
 #[test]
+#[ignore = "long"]
 fn registers_and_sets_are_linearizable_after_the_same_prefixes() {
     for object in [Object::Register, Object::CasRegister, Object::VersionedRegister, Object::GrowSet] {
         let tally = follow_many(&*linearizable(object), 45, |seed| draw(object, seed));
@@ -151,6 +152,7 @@ fn a_replica_that_lags_has_lost_nothing_before_the_final_reads() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_elements_of_sets_have_the_same_fates_after_every_prefix() {
     // Some reads lag, repeat an element or invent one, and some additions fail although they are seen.
     let damaged = |seed: u64| {

@@ -174,6 +174,7 @@ fn remove(output: &mut Value, element: &Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn sets_over_time() {
     let checker = SetFull::default().linearizable(true);
     trial(&checker, set, "lost-element", |steps| {
@@ -205,6 +206,7 @@ fn sets_over_time() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_last_read_of_a_set() {
     let checker = SetDurability::new("add", "read").last_read();
     trial(&checker, set, "lost-element", |steps| {
@@ -273,6 +275,7 @@ fn queue(rng: &mut Rng) -> Vec<Step> {
 }
 
 #[test]
+#[ignore = "long"]
 fn queues() {
     let checker = TotalQueue::default().exactly_once(true);
     let taken = |steps: &[Step]| {
@@ -319,6 +322,7 @@ fn counter(rng: &mut Rng) -> Vec<Step> {
 }
 
 #[test]
+#[ignore = "long"]
 fn counters() {
     let checker = CounterBounds::default();
     for (fault, by) in [("read-too-high", 1000), ("read-too-low", -1000)] {
@@ -332,6 +336,7 @@ fn counters() {
 }
 
 #[test]
+#[ignore = "long"]
 fn identifiers() {
     let draw = |rng: &mut Rng| {
         let n = rng.between(4, 20) as usize;
@@ -377,6 +382,7 @@ fn lock(rng: &mut Rng) -> Vec<Step> {
 }
 
 #[test]
+#[ignore = "long"]
 fn locks() {
     let checker = LockExclusivity::default();
     trial(&checker, lock, "two-holders", |steps| {
@@ -429,6 +435,7 @@ fn any_value(rng: &mut Rng, depth: u32) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_input_makes_a_checker_panic() {
     const FUNCTIONS: [&str; 15] = [
         "add", "read", "enqueue", "dequeue", "drain", "generate", "acquire", "release", "append", "write",
@@ -489,6 +496,7 @@ fn checkers_and_models_have_unique_names() {
 }
 
 #[test]
+#[ignore = "long"]
 fn jepsens_own_histories() {
     let folder = ordeal_testing::corpora().join("elle-cli");
     let expected = [

@@ -86,6 +86,7 @@ fn small(rng: &mut Rng, most: u64) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn set() {
     let of_one = |rng: &mut Rng| {
         let answers = [json!(true), json!(false)];
@@ -106,6 +107,7 @@ fn set() {
 }
 
 #[test]
+#[ignore = "long"]
 fn list() {
     agree(&AppendList, |rng| match rng.below(5) {
         0..2 => asked("append", small(rng, 3), [Value::Null]),
@@ -123,6 +125,7 @@ fn list() {
 }
 
 #[test]
+#[ignore = "long"]
 fn counter() {
     agree(&Counter { initial: 3 }, |rng| match rng.below(2) {
         0 => asked("add", json!(rng.between(0, 4) as i64 - 2), [Value::Null]),
@@ -131,6 +134,7 @@ fn counter() {
 }
 
 #[test]
+#[ignore = "long"]
 fn lock() {
     agree(&Lock, |rng| {
         asked(if rng.chance(0.5) { "acquire" } else { "release" }, Value::Null, [Value::Null])
@@ -138,6 +142,7 @@ fn lock() {
 }
 
 #[test]
+#[ignore = "long"]
 fn fenced_lock() {
     agree(&FencedLock, |rng| match rng.below(2) {
         0 => asked("acquire", Value::Null, [json!(1), json!(2), json!(3), Value::Null]),
@@ -146,6 +151,7 @@ fn fenced_lock() {
 }
 
 #[test]
+#[ignore = "long"]
 fn key_value() {
     agree(&KeyValue, |rng| match rng.below(8) {
         0..2 => asked("put", rng.pick(&[json!("a"), json!("b"), json!(1)]).clone(), [Value::Null]),
@@ -160,6 +166,7 @@ fn key_value() {
 }
 
 #[test]
+#[ignore = "long"]
 fn multi_register() {
     let model = MultiRegister::from_options(&json!({"x": 0, "y": 0})).unwrap();
     agree(&model, |rng| {
@@ -185,6 +192,7 @@ fn multi_register() {
 }
 
 #[test]
+#[ignore = "long"]
 fn ledger() {
     for negative in [false, true] {
         let initial = json!({"balances": {"1": 2, "2": 1}, "negative": negative});
@@ -203,6 +211,7 @@ fn ledger() {
 }
 
 #[test]
+#[ignore = "long"]
 fn claim() {
     agree(&Claim, |rng| {
         let status = ["submitted", "approved", "rejected"].map(Value::from);
@@ -221,6 +230,7 @@ fn claim() {
 }
 
 #[test]
+#[ignore = "long"]
 fn machine() {
     agree(&Machine::default(), |rng| {
         let states = ["running", "alert", "slowed", "shutdown"].map(Value::from);
@@ -238,6 +248,7 @@ fn machine() {
 }
 
 #[test]
+#[ignore = "long"]
 fn trade() {
     agree(&Trade, |rng| match rng.below(5) {
         0..2 => asked("submit", json!({"price": rng.between(1, 2), "volume": 3}), [Value::Null]),

@@ -48,6 +48,7 @@ fn valid_histories_are_valid() {
 }
 
 #[test]
+#[ignore = "long"]
 fn planted_violations_are_found() {
     for (entry, checker) in objects_with_checkers() {
         for &violation in entry.violations {

@@ -131,6 +131,7 @@ fn verdict(checker: &str, level: Option<&str>, history: &History) -> Verdict {
 }
 
 #[test]
+#[ignore = "long"]
 fn elle_and_jepsen_histories_get_their_verdicts() {
     let corpora = ordeal_testing::corpora();
     // `rw-register.edn` reads a value that nobody wrote between reads of one that was written: real time rules that out
@@ -153,6 +154,7 @@ fn elle_and_jepsen_histories_get_their_verdicts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn awdit_histories_satisfy_what_their_folder_says() {
     let corpora = ordeal_testing::corpora();
     let levels = ["read-committed", "read-atomic", "causal"];

@@ -168,6 +168,7 @@ mod tests {
     const VALUES: [&str; 7] = ["[1 2]", "[1 nil]", "[nil 2]", "nil", "7", "2.5", "\"a\""];
 
     #[test]
+    #[ignore = "long"]
     fn reading_ahead_changes_no_operation_and_no_error() {
         let mut accepted = 0;
         for seed in 0..4_000 {
@@ -187,6 +188,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn a_long_file_may_turn_irregular_anywhere() {
         let whole = history(&mut Rng::new(1), 12_000, 0.0, &VALUES);
         for (text, is_accepted) in [

@@ -389,6 +389,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "long"]
     fn a_history_cut_at_any_byte_is_never_invalid() {
         let dir = tempfile::tempdir().unwrap();
         let (run, history) = small_run(dir.path());

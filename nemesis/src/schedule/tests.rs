@@ -34,6 +34,7 @@ const SETS: [&str; 5] = ["kill", "pause, kill", "partition", THREE, "all"];
 const DURATIONS_MS: [u64; 8] = [500, 1_000, 3_000, 5_000, 9_999, 10_000, 30_000, 120_000];
 
 #[test]
+#[ignore = "long"]
 fn schedules_hold_their_invariants() {
     for set in SETS {
         let kinds = kinds(set);
@@ -69,6 +70,7 @@ fn schedules_hold_their_invariants() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_kind_begins_at_least_once_while_all_nodes_run() {
     for set in ["partition, kill, clock-step, clock-drift", "kill, fd-limit, delay", THREE] {
         for duration_ms in [10_000, 15_000, 20_000, 60_000] {
@@ -88,6 +90,7 @@ fn every_kind_begins_at_least_once_while_all_nodes_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn drawn_faults_never_overlap_with_those_that_they_exclude() {
     let usual = "partition, kill, pause, clock-step, clock-drift; pause(last-acknowledged) every 9s for 3s from 2s; \
                  kill(primary) every 9s for 1s from 6s";
@@ -252,6 +255,7 @@ fn with_roles(text: &str, joining: usize, seed: u64) -> Vec<FaultStep> {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_on_a_minority_never_add_up_to_a_majority() {
     let drawn = "kill(N), pause(N), partition(N), loss(N), clock-step(N), slow-disk(N), rolling-restart(N)";
     let timed = "kill(N) every 3s for 2s; pause(N) every 4s; partition(N) every 5s for 4s; delay(N, clients) every 2s";

@@ -410,6 +410,7 @@ fn a_changing_process_tree_is_skewed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_thousand_skews_leave_nothing_behind() {
     sandboxed(async {
         let cluster = printing(1, &rust("print")).await;

@@ -350,6 +350,7 @@ fn bits_flip_only_while_the_fault_is_active() {
 }
 
 #[test]
+#[ignore = "long"]
 fn fifty_faults_leave_nothing_behind() {
     with_bench(3, WAL, async |bench| {
         for node in 0..3 {

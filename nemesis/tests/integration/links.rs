@@ -49,6 +49,7 @@ async fn looked_at(first: Probe, look: impl AsyncFn() -> Probe) -> Probe {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_kind_is_proved_only_while_its_rule_is_set() {
     sandboxed(async {
         let mut cluster = TestCluster::switched(3, IDLE);
@@ -78,6 +79,7 @@ fn each_kind_is_proved_only_while_its_rule_is_set() {
 }
 
 #[test]
+#[ignore = "long"]
 fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
     sandboxed(async {
         let cluster = TestCluster::switched(3, IDLE);

@@ -145,6 +145,7 @@ fn in_steps() -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "long"]
 fn iptables_cuts_and_restores_all_partitions() {
     sandboxed(async {
         let machine = with_iptables();
@@ -158,6 +159,7 @@ fn iptables_cuts_and_restores_all_partitions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_built_in_network_cuts_and_restores_all_partitions() {
     sandboxed(async {
         let mut cluster = TestCluster::started(5, IDLE);
@@ -175,6 +177,7 @@ fn the_built_in_network_cuts_and_restores_all_partitions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_switch_cuts_clients_off_without_iptables() {
     sandboxed(async {
         let mut cluster = TestCluster::switched(5, IDLE);
@@ -290,6 +293,7 @@ fn of_every_kind(cluster: &TestCluster, node: usize, port: u16) -> Option<[UdpSo
 }
 
 #[test]
+#[ignore = "long"]
 fn multicast_and_ipv6_are_cut_too_and_count_as_traffic() {
     ordeal_testing::need_program("ip6tables-restore", "iptables");
     if !std::fs::exists("/proc/net/if_inet6").unwrap() {

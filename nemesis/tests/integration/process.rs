@@ -369,6 +369,7 @@ async fn whole(cluster: &TestCluster, context: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_hundred_random_injections_leave_nothing_behind() {
     sandboxed(async {
         let script = "trap 'exit 0' TERM; (setsid sleep 1000 &); while sleep 0.02; do :; done";

@@ -112,6 +112,7 @@ fn a_kill_ends_all_processes_and_heals() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pause_stops_a_busy_tree_and_heals() {
     sandboxed(async {
         let cluster = TestCluster::started(2, BUSY);

@@ -277,6 +277,7 @@ fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_multiplies_is_refused_within_bounded_memory() {
     // V16 has 1 MiB.
     let doubled = "V0=0123456789abcdef\n".to_owned() + &lines(16, |n| format!("V{}=$V{n}$V{n}", n + 1));

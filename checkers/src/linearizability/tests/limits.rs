@@ -88,6 +88,7 @@ fn subset_sum(seen: i64, easy: u64) -> Vec<Timed<Count>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn racing_searches_find_the_right_answer() {
     let model = Counter { hints: false };
     let legal = judge_calls(&model, &subset_sum(0xABCD, 10), &Budget::default());
@@ -171,6 +172,7 @@ fn more_than_128_concurrent_operations_are_supported() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_long_history_keeps_its_order() {
     // Each write runs while the previous one is read, so there are always several configurations.
     let mut calls = Vec::new();

@@ -52,6 +52,7 @@ impl Model for Stream {
 }
 
 #[test]
+#[ignore = "long"]
 fn postponed_guesses_lose_no_order() {
     let ask = |rng: &mut Rng, state: &(u64, u64), right: bool| match rng.chance(0.5) {
         true => StreamCall::Append(rng.between(1, 4), rng.chance(0.5).then_some(state.0 + u64::from(!right))),

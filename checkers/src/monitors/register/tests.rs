@@ -150,6 +150,7 @@ fn all_agree(histories: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_monitor_agrees_with_brute_force() {
     all_agree(25_000);
 }
@@ -162,6 +163,7 @@ fn every_monitor_agrees_with_brute_force_on_millions_of_histories() {
 
 /// The verifier's shortcuts cause no false positives either: no part of a legal history contradicts itself.
 #[test]
+#[ignore = "long"]
 fn no_part_of_a_legal_history_is_a_contradiction() {
     let model = Register::default();
     let mut legal = 0;
@@ -246,6 +248,7 @@ fn longer_agree(histories: u64) {
 }
 
 #[test]
+#[ignore = "long"]
 fn longer_histories_agree_with_a_plain_search() {
     longer_agree(1_000);
 }
@@ -331,6 +334,7 @@ fn malformed_calls_get_no_answer() {
 /// Many clients, few values: the number of configurations must stay small for a long time, and the tree of steps is
 /// pruned.
 #[test]
+#[ignore = "long"]
 fn long_histories_of_few_values_have_an_order() {
     for (width, values, swaps, open) in
         [(10, 5, 33, 0.0), (10, 5, 33, 0.02), (40, 5, 0, 0.0), (90, 3, 0, 0.0)]

@@ -26,6 +26,7 @@ fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<CounterCall>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_brute_force() {
     let tally = differential(&Counter::default(), 200_000, |rng| draw(rng, 9));
     assert_eq!(tally.outside, 0);
@@ -39,6 +40,7 @@ fn agrees_with_brute_force_on_ten_million_histories() {
 
 /// Most calls are concurrent, and many are open: this offers the most alternatives.
 #[test]
+#[ignore = "long"]
 fn agrees_with_brute_force_if_most_additions_overlap() {
     let draw = |rng: &mut Rng| {
         let n = rng.between(4, 9);

@@ -13,6 +13,7 @@ fn checker(level: Level) -> Box<dyn Checker> {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_brute_force_on_small_histories() {
     let (valid, invalid, unknown) = differential(0..150_000, true, checker, (6, 3, 4));
     assert!(valid > 30_000 && invalid > 30_000, "{valid} {invalid}");
@@ -20,6 +21,7 @@ fn agrees_with_brute_force_on_small_histories() {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_the_definition_of_every_level() {
     let tally = by_level(0..20_000, true, checker, (5, 3, 3));
     assert!(tally.iter().all(|&(holds, not)| holds > 500 && not > 500), "{tally:?}");

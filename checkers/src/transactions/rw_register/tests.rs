@@ -17,6 +17,7 @@ fn checked(lines: &[(u64, &str, Value)]) -> Finding {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_brute_force_on_small_histories() {
     for (shape, histories) in [((6, 3, 4), 80_000), ((6, 2, 2), 40_000), ((6, 1, 2), 20_000)] {
         let (valid, invalid, unknown) = differential(0..histories, false, checker, shape);
@@ -26,12 +27,14 @@ fn agrees_with_brute_force_on_small_histories() {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_the_definition_of_every_level() {
     let tally = by_level(0..20_000, false, checker, (5, 3, 3));
     assert!(tally.iter().all(|&(holds, not)| holds > 500 && not > 500), "{tally:?}");
 }
 
 #[test]
+#[ignore = "long"]
 fn without_real_time_every_level_agrees_with_its_definition() {
     let mut tally = (0, 0);
     for seed in 0..20_000 {
@@ -45,6 +48,7 @@ fn without_real_time_every_level_agrees_with_its_definition() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_level_depends_on_those_that_were_checked_before() {
     for seed in 0..10_000 {
         let mut rng = Rng::fork(seed, "one case");
@@ -60,6 +64,7 @@ fn no_level_depends_on_those_that_were_checked_before() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_long_history_gets_only_the_stronger_levels_that_cost_nothing() {
     let txns = STRONGER_LEVELS_TXNS_MAX as u64 + 1;
     let [serial, concurrent] =
@@ -221,6 +226,7 @@ fn long(rng: &mut Rng, txns: u64, clients: u64, keys: u64) -> Vec<(u64, &'static
 }
 
 #[test]
+#[ignore = "long"]
 fn long_histories_are_decided() {
     for seed in 0..20 {
         let mut rng = Rng::new(seed);

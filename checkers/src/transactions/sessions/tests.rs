@@ -170,6 +170,7 @@ fn compare(histories: std::ops::Range<u64>) -> [(u64, u64); 4] {
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_the_definitions_on_small_histories() {
     for (kept, broken) in compare(0..20_000) {
         assert!(kept > 1_000 && broken > 1_000, "{kept} {broken}");

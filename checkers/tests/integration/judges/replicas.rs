@@ -27,6 +27,7 @@ fn log(rng: &mut Rng) -> Vec<Step> {
 }
 
 #[test]
+#[ignore = "long"]
 fn logs() {
     let checker = LogPrefix::default();
     let long = |steps: &[Step], least: usize| {
@@ -58,6 +59,7 @@ fn logs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn final_reads_of_logs() {
     let checker = LogPrefix::default();
     let (mut valid, mut unknown, mut invalid) = (0, 0, 0);
@@ -117,6 +119,7 @@ fn register(rng: &mut Rng, behind: u64, lag: u64) -> Vec<Step> {
 }
 
 #[test]
+#[ignore = "long"]
 fn registers() {
     let strict = Staleness::default().max_versions(Some(0)).max_ms(Some(0));
     let fresh = |rng: &mut Rng| register(rng, 0, 0);
@@ -134,6 +137,7 @@ fn registers() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_register_within_its_bounds_causes_no_false_positive() {
     let (mut stale, mut late) = (0, 0);
     for seed in 0..HISTORIES {

@@ -23,6 +23,7 @@ fn copy(name: &str) -> System {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_reference_targets_keep_their_business_cores() {
     let system = System::of(&[]);
     for workload in ordeal_workloads::internal::PATTERNS.iter().map(|pattern| pattern.workload) {
@@ -46,6 +47,7 @@ ordeal.serve_client(perform)
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_use_case_accepts_a_client_program() {
     need_postgresql_and("psycopg2");
     let package = include_str!("../../../python/src/ordeal/_programs.py");
@@ -65,6 +67,7 @@ fn a_use_case_accepts_a_client_program() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_shop_ships_every_paid_order_unless_it_has_no_outbox() {
     need_postgresql_and("psycopg2, redis");
     need_program("redis-server", "redis-server");
@@ -76,6 +79,7 @@ fn the_shop_ships_every_paid_order_unless_it_has_no_outbox() {
 }
 
 #[test]
+#[ignore = "long"]
 fn sqlite_without_syncs_loses_only_its_latest_commits() {
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         skip(why);

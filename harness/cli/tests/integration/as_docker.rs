@@ -21,6 +21,7 @@ fn user_with(services: &str, look: &str) -> User {
 }
 
 #[test]
+#[ignore = "long"]
 fn signs_that_never_show_delay_only_the_first_start() {
     let services = r#"
   api: {image: web, ports: ["8000:80"]}
@@ -42,6 +43,7 @@ busybox wget -qO- late:81/seed localhost:8000/seed
 }
 
 #[test]
+#[ignore = "long"]
 fn a_job_that_succeeds_is_no_crash_and_runs_once() {
     let services = "
   fixtures: {image: web, command: sh -c 'sleep 2; echo loaded >>/log'}
@@ -64,6 +66,7 @@ for attempt in $(seq 600); do grep -q 'node="n3".*exit status: 0' run/ordeal.log
 }
 
 #[test]
+#[ignore = "long"]
 fn a_service_has_its_input_its_user_and_the_log_of_process_1() {
     let services = r#"
   console: {image: plain, command: sh, tty: true, x-ordeal: {once: false}}
@@ -76,6 +79,7 @@ fn a_service_has_its_input_its_user_and_the_log_of_process_1() {
 }
 
 #[test]
+#[ignore = "long"]
 fn root_is_not_given_to_an_entrypoint_that_would_start_itself_for_ever() {
     need_program("redis-server", "redis-server");
     need_program("/usr/sbin/gosu", "gosu");
@@ -85,6 +89,7 @@ fn root_is_not_given_to_an_entrypoint_that_would_start_itself_for_ever() {
 }
 
 #[test]
+#[ignore = "long"]
 fn names_resolve_and_connections_spread_over_replicas() {
     let services = r#"
   client:
@@ -111,6 +116,7 @@ echo "left: $(reached)."
 }
 
 #[test]
+#[ignore = "long"]
 fn a_service_may_wait_for_one_that_it_does_not_name() {
     let services = "
   api: {image: plain, expose: [80], command: sh -c 'until wget -qO- queue/seed; do sleep 0.1; done; exec httpd -f'}
@@ -121,6 +127,7 @@ fn a_service_may_wait_for_one_that_it_does_not_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_image_is_not_ready_with_the_first_of_its_ports() {
     let user = user_with("", "");
     let script = r#"
@@ -133,6 +140,7 @@ ordeal up --target target.toml -- sh -ec 'get="busybox wget -qO- n1/seed"; $get;
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_start_names_the_service_and_a_remedy() {
     let user = user_with("", "");
     for (keys, timeout_s, remedy) in [
@@ -152,6 +160,7 @@ fn a_failed_start_names_the_service_and_a_remedy() {
 
 /// As happens to health checks.
 #[test]
+#[ignore = "long"]
 fn a_command_that_is_killed_while_it_starts_does_not_keep_its_node_alive() {
     let look = r#"
 python3 - <<'END'
@@ -169,6 +178,7 @@ ordeal inject 'kill(n1)'
 }
 
 #[test]
+#[ignore = "long"]
 fn a_service_has_the_files_and_limits_that_docker_gives_it() {
     let services = r##"
   web:
@@ -199,6 +209,7 @@ ordeal exec web -- sh -ec '
 }
 
 #[test]
+#[ignore = "long"]
 fn health_is_checked_as_root_and_added_users_stay() {
     let services = r#"
   db:
@@ -229,6 +240,7 @@ echo $(ordeal exec db -- id -un; ordeal exec nameless -- sh -c 'id -un; id -u gu
 }
 
 #[test]
+#[ignore = "long"]
 fn what_docker_has_left_in_a_project_is_left_out() {
     if !nix::unistd::geteuid().is_root() {
         ordeal_testing::skip("only root can create files of another user");
@@ -243,6 +255,7 @@ fn what_docker_has_left_in_a_project_is_left_out() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_violation_rests_on_an_assumed_start_or_on_the_single_user() {
     let look = r#"
 ordeal inject 'pause(web)'

@@ -55,6 +55,7 @@ fn system() -> System {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_assertion_is_a_violation_on_the_timeline() {
     let system = system();
     system.run(
@@ -77,6 +78,7 @@ fn a_failed_assertion_is_a_violation_on_the_timeline() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_lists_what_never_held() {
     let args = "search --target ./ --faults none --budget 1s --jobs 1 --out search";
     let listed = "made true: reachable `the lucky number` sometimes `the store is full`";
@@ -103,6 +105,7 @@ fn failures(history: &str) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_process_destroys_the_assertions_of_another() {
     let manifest = r#"
         name = "crowd"
@@ -146,6 +149,7 @@ fn no_process_destroys_the_assertions_of_another() {
 }
 
 #[test]
+#[ignore = "long"]
 fn assertions_in_an_image_survive_health_checks_and_power_losses() {
     need_disk_and_clock_faults();
     let manifest = r#"

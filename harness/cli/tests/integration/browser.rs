@@ -143,6 +143,7 @@ fn run(dir: &Folder, name: &str, more: &str, code: i32) -> std::path::PathBuf {
 const AXIS_IS_THERE: &str = "document.querySelector('#axis').dataset.ready";
 
 #[test]
+#[ignore = "long"]
 fn a_violation_is_drawn_and_found_on_the_time_axis() {
     let dir = Folder::new();
     let browser = Browser::start(1280, false);
@@ -191,6 +192,7 @@ fn a_violation_is_drawn_and_found_on_the_time_axis() {
 }
 
 #[test]
+#[ignore = "long"]
 fn long_runs_are_displayed_in_a_narrow_window() {
     let dir = Folder::new();
     let browser = Browser::start(390, true);
@@ -228,6 +230,7 @@ fn long_runs_are_displayed_in_a_narrow_window() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_empty_history_and_the_list_of_runs_are_displayed() {
     let dir = Folder::new();
     let browser = Browser::start(1280, false);

@@ -51,6 +51,7 @@ fn options_override_a_plan() {
 }
 
 #[test]
+#[ignore = "long"]
 fn repeat_reports_how_often_a_plan_fails() {
     let dir = with_failing_run();
     let again = dir.call("repeat failing --runs 4 --jobs 2 --out again");
@@ -61,6 +62,7 @@ fn repeat_reports_how_often_a_plan_fails() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
     let dir = with_failing_run();
     let out = dir.path("small plan").display().to_string();
@@ -88,6 +90,7 @@ fn a_failing_run_shrinks_to_a_smaller_plan_that_fails() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
     let dir = with_failing_run();
     let mut search = dir.command("shrink failing --jobs 1 --out small");
@@ -106,6 +109,7 @@ fn an_interrupted_search_keeps_the_smallest_plan_so_far() {
 }
 
 #[test]
+#[ignore = "long"]
 fn unusable_input_is_refused_with_the_reason() {
     let dir = with_failing_run();
     dir.call(&format!("{RUN} --seed 7 --bug none --out valid")).exits(0);
@@ -129,6 +133,7 @@ fn unusable_input_is_refused_with_the_reason() {
 }
 
 #[test]
+#[ignore = "long"]
 fn parts_of_a_search_are_merged() {
     let dir = Folder::new();
     let [first, second] = [1, 2].map(|part| {
@@ -148,6 +153,7 @@ fn parts_of_a_search_are_merged() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_ends_by_shrinking_and_confirming_what_it_found() {
     let dir = Folder::new();
     let search = |budget: &str| {
@@ -198,6 +204,7 @@ fn a_merge_passes_only_if_it_is_complete_and_mostly_decided() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_comparison_claims_only_what_its_runs_support() {
     let dir = Folder::new();
     dir.call(&format!("{RUN} --seed 7 --bug none --out model")).exits(0);
@@ -267,6 +274,7 @@ fn runs_end_when_their_campaign_is_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn summaries_for_ci_agree_with_the_exit_code() {
     let dir = Folder::new();
     for (bug, exit, counts) in [

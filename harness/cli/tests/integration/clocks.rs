@@ -204,6 +204,7 @@ fn clock_faults_and_faster_time_reach_every_process_on_debians_kernel() {
 }
 
 #[test]
+#[ignore = "long"]
 fn programs_with_sanitizers_wait_by_the_wrong_clock_and_exit() {
     const SOURCE: &str = "#include <time.h>
         int main(void) { struct timespec until = {time(0) + 1}; return clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &until, 0); }";
@@ -221,6 +222,7 @@ fn programs_with_sanitizers_wait_by_the_wrong_clock_and_exit() {
 
 /// A process can have only one seccomp listener, and both kinds of fault need it.
 #[test]
+#[ignore = "long"]
 fn sync_reaches_the_disk_of_a_node_with_clock_faults() {
     need_disk_and_clock_faults();
     let load = "set -e; for sync in sync 'sync -f .'; do

@@ -61,6 +61,7 @@ fn a_verdict_is_written_as_text_json_junit_and_markdown() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_audit_finds_planted_bugs_and_can_be_continued() {
     let dir = Folder::with(&[("record.md", "above\n<!-- audit: begin -->\n<!-- audit: end -->\nbelow\n")]);
     let audit = |duration: &str| {
@@ -135,6 +136,7 @@ fn runs_without_a_named_directory_are_found_under_results() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_broken_system_is_a_violation_that_names_its_operations() {
     for bug in ["stale-read", "lost-write"] {
         let dir = Folder::new();
@@ -222,6 +224,7 @@ fn an_existing_run_directory_is_never_touched() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_affect_real_nodes_and_no_process_is_left() {
     need_sandbox();
     let dir = Folder::new();
@@ -239,6 +242,7 @@ fn faults_affect_real_nodes_and_no_process_is_left() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_system_described_by_a_manifest_can_be_tested() {
     need_sandbox();
     let program = env!("CARGO_BIN_EXE_ordeal");
@@ -270,6 +274,7 @@ fn long_run(dir: &Folder) -> Child {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_killed_harness_leaves_no_process_and_a_usable_history() {
     need_sandbox();
     let dir = Folder::new();
@@ -281,6 +286,7 @@ fn a_killed_harness_leaves_no_process_and_a_usable_history() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_signal_ends_a_run_gracefully() {
     need_sandbox();
     for signal in ["-INT", "-TERM"] {

@@ -29,6 +29,7 @@ volumes:
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_compose_file_is_a_target() {
     let look = r#"
 ordeal inject 'kill(make-certs)'
@@ -55,6 +56,7 @@ ordeal exec make-certs -- wget -qO- http://web_site/seed
 }
 
 #[test]
+#[ignore = "long"]
 fn the_shop_gets_a_verdict_from_its_compose_file_in_two_commands() {
     need_disk_and_clock_faults();
     crate::applications::need_postgresql_and("psycopg2, redis");

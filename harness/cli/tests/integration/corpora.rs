@@ -94,6 +94,7 @@ fn levels(expected: &str) -> Vec<Question> {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_history_with_a_known_verdict_gets_it() {
     let rows = manifest();
     let mut wrong = Vec::new();

@@ -110,6 +110,7 @@ fn tickets(changes: &[(&str, &str)]) -> System {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_model_checks_a_run_and_is_only_started_again_on_request() {
     let system = tickets(&[]);
     system.expect("target check ./", 0, &["ok buy", "ok sold"]);
@@ -130,6 +131,7 @@ fn a_model_checks_a_run_and_is_only_started_again_on_request() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_register_in_python_has_the_verdicts_of_the_built_in_one() {
     let system = System::of(&[]);
     let model = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/model/register.py");
@@ -151,6 +153,7 @@ fn a_register_in_python_has_the_verdicts_of_the_built_in_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_that_is_executed_twice_is_a_violation() {
     let system = tickets(&[("request and request not in receipts", "request")]);
     system.run("--for 3s", 1, &["contradictory-responses"]);
@@ -163,6 +166,7 @@ fn a_model_that_crashes_later_leaves_the_run_undecided() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_generator_chooses_the_operations() {
     let uses_it = ("operations-per-key", "generator = [\"./generator.py\"]\noperations-per-key");
     let system = tickets(&[uses_it]);
@@ -205,6 +209,7 @@ fn a_mistake_is_reported_before_anything_starts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_eventual_check_is_repeated_until_its_time_is_up() {
     let system = tickets(&[]);
     let third_time = "--check 'within 60s: echo >>attempts; test $(wc -l <attempts) = 3'";

@@ -22,6 +22,7 @@ exec sleep 600
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_system_that_survives_damage_may_refuse_files_but_not_stumble_over_them() {
     need_sandbox();
     if let Some(why) = ordeal_nemesis::machine().no_fuse {

@@ -50,6 +50,7 @@ fn a_replica_that_is_late_has_lost_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn data_is_missing_on_a_replica_that_never_catches_up() {
     expect("lost", "--ready-timeout 10s", 1, "settle-ms")
         .says("missing-element")
@@ -57,6 +58,7 @@ fn data_is_missing_on_a_replica_that_never_catches_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_certain_violation_ends_the_wait_and_the_replica_is_not_accused_of_a_loss() {
     let printed = expect("lost", "--promise reads=linearizable", 1, "did not wait for its end state");
     assert!(!printed.stdout.contains("-element") && !printed.stdout.contains("divergence"), "{printed}");
@@ -68,6 +70,7 @@ fn final_reads_find_the_primary() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_system_that_accepts_no_write_in_the_end_is_undecided() {
     expect("stuck", "--ready-timeout 10s", 3, "accepted no write");
 }

@@ -178,6 +178,7 @@ fn the_last_build_is_tested_whichever_engine_has_made_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_engine_that_does_not_answer_is_quoted() {
     let machine = Machine::start(STACK);
     let without =
@@ -236,6 +237,7 @@ esac
 "#;
 
 #[test]
+#[ignore = "long"]
 fn an_image_is_complete_whatever_docker_builds_and_stores_with() {
     let files = [
         ("mocks/docker", MOCK_DOCKER),

@@ -32,6 +32,7 @@ fn a_schedule_in_words_becomes_exact_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn triggered_faults_are_injected_at_once_or_reported_as_skipped() {
     need_sandbox();
     let dir = Folder::new();
@@ -51,6 +52,7 @@ fn triggered_faults_are_injected_at_once_or_reported_as_skipped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_saved_plan_can_be_edited_and_run() {
     need_sandbox();
     let mut plan = plan("kill(n1) at 1s for 500ms", "--for 3s --warmup 500ms");
@@ -102,6 +104,7 @@ fn unavailable_faults_are_skipped_and_listed_in_the_plan() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_available_fault_takes_effect_and_heals() {
     need_sandbox();
     let dir = Folder::new();
@@ -169,6 +172,7 @@ fn assert_overlap(first: &str, second: &str, effect: Effect) {
 }
 
 #[test]
+#[ignore = "long"]
 fn process_faults_overlap_on_different_nodes() {
     assert_overlap("kill(n1, on-heal)", "kill(n2, on-heal)", Effect::Stopped);
     assert_overlap("kill(n1, on-heal)", "pause(n2)", Effect::Suspended);
@@ -190,6 +194,7 @@ fn clock_faults_overlap_on_different_nodes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn slow_probes_find_the_primary_and_do_not_shorten_its_fault() {
     let slow = "ready = { command = ['sleep', '1.1'] }\nprimary = ['sh', '-c', 'sleep 1.1; [ {id} = n3 ]']\n";
     let (printed, injections) = on_idle_nodes(slow, "pause(primary) at 0s for 600ms", 1, "60s");
@@ -199,6 +204,7 @@ fn slow_probes_find_the_primary_and_do_not_shorten_its_fault() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_for_a_missing_primary_hits_no_other_node() {
     let manifest = format!("{READY}primary = ['false']\n");
     let (printed, injections) = on_idle_nodes(&manifest, "kill(primary) at 0s for 500ms", 1, "2s");

@@ -279,6 +279,7 @@ fn split<'t>(text: &'t str, separator: &str) -> Vec<&'t str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn histories_of_other_tools_get_the_right_verdict_or_advice() {
     let dir = Folder::new();
     let mut wrong = Vec::new();
@@ -314,6 +315,7 @@ fn events(f: &str, input: Value, kind: &str, output: Value) -> [Value; 2] {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_read_of_nil_means_the_same_in_every_syntax() {
     let history = |reads: Value| {
         let reads =

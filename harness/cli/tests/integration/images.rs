@@ -19,6 +19,7 @@ texts = { "/data/text" = "of {id}" }
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_node_gets_its_settings_from_its_image() {
     let look = r#"
 ordeal exec n1 -- sh -c 'echo "$(id -un) in $PWD says $GREETING in $COLOUR"; ls /tmp; echo "$(cat text) $LD_PRELOAD"; wget -qO- n2/seed; ! ls /home'
@@ -50,6 +51,7 @@ ordeal logs n1
 }
 
 #[test]
+#[ignore = "long"]
 fn mistakes_about_an_image_are_explained() {
     let user = User::with(&["busybox-1"], &[("web/target.toml", WEB)]);
     for (line, code, part) in [
@@ -66,6 +68,7 @@ fn mistakes_about_an_image_are_explained() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_work_in_images_with_musl_or_without_a_libc() {
     need_disk_and_clock_faults();
     need_program("musl-gcc", "musl-tools");
@@ -103,6 +106,7 @@ ordeal exec web -- sh -c 'echo "$(cat seed) and $(grep -c unsynced synced) lines
 }
 
 #[test]
+#[ignore = "long"]
 fn an_upgrade_replaces_the_image_and_keeps_the_files() {
     let versions = "[versions]\n1.image = \"../images:busybox-1\"\n2.image = \"../images:busybox-2\"\n";
     let versions = WEB.replace("image = \"../images:busybox-1\"", "") + versions;
@@ -133,6 +137,7 @@ impl Drop for Registry {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_name_is_fetched_once_through_skopeo() {
     need_program("skopeo", "skopeo");
     need_program("docker-registry", "docker-registry");

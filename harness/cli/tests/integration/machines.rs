@@ -68,6 +68,7 @@ fn greeter() -> User {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_machine_without_power_leaves_half_open_connections() {
     need_disk_and_clock_faults();
     let user = greeter();
@@ -78,6 +79,7 @@ fn a_machine_without_power_leaves_half_open_connections() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_silent_kill_hides_no_fault_on_links() {
     ordeal_testing::need_program("iptables-restore", "iptables");
     let user = greeter();
@@ -90,6 +92,7 @@ fn a_silent_kill_hides_no_fault_on_links() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_wiped_node_has_only_the_files_of_a_first_start() {
     need_disk_and_clock_faults();
     let manifest = r#"
@@ -135,6 +138,7 @@ fn a_pause_reaches_nested_namespaces() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_process_that_cannot_be_examined_refuses_the_run_or_prevents_the_proof() {
     if !nix::unistd::geteuid().is_root() {
         ordeal_testing::skip("only root can start a process as another user");

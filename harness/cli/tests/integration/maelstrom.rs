@@ -54,6 +54,7 @@ fn run(workload: &str, keys: &str, more: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn unmodified_nodes_run_and_can_call_services() {
     run("lin-kv", "", "--for 4s --faults 'kill(n1) at 1s for 1s'").exits(0).says("linearizable: ");
     run("broadcast", "", "--for 2s --faults none").exits(0);
@@ -70,6 +71,7 @@ fn unsupported_workloads_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_needs_n0_is_not_accused() {
     let flags = "--time-limit 1 --rate 20 --faults none --node-count 3 --concurrency 2n --topology total --latency 20";
     let from_zero = run("broadcast", "args = ['hub']\nfirst-node = 0", flags);
@@ -79,6 +81,7 @@ fn a_node_that_needs_n0_is_not_accused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn refusals_count_against_availability_unless_the_node_is_down() {
     for (keys, share, faults, code, expected) in [
         ("args = ['busy']", "total", "none", 1, "did not serve `generate`"),

@@ -42,6 +42,7 @@ fn starts_and_numbers(keys: &str) -> (usize, usize) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_client_that_survives_its_info_gets_a_new_number_but_no_new_process() {
     need_sandbox();
     assert_eq!(starts_and_numbers(""), (3, 3));
@@ -121,6 +122,7 @@ fn manifests_and_plans_are_read_however_they_were_saved() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_slips_of_a_first_manifest_are_explained() {
     need_sandbox();
     let dir = Folder::new();

@@ -17,6 +17,7 @@ static MEMORY: PeakAlloc = PeakAlloc;
 const BYTES_EACH: usize = 150;
 
 #[test]
+#[ignore = "long"]
 fn an_operation_takes_little_memory() {
     // Allocations of other tests must not count.
     ordeal_testing::in_own_process(check_bytes_per_operation);

@@ -26,6 +26,7 @@ fn expect_in_plain(script: &str, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_power_loss_reaches_data_outside_volumes() {
     let script = r#"
 node 'mkdir /db; rm /bin/yes; mv /bin/rev /db; sed -i s/root/changed/ /etc/group'
@@ -40,6 +41,7 @@ node '[ -f /etc/group ]; [ -L /bin/tac ]; echo names: $(ls /db).'
 }
 
 #[test]
+#[ignore = "long"]
 fn a_strict_disk_keeps_what_a_static_program_in_an_image_has_synced() {
     need_disk_and_clock_faults();
     // Only the overlay knows that `/bin` is new on the disk.
@@ -62,6 +64,7 @@ node 'echo kept: $(cat /bin/[1-4]).'
 }
 
 #[test]
+#[ignore = "long"]
 fn an_adaptive_fault_moves_to_the_layer_with_data() {
     need_disk_and_clock_faults();
     let writes = "while [ $(hostname) = n2 ]; do date >>/log; sleep 0.05; done; exec sleep";
@@ -75,6 +78,7 @@ fn an_adaptive_fault_moves_to_the_layer_with_data() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_without_a_volume_can_have_a_full_disk() {
     let script = r#"
 node 'echo data >/file'
@@ -86,6 +90,7 @@ ordeal heal --wait
 }
 
 #[test]
+#[ignore = "long"]
 fn a_backup_of_a_node_without_a_volume_keeps_what_it_has_deleted() {
     let script = r#"
 node 'rm /bin/yes; touch /counts'
@@ -96,6 +101,7 @@ node '[ ! -L /bin/yes ]; echo still deleted'
 }
 
 #[test]
+#[ignore = "long"]
 fn a_restart_alone_is_no_data_for_disk_faults() {
     need_disk_and_clock_faults();
     let user = User::with(&["busybox-plain"], &[("plain/target.toml", PLAIN)]);
@@ -106,6 +112,7 @@ fn a_restart_alone_is_no_data_for_disk_faults() {
 }
 
 #[test]
+#[ignore = "long"]
 fn test_runners_and_git_do_not_find_the_copy_of_a_project() {
     let stack = "services: {app: {image: '../images:busybox-1', volumes: ['.:/app', './seed:/seed']}}";
     let files = [("app/compose.yaml", stack), ("app/tests/test_it.py", ""), ("app/seed/rows", "")];

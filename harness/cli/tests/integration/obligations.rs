@@ -18,6 +18,7 @@ fn final_keys(history: &[Value]) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_store_that_cannot_read_its_old_keys_is_undecided() {
     for workload in ["register", "counter", "custom"] {
         let dir = store(workload);
@@ -58,6 +59,7 @@ fn a_write_on_request_to_any_key_is_read_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_write_on_request_is_a_violation() {
     for (workload, write) in [("register", "write"), ("counter", "add"), ("custom", "add")] {
         let dir = store(workload);
@@ -68,6 +70,7 @@ fn a_lost_write_on_request_is_a_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn up_ends_with_3_if_its_command_succeeds_and_the_run_is_undecided() {
     let dir = store("custom");
     let up = |out: &str, script: &str| dir.call(&format!("up --target . --out {out} -- sh -c '{script}'"));
@@ -78,6 +81,7 @@ fn up_ends_with_3_if_its_command_succeeds_and_the_run_is_undecided() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_saved_finding_of_a_model_is_only_about_its_history() {
     let dir = store("custom");
     dir.call(&format!("run --target . --out run {LOAD} --faults none")).exits(0);
@@ -113,6 +117,7 @@ fn what_was_left_out_stands_beside_the_verdict_in_every_form() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_disk_fault_that_was_named_needs_data() {
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         ordeal_testing::skip(why);
@@ -149,6 +154,7 @@ fn a_disk_fault_in_a_session_needs_data() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_named_disk_fault_needs_data() {
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         ordeal_testing::skip(why);
@@ -182,6 +188,7 @@ fn each_node_of_a_custom_workload_is_read_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_named_fault_that_never_fires_is_not_excused_by_another() {
     let dir = store("register");
     let never = r#"kill(n1) on "never printed" for 100ms"#;

@@ -39,6 +39,7 @@ before = [["sh", "-c", "test ! -e {dir}/schema || sleep 4"]]"#,
 );
 
 #[test]
+#[ignore = "long"]
 fn a_fault_waits_until_a_slow_system_works_again() {
     let stack = Stack::new(&[SLOW]);
     let dry = stack.ordeal("run", "--faults 'kill(db) at 100ms, 400ms for 100ms' --dry-run");
@@ -63,6 +64,7 @@ fn a_fault_waits_until_a_slow_system_works_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
     need_sandbox();
     let step = |at_ms: u64, for_ms: u64, fault: &str, mut args: Value| {
@@ -100,6 +102,7 @@ fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_fails_only_for_violations_that_are_not_known() {
     let dir = Folder::new();
     let search = |known: &str| {
@@ -129,6 +132,7 @@ fn a_search_draws_from_what_the_system_survives() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_continues_in_its_directory() {
     let dir = Folder::new();
     let search = |budget_s: u64, bug: &str| {

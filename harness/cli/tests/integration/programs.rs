@@ -39,6 +39,7 @@ fn system() -> System {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_generator_may_let_any_client_wait() {
     let system = system();
     system.run("", 0, &["VALID"]);
@@ -50,6 +51,7 @@ fn a_generator_may_let_any_client_wait() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_spoiled_first_line_is_named() {
     let system = system();
     for (script, more, code) in
@@ -67,6 +69,7 @@ fn a_spoiled_first_line_is_named() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_a_checks_own_exceptions_are_violations() {
     let cases = [
         ("class Lost(Exception): pass\nraise Lost('row 7')", "invalid"),

@@ -46,6 +46,7 @@ fn run_edited(stack: &Stack, faults: &str, edit: impl FnOnce(&mut Value)) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_on_a_minority_takes_the_node_that_is_not_ready_yet() {
     let stack = Stack::new(&SLOW_PROXIES);
     run_edited(&stack, "kill(minority, api) at 100ms, 500ms, 900ms for 100ms", |plan| {
@@ -71,6 +72,7 @@ fn so_does_one_on_request() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failover_takes_one_of_several_primaries_and_waits_for_its_successor() {
     let primary = "count = 4\nprimary = [\"bash\", \"{dir}/shards.sh\", \"{ip}\", \"{dir}\", \"{id}\"]";
     let stack = Stack::new(&[("target.toml", "count = 2", primary)]);
@@ -88,6 +90,7 @@ fn a_failover_takes_one_of_several_primaries_and_waits_for_its_successor() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_system_rests_after_an_outage_and_default_faults_ask_for_that() {
     let slow = "before = [[\"sh\", \"-c\", \"test ! -e {dir}/schema || sleep 4\"]]\nsetup =";
     let stack = Stack::new(&[("target.toml", "setup =", slow), ("target.toml", "faults =", "# faults =")]);

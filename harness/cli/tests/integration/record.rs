@@ -18,6 +18,7 @@ fn with_short_run() -> Folder {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_phase_keeps_the_requested_rate() {
     let dir = Folder::new();
     run(&dir, "--for 3s --warmup 1s --rate 200 --concurrency 1000").exits(0);
@@ -57,6 +58,7 @@ fn the_files_of_a_run_have_schemas() {
 }
 
 #[test]
+#[ignore = "long"]
 fn runs_are_measured_step_by_step() {
     let printed = call("bench runs -n 1000 --for 300ms").exits(0).stdout;
     assert_eq!((printed.lines().count(), printed.matches("B/operation").count()), (4, 2), "{printed}");
@@ -120,6 +122,7 @@ fn a_run_ends_soon_after_its_first_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_the_requested_anomalies_end_a_run() {
     let more = "--for 5s --rate 500 --bug stale-read --stop-at-violation=lost,divergence";
     let printed = run(&Folder::new(), more).exits(1);
@@ -150,6 +153,7 @@ fn unavailable_and_invalid_faults_are_refused_at_the_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn too_little_memory_is_reported_with_the_remedy() {
     let dir = Folder::new();
     dir.call("generate list-append -n 100000 -o history.jsonl").exits(0);

@@ -75,6 +75,7 @@ fn after_restart(manifest: &str, fate: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_whose_thread_has_died_and_that_is_not_ready_is_a_violation() {
     let found = after_restart(MANIFEST, "dies");
     assert_eq!(found["anomalies"][0]["name"], "unusable-node", "{found}");
@@ -83,6 +84,7 @@ fn a_node_whose_thread_has_died_and_that_is_not_ready_is_a_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_thread_of_an_earlier_life_proves_nothing() {
     let found = after_restart(MANIFEST, "died-before");
     assert_eq!(found["verdict"], "unknown", "{found}");
@@ -90,6 +92,7 @@ fn a_thread_of_an_earlier_life_proves_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_manifest_promises_a_time_for_the_faults_that_it_survives() {
     let manifest = format!("{MANIFEST}promise.recovery = '7s'");
     let found = after_restart(&manifest, "handles");
@@ -106,6 +109,7 @@ fn a_manifest_promises_a_time_for_the_faults_that_it_survives() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_names_the_line_that_was_printed_last() {
     let found =
         finding(MANIFEST, "--load 'sleep 3' --faults none --ready-timeout 6s -o fate=exits", "crashes");

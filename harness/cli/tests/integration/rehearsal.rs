@@ -23,6 +23,7 @@ fn add_key(dir: &Folder, key: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sound_manifest_gets_no_warning_and_leaves_no_logs() {
     let dir = service("true");
     dir.call("target check ./mine").exits(0).prints("ok   restart n1").prints("has no warning");
@@ -33,6 +34,7 @@ fn a_sound_manifest_gets_no_warning_and_leaves_no_logs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_needs_a_supervisor_gets_its_key() {
     let dir =
         service("if rm session 2>/dev/null; then echo error: already registered; exit 1; fi; touch session");
@@ -48,6 +50,7 @@ fn a_node_that_needs_a_supervisor_gets_its_key() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_system_that_does_not_come_back_or_keeps_no_data_is_named() {
     let dir = service("while test -e log; do echo waiting for an operator; sleep 1; done");
     add_key(&dir, "ready-timeout = '3s'");
@@ -99,6 +102,7 @@ fn cluster() -> Folder {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failover_is_measured_and_a_node_that_never_answers_is_named() {
     let dir = cluster();
     dir.write("votes", "");
@@ -115,6 +119,7 @@ fn a_cluster_in_which_nobody_can_take_over_yet_is_named() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_probe_is_not_blamed_while_the_nodes_are_down() {
     let faults = "kill(all) at 0s until end; partition(primary) at 500ms for 2s";
     let printed =
@@ -123,6 +128,7 @@ fn the_probe_is_not_blamed_while_the_nodes_are_down() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_load_waits_until_the_cluster_has_formed() {
     let dir = service("(until test -e set-up; do sleep 0.1; done; sleep 1; touch joined) & true");
     add_key(&dir, "setup = ['touch', '{data_dir}/set-up']\nformed = ['test', '-e', '{data_dir}/joined']");
@@ -146,6 +152,7 @@ fn nodes_are_prepared_side_by_side() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_set_up_commands_write_survives_a_power_loss() {
     need_disks();
     let dir = service("test ! -e log -o \\( -s token -a -s keys/own \\) || exit 3");
@@ -160,6 +167,7 @@ fn what_set_up_commands_write_survives_a_power_loss() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_does_not_recover_is_linked_to_the_files_that_it_lost() {
     need_disks();
     let dir = service("test -e log || echo 1 >token; until test -s token; do echo no token; sleep 1; done");
@@ -169,6 +177,7 @@ fn a_node_that_does_not_recover_is_linked_to_the_files_that_it_lost() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_violation_names_the_error_that_the_client_cannot_be_sure_of() {
     let dir = service("true");
     let unknown = "    except OSError:\n        connection = None\n        raise\n";

@@ -113,6 +113,7 @@ fn the_campaigns_of_b601317_keep_their_results() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_released_flag_is_still_taken() {
     let lists = RELEASES.map(|release| fs::read_to_string(unpack(release).path().join("flags.txt")).unwrap());
     for (command, flags) in

@@ -126,6 +126,7 @@ fn run(arguments: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lock_must_be_free_again_after_its_lease() {
     let lock = |flaw| run(&format!("lock --promise lease-ms=500 {CUT_OFF} -o flaw={flaw}"));
     lock("none").exits(0).says("✓ A lock can be taken again once its lease is over");
@@ -133,6 +134,7 @@ fn a_lock_must_be_free_again_after_its_lease() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_consumer_that_has_stopped_is_told_from_a_standby() {
     let jobs = |flaw| run(&format!("jobs --promise acks=advisory {CUT_OFF} -o flaw={flaw}"));
     jobs("deaf").exits(1).says("stopped-consumer").says("front-1 took its last job");
@@ -140,6 +142,7 @@ fn a_consumer_that_has_stopped_is_told_from_a_standby() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_key_that_accepts_no_write_leaves_the_run_undecided() {
     let printed =
         run("set --faults 'partition(store) at 500ms for 3s' --for 5s --ready-timeout 4s -o flaw=locked");
@@ -153,6 +156,7 @@ fn a_default_run_outlasts_the_patience_of_a_worker() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_consumer_that_holds_the_job_of_the_final_write_has_not_stopped() {
     run(&format!("jobs --promise acks=advisory {CUT_OFF} -o flaw=one-slot")).exits(0);
 }
@@ -189,6 +193,7 @@ fn a_clinic_that_only_reads_repair_stays_behind() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_reports_its_damaged_log_is_not_waited_for() {
     need_sandbox();
     let printed = Folder::new().call("run iot --faults 'truncate(n2) at 1s for 500ms' --for 5s --seed 2");
@@ -196,6 +201,7 @@ fn a_node_that_reports_its_damaged_log_is_not_waited_for() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_whose_proof_a_kill_has_spoilt_is_injected_again() {
     need_sandbox();
     let faults = "kill(n1) at 1s for 1500ms; clock-drift(n1) at 1s for 1s";

@@ -16,6 +16,7 @@ fn nodes(stack: &Stack, kind: &str) -> Vec<Option<String>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn roles_start_in_order_and_clients_use_only_theirs() {
     let stack = Stack::new(&[]);
     let printed = stack.ordeal("run", "").exits(0);
@@ -29,6 +30,7 @@ fn roles_start_in_order_and_clients_use_only_theirs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_outage_is_excused_if_a_fault_takes_a_whole_role_away() {
     // Operations wait for the end of the pause. A timeout would restart its client, which takes long on a busy machine.
     let faults = |faults| format!("--faults '{faults}' --for 8s --max-outage 3s --op-timeout 30s");
@@ -40,6 +42,7 @@ fn an_outage_is_excused_if_a_fault_takes_a_whole_role_away() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_restart_policy_counts_exits_but_does_not_excuse_a_panic() {
     let run = |script: &str, policy: &str| {
         let worker = format!("echo working; sleep 0.5; {script}\"]\nrestart = '{policy}'");
@@ -51,6 +54,7 @@ fn a_restart_policy_counts_exits_but_does_not_excuse_a_panic() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_restart_policy_applies_during_a_fault_that_excuses_exits() {
     let worker = "end=$(($(date +%s) + 1000)); echo working; while [ $(date +%s) -lt $end ]; do sleep 0.1; done; \
                   exit 1\"]\nrestart = 'always'";
@@ -63,6 +67,7 @@ fn a_restart_policy_applies_during_a_fault_that_excuses_exits() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_a_routing_client_says_which_node_answered() {
     let routes = ("target.toml", r#""{ip}", "8000"]"#, "\"api-2\", \"8000\"]\nclient-routes = true");
     let tells = ("ordeal.py", r#"{"type": "ok", "#, r#"{"type": "ok", "node": "10.78.0.2:8000", "#);

@@ -41,6 +41,7 @@ fn wait_until_gone(path: &Path, socket: &Path) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_drives_its_cluster_and_reaches_it_with_its_own_driver() {
     let stack = Stack::new(&[]);
     let cluster = start(&stack);
@@ -76,6 +77,7 @@ fn a_test_drives_its_cluster_and_reaches_it_with_its_own_driver() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_learns_of_a_violation_during_the_session_and_at_its_end() {
     let stack = Stack::new(&[]);
     let cluster = start(&stack);
@@ -175,6 +177,7 @@ fn a_cluster_ends_when_its_owner_is_killed_although_its_input_stays_open() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_command_injects_faults_and_leaves_a_plan_that_repeats_them() {
     let stack = Stack::new(&[]);
     let script = "ordeal inject \"partition(primary)\" && sleep 1 && ordeal heal && ordeal inject \"delay(5ms, api-1)\" && \

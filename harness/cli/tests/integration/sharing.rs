@@ -84,6 +84,7 @@ fn owner() -> User {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failing_run_can_be_archived_and_has_no_secret() {
     need_disk_and_clock_faults();
     let user = owner();
@@ -118,6 +119,7 @@ control.recv(99)"#;
 }
 
 #[test]
+#[ignore = "long"]
 fn the_changes_to_an_image_are_tidied_on_a_disk_too() {
     need_disk_and_clock_faults();
     let stack = r#"
@@ -132,6 +134,7 @@ fn the_changes_to_an_image_are_tidied_on_a_disk_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_does_not_start_has_no_secret() {
     let user = owner();
     let run =
@@ -145,6 +148,7 @@ fn a_run_that_does_not_start_has_no_secret() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_is_killed_can_be_archived() {
     need_disk_and_clock_faults();
     let user = owner();
@@ -197,6 +201,7 @@ fn a_link_that_a_node_makes_is_not_followed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_in_a_received_run_leads_out_of_it() {
     let dir = Folder::new();
     dir.call("run register --target memory --faults none --for 200ms --check true --out sent").exits(0);

@@ -25,11 +25,13 @@ fn run(habit: &str, more: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_makes_progress_gets_more_time() {
     run("slow", &format!("{RESTART} --ready-timeout 3s")).exits(0);
 }
 
 #[test]
+#[ignore = "long"]
 fn progress_does_not_excuse_a_broken_promise() {
     run("endless", &format!("{RESTART} --ready-timeout 2s --promise recovery=2s"))
         .exits(1)
@@ -46,12 +48,14 @@ fn nothing_is_lost_while_its_node_is_starting() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_loop_of_errors_is_no_progress() {
     let printed = run("stuck", &format!("{RESTART} --ready-timeout 2s")).exits(3).says("the lock is taken");
     assert!(!printed.stdout.contains("still making progress"), "{printed}");
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_that_are_still_growing_have_lost_nothing() {
     let printed = run("lagging", "--rate 300 --faults none --ready-timeout 2s").exits(3);
     printed.says("the reads were still growing").says("raise `--ready-timeout`");

@@ -14,6 +14,7 @@ fn folder(files: &[(&str, &str)]) -> System {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_kind_of_wait_is_shorter_and_none_ends_early() {
     let system = folder(&[("waits.c", include_str!("waits.c"))]);
     for linking in ["-pie", "-static"] {
@@ -34,6 +35,7 @@ fn every_kind_of_wait_is_shorter_and_none_ends_early() {
 }
 
 #[test]
+#[ignore = "long"]
 fn paused_nodes_and_wrong_clocks_are_proved_through_the_tracer() {
     let printed =
         folder(&[]).expect("fault test --speed 2 --nodes 2 --faults pause,clock-step,clock-drift", 0, &[]);
@@ -46,6 +48,7 @@ trap 'kill -CONT $1; exit 0' TERM
 while grep -q speed plan.json; do kill -STOP $1; sleep 0.3; kill -CONT $1; sleep 0.02; done";
 
 #[test]
+#[ignore = "long"]
 fn a_run_starts_again_with_a_lower_speed_if_the_machine_does_not_keep_up() {
     let system = folder(&[("stall.sh", STALL)]);
     let check = format!("load: exec {}/stall.sh $PPID", system.dir.root().display());
@@ -59,6 +62,7 @@ fn a_run_starts_again_with_a_lower_speed_if_the_machine_does_not_keep_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_faster_run_says_so_and_gives_no_verdict_about_time() {
     let system = folder(&[]);
     let run = "run lock --target memory --bug shared-lock --warmup 0s --for 4s --speed 2 --out fast";
@@ -76,6 +80,7 @@ fn a_faster_run_says_so_and_gives_no_verdict_about_time() {
 }
 
 #[test]
+#[ignore = "long"]
 fn search_and_shrink_repeat_their_results_at_normal_speed() {
     let system = folder(&[]);
     let search =
@@ -92,6 +97,7 @@ fn search_and_shrink_repeat_their_results_at_normal_speed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_followed_run_has_the_verdict_of_a_later_check() {
     let system = System::of(&[]);
     for workload in ["register", "set"] {

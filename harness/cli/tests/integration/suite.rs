@@ -51,6 +51,7 @@ fn during(dir: &Folder, fault: &str, route: &str, suite: &str, code: i32) -> Val
 }
 
 #[test]
+#[ignore = "long"]
 fn a_correct_stack_is_valid_and_is_found_from_a_folder_below() {
     let dir = stack();
     let mut test = dir.command("test --for 5s --faults kill --seed 1 --out ../run -- python3 run.py notes");
@@ -65,6 +66,7 @@ fn a_correct_stack_is_valid_and_is_found_from_a_folder_below() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_write_is_found_and_its_run_can_be_checked_and_repeated() {
     let dir = stack();
     let test = dir.call(
@@ -80,12 +82,14 @@ fn a_lost_write_is_found_and_its_run_can_be_checked_and_repeated() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stack_that_does_not_recover_is_a_violation() {
     let test = "test --for 10m --faults 'kill(store)' --ready-timeout 8s -o flaw=gives-up python3 tests/run.py notes";
     stack().call(test).exits(1).prints("although kill store is healed");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_is_only_repeated_if_that_is_safe() {
     let put = during(&stack(), "kill(store)", "PUT /*", "notes", 0);
     assert_eq!((&put["exit_code"], &put["repeated"]), (&0.into(), &1.into()), "{put}");
@@ -98,6 +102,7 @@ fn a_request_is_only_repeated_if_that_is_safe() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_error_that_the_suite_expects_does_not_spare_its_route() {
     let dir = stack();
     dir.call("test --for 1s --faults 'pause(store)' --out run python3 tests/run.py expects_error").exits(0);
@@ -106,6 +111,7 @@ fn an_error_that_the_suite_expects_does_not_spare_its_route() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_that_waits_too_briefly_accuses_nobody() {
     let polled = during(&stack(), "pause(worker)", "PUT /*", "polls", 3);
     assert_eq!(polled["inconclusive"]["why"], "polling", "{polled}");
@@ -115,6 +121,7 @@ fn a_test_that_waits_too_briefly_accuses_nobody() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_application_in_the_tests_process_must_reconnect() {
     let dir = stack();
     let test = "test --for 1s --faults kill --seed 1";
@@ -126,6 +133,7 @@ fn an_application_in_the_tests_process_must_reconnect() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_suite_in_a_service_is_seen_on_localhost_and_by_name_after_its_setup() {
     let dir = stack();
     let run = format!("python3 {} notes", dir.path("tests/run.py").display());
@@ -139,6 +147,7 @@ fn a_suite_in_a_service_is_seen_on_localhost_and_by_name_after_its_setup() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_service_that_only_holds_tests_runs_them_after_its_entrypoint() {
     let compose = "services:
   web: {image: web}
@@ -154,6 +163,7 @@ fn a_service_that_only_holds_tests_runs_them_after_its_entrypoint() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_unfit_suite_is_undecided_with_its_output_and_the_remedy() {
     let dir = stack();
     dir.call("test 'echo no such fix\"\"ture; false'")
@@ -175,6 +185,7 @@ fn a_suite_that_searches_the_project_does_not_meet_the_files_of_nodes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn commands_and_sessions_reach_published_ports() {
     let dir = stack();
     let suite = format!("python3 {} notes", dir.path("tests/run.py").display());

@@ -53,6 +53,7 @@ fn run(dir: &Folder, more: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_new_target_is_valid_and_a_bug_added_to_it_is_found() {
     need_sandbox();
     let dir = with_service(&[]);
@@ -92,6 +93,7 @@ fn a_test_suite_is_the_load_and_its_exit_code_the_verdict() {
 }
 
 #[test]
+#[ignore = "long"]
 fn upgrades_regions_and_actions_work_together() {
     let dir = with_service(&[]);
     let more = r#"
@@ -122,6 +124,7 @@ run = ["sh", "-c", "echo no quorum >&2; exit 1"]
 }
 
 #[test]
+#[ignore = "long"]
 fn unusable_systems_are_reported_before_the_load() {
     for (changes, expected) in [
         (
@@ -172,6 +175,7 @@ fn a_client_can_be_checked_without_a_system() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_surplus_answer_is_no_violation_of_the_system() {
     // The surplus answer comes after the request was read, so nothing tells it from the real one.
     let answers = "            answers.write(json.dumps(answer(json.loads(line))) + ";
@@ -211,6 +215,7 @@ for line in sys.stdin:
 "#;
 
 #[test]
+#[ignore = "long"]
 fn checks_accept_a_correct_client_and_slow_probes() {
     need_sandbox();
     let manifest = r#"

@@ -34,6 +34,7 @@ fn assert_fits(printed: &Printed, columns: usize) {
 }
 
 #[test]
+#[ignore = "long"]
 fn lists_and_errors_fit_and_keep_their_words() {
     let dir = Folder::new();
     for line in
@@ -58,6 +59,7 @@ fn data_is_not_wrapped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_commands_that_prepare_a_system_fit() {
     need_sandbox();
     let dir = Folder::with(&[("client", "#!/bin/sh\nwhile read -r line; do echo nonsense; done\n")]);

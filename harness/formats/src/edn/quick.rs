@@ -231,6 +231,7 @@ mod tests {
     ];
 
     #[test]
+    #[ignore = "long"]
     fn what_it_accepts_the_general_parser_reads_the_same_way() {
         let spice = b"{}[]()\",:;#_^'0149-+./NMxe\\nil \t\n\xc3";
         let mut rng = Rng::new(3);

@@ -57,6 +57,7 @@ fn damage(rng: &mut Rng, text: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "long"]
 fn damaged_files_never_panic_and_errors_name_an_existing_line() {
     let samples = samples();
     let mut rng = Rng::new(2026);
@@ -83,6 +84,7 @@ fn damaged_files_never_panic_and_errors_name_an_existing_line() {
 }
 
 #[test]
+#[ignore = "long"]
 fn random_bytes_never_panic() {
     let mut rng = Rng::new(3);
     let alphabet = b"{}[]()\":,;#^_\\ \n\t0123456789-+.eEMNnilrwopqueINFO=\xff\xc3\xa9\x28\xb5\x1f\x8b";

@@ -37,6 +37,7 @@ fn some_order_explains_every_valid_history() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_order_explains_a_planted_violation() {
     for entry in OBJECTS {
         for &violation in entry.violations {

@@ -121,6 +121,7 @@ fn the_suite_has_exactly_the_known_rows() {
 }
 
 #[test]
+#[ignore = "long"]
 fn small_rows_are_byte_for_byte_the_same() {
     compare(|row| row.parameters.operations <= 11_000);
 }

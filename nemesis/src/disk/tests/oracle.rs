@@ -69,6 +69,7 @@ impl Probed {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_state_breaks_a_promise_and_a_live_disk_leaves_one_of_them() {
     sandboxed(|| check_promises(seeds(100)));
 }
@@ -142,16 +143,19 @@ fn seeds(count: u64) -> Range<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn both_disks_allow_what_ext4_leaves() {
     with_loop_devices(|| _ = compare("ext4", "e2fsprogs", seeds(30)));
 }
 
 #[test]
+#[ignore = "long"]
 fn strict_allows_what_xfs_leaves() {
     with_loop_devices(|| _ = compare("xfs", "xfsprogs", seeds(30)));
 }
 
 #[test]
+#[ignore = "long"]
 fn only_strict_allows_what_btrfs_leaves() {
     with_loop_devices(|| {
         assert!(compare("btrfs", "btrfs-progs", seeds(30)) > 0, "the comparison cannot fail");

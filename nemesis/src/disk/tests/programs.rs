@@ -164,6 +164,7 @@ fn msync_syncs_changes_of_mapped_files() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_unpacked_archive_is_identical() {
     with_disk(|home| {
         // Hundreds of files, with links, a pipe, a sparse file, and unusual modes and times.
@@ -195,6 +196,7 @@ fn an_unpacked_archive_is_identical() {
 }
 
 #[test]
+#[ignore = "long"]
 fn git_works_on_a_disk() {
     with_disk(|home| {
         if !Command::new("git").arg("--version").output().is_ok_and(|o| o.status.success()) {

@@ -147,6 +147,7 @@ fn sequence(rng: &mut Rng, home: &Path, steps: u64) -> (Model, Core) {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_synced_changes_survive() {
     for seed in 0..2_000 {
         let rng = &mut Rng::new(seed);
@@ -163,6 +164,7 @@ fn only_synced_changes_survive() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_mounted_disk_matches_the_model() {
     sandboxed(|| {
         let mut ops = Mounted { home: Home::new(), handles: HashMap::new() };

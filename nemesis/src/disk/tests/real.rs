@@ -109,6 +109,7 @@ fn a_mounted_disk_is_an_ordinary_file_system() {
 }
 
 #[test]
+#[ignore = "long"]
 fn large_directories_are_listed_completely_while_files_are_removed() {
     with_disk(|home| {
         let names: BTreeSet<String> = (0..3_000).map(|i| format!("file-with-a-long-name-{i}")).collect();

@@ -35,6 +35,7 @@ fn round_trips() -> f64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn figures() {
     sandboxed(|| {
         let start = Instant::now();

@@ -23,6 +23,7 @@ fn python_sees_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn java_sees_steps() {
     sandboxed(async {
         if !(Path::new("/usr/bin/java").exists() && Path::new("/usr/bin/javac").exists()) {
@@ -72,6 +73,7 @@ fn static_programs_see_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn static_go_programs_see_steps() {
     sandboxed(async {
         const SOURCE: &str =
@@ -110,6 +112,7 @@ fn etcd_sees_steps() {
 }
 
 #[test]
+#[ignore = "long"]
 fn postgres_and_its_child_processes_see_steps() {
     sandboxed(async {
         const BIN: &str = "/usr/lib/postgresql/15/bin";

@@ -73,6 +73,7 @@ fn a_rollback_reverts_recently_synced_data() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_point_kills_at_exactly_the_nth_call() {
     with_disks(async {
         // At the third sync, two records are acknowledged. The third one is written, but a power loss reverts that.

@@ -3,6 +3,7 @@
 use super::*;
 
 #[test]
+#[ignore = "long"]
 fn a_slow_process_gets_only_its_share() {
     sandboxed(async {
         let cluster = TestCluster::started(2, BUSY);

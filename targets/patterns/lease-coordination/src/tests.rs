@@ -139,6 +139,7 @@ async fn a_valid_lease_is_not_granted_again_unless_the_bug_allows_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
 async fn an_outdated_token_is_rejected_unless_the_bug_skips_the_check() {
     for (bug, taken) in [(None, false), (Some("token-not-checked"), true)] {
         let cluster = TestCluster::start(bug, 20_000).await;

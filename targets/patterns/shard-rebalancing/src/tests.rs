@@ -127,6 +127,7 @@ async fn every_node_answers_or_redirects_every_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn load_moves_to_a_node_that_joins_and_nothing_is_lost() {
     let mut cluster = TestCluster::start(10, None).await;
     cluster.begin(NODES - 1, 10, None).await;

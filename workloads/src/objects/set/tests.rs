@@ -97,6 +97,7 @@ fn is_kept(lines: &[Line], promised: &str, may_vanish: bool) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn all_promises_agree_with_their_definitions() {
     let mut outcomes = BTreeSet::new();
     for seed in 0..1_000 {

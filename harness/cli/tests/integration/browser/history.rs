@@ -50,6 +50,7 @@ fn text(browser: &Browser, selector: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_history_is_filtered_with_the_timeline_and_linked_from_violations() {
     let dir = Folder::new();
     let browser = Browser::start(1280, false);

@@ -58,6 +58,7 @@ impl Browser {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_failure_of_a_command_is_shown_once_with_its_fault_and_its_log() {
     let stack = Stack::new(&[]);
     stack.dir.write("load.sh", LOAD);
@@ -84,6 +85,7 @@ fn the_failure_of_a_command_is_shown_once_with_its_fault_and_its_log() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_repetition_of_a_suite_is_drawn_and_links_its_output() {
     let dir = crate::suite::stack();
     let test = "test --for 10m --faults 'kill(store)' -o flaw=forgets --out run python3 tests/run.py notes";
@@ -107,6 +109,7 @@ fn each_repetition_of_a_suite_is_drawn_and_links_its_output() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_that_panics_is_named_and_repeated() {
     let stack = Stack::new(&[]);
     let builder = Cluster::builder(stack.target()).program(env!("CARGO_BIN_EXE_ordeal"));

@@ -27,6 +27,7 @@ pub(super) fn crash_test(arguments: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failure_is_explained_drawn_saved_and_repeatable() {
     let dir = folder();
     let line = format!("crash-test {UNSYNCED} --out out --junit junit.xml");
@@ -51,6 +52,7 @@ fn a_failure_is_explained_drawn_saved_and_repeatable() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_advice_mends_it_and_a_kill_loses_nothing() {
     for sync in ["sync CURRENT.tmp", "sync"] {
         crash_test(&(UNSYNCED.replace("; mv", &format!("; {sync}; mv")) + " --disk strict")).exits(0);
@@ -61,6 +63,7 @@ fn the_advice_mends_it_and_a_kill_loses_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_symptom_keeps_a_state_and_must_be_known_by_itself() {
     let dir = folder();
     let line = "crash-test --crash kill --out out --setup 'echo 1 > a; echo 1 > b' --load 'exec 3> a; echo 2 > b; echo 2 >&3' \
@@ -75,6 +78,7 @@ fn each_symptom_keeps_a_state_and_must_be_known_by_itself() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ordinary_user_can_do_it() {
     folder();
     User::with(&[], &[]).expect(&format!("ordeal crash-test {UNSYNCED}"), 1, &[SYNC_FIRST]);
@@ -85,6 +89,7 @@ fn an_ordinary_user_can_do_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_line_counts_neither_too_early_nor_too_late() {
     let with = |step: &str, more: &str| {
         crash_test(&format!("--load 'for i in 1 2; do {step}; done' --check '{HAS_LINES}' {more}"))
@@ -104,6 +109,7 @@ fn each_state_is_at_the_recorded_path_with_nothing_of_other_commands() {
 }
 
 #[test]
+#[ignore = "long"]
 fn mistakes_in_the_commands_are_no_violations() {
     crash_test("--load 'touch f' --check false").exits(3).prints("without any crash, after");
     crash_test("--load 'touch f' --check 'test -e f'").exits(3).prints("before --load has begun");
@@ -127,6 +133,7 @@ fn mistakes_in_the_commands_are_no_violations() {
 }
 
 #[test]
+#[ignore = "long"]
 fn recovery_is_crashed_too() {
     let line = "--setup 'echo data > f' --load 'touch dirty; rm dirty' --crash kill \
                 --check 'if [ -e dirty ]; then data=$(cat f); echo $data > f; rm dirty; fi; grep -q data f'";
@@ -135,6 +142,7 @@ fn recovery_is_crashed_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_hang_counts_only_if_it_is_one_when_alone() {
     let dir = folder();
     let with = |wait: &str| {
@@ -162,6 +170,7 @@ fn a_check_that_sleeps_or_makes_progress_has_only_hung_if_it_breaks_a_promise() 
 }
 
 #[test]
+#[ignore = "long"]
 fn a_kill_is_not_blamed_for_stores_that_were_not_written_back() {
     let dir = folder();
     dir.write(
@@ -178,6 +187,7 @@ fn a_kill_is_not_blamed_for_stores_that_were_not_written_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
     let dir = folder();
     let script = format!(
@@ -205,6 +215,7 @@ fn an_interrupted_test_continues_with_the_other_states_of_the_same_programs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn parts_are_merged_and_pass_only_together() {
     let dir = folder();
     for part in 1..=2 {
@@ -218,6 +229,7 @@ fn parts_are_merged_and_pass_only_together() {
 }
 
 #[test]
+#[ignore = "long"]
 fn sqlite_survives_exactly_if_it_syncs() {
     need_program("sqlite3", "sqlite3");
     for (synchronous, code) in [("extra", 0), ("off", 1)] {

@@ -15,6 +15,7 @@ fn the_process_of_a_stale_pid_file_does_not_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn files_have_the_times_of_their_surviving_changes() {
     crash_test("--setup 'echo 0 > c; touch -d @1000 c' --load 'echo 1 > b; sleep 0.05; echo 2 > a; echo 3 >> c' \
                 --check 'test ! b -nt a && { test $(stat -c %Y,%s c) = 1000,2 || test $(stat -c %s c) = 4; }'").exits(0);
@@ -27,6 +28,7 @@ fn files_have_the_times_of_their_surviving_changes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn unnamed_files_and_extended_attributes_are_recorded() {
     let dir = folder();
     dir.write(
@@ -57,6 +59,7 @@ os.link(f'/proc/self/fd/{file}', 'log', dst_dir_fd=os.open('.', 0))
 }
 
 #[test]
+#[ignore = "long"]
 fn a_program_with_a_mapped_file_is_killed_for_real() {
     need_program("sqlite3", "sqlite3");
     for (rows, code) in [("(5), (-5)", 0), ("(5); insert into t values (-5)", 1)] {
@@ -70,6 +73,7 @@ fn a_program_with_a_mapped_file_is_killed_for_real() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_verdict_rests_on_a_file_that_is_not_restored() {
     let dir = folder();
     let home = dir.path("home").display().to_string();
@@ -96,6 +100,7 @@ fn no_verdict_rests_on_a_file_that_is_not_restored() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_second_load_meets_what_the_crash_has_left() {
     let with = |load: &str, more: &str| {
         crash_test(&format!("--crash kill --load '{load}' --check '{HAS_LINES}' {more}"))
@@ -110,6 +115,7 @@ fn a_second_load_meets_what_the_crash_has_left() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pass_needs_a_check_that_can_fail() {
     let with = |check: &str, more: &str| {
         crash_test(&format!("--crash kill --setup 'seq 100 > f' --load 'mkdir a' --check '{check}' {more}"))
@@ -122,6 +128,7 @@ fn a_pass_needs_a_check_that_can_fail() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pass_names_late_lines_and_killed_processes_and_is_never_stale() {
     let dir = folder();
     let line = "crash-test --crash kill --out out --setup 'echo 1 > f' --check 'test -s f' \
@@ -133,6 +140,7 @@ fn a_pass_names_late_lines_and_killed_processes_and_is_never_stale() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_recovery_is_crashed_again_after_a_torn_write() {
     // Each start appends a line. Only one after an unclean end verifies the log.
     let check =

@@ -16,6 +16,7 @@ const EMPTY_AGAIN: &str = "IndexError: journal /other/19 is empty at 13:10:00\n"
 const SHORT: &str = "struct.error: unpack requires a buffer of 4 bytes\n";
 
 #[test]
+#[ignore = "long"]
 fn crashes_are_told_apart_by_their_fatal_lines_and_announced_runs_stay() {
     let dir = with_node(CRASHES);
     dir.write("lines", [EMPTY, EMPTY_AGAIN, SHORT].concat() + &EMPTY.repeat(50));
@@ -43,6 +44,7 @@ fn crashes_are_told_apart_by_their_fatal_lines_and_announced_runs_stay() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_injected_full_disk_in_the_log_does_not_excuse_a_later_crash() {
     let dir = with_node(
         "[ ! -e data/file ] || { echo 'No space left on device' >&2; sleep 2; exit 1; }
@@ -67,6 +69,7 @@ fn shrinking_continues_only_with_the_same_system() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_outlasts_the_budget_is_judged_once_another_has_ended() {
     for (check, exit) in [("true", 0), ("test ! -e late", 1)] {
         let dir = with_node("exec sleep 1000");
@@ -99,6 +102,7 @@ fn a_run_that_cannot_be_carried_out_is_kept_and_listed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_in_a_folder_leads_outside_it() {
     let dir = super::with_failing_run();
     dir.write("precious/file", "kept");

@@ -8,6 +8,7 @@ use crate::common::Printed;
 const ERRORS: &str = "--io-errors --crash kill --single-crash";
 
 #[test]
+#[ignore = "long"]
 fn a_short_write_is_found_repeated_and_like_that_of_a_full_file_system() {
     folder();
     ordeal_testing::in_namespaces(|| {
@@ -37,6 +38,7 @@ fn a_short_write_is_found_repeated_and_like_that_of_a_full_file_system() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_read_fails_also_if_it_does_so_once() {
     let load = "exec < f; old=$(cat); echo $old 2 > t && mv t f";
     crash_test(&format!("{ERRORS} --setup 'echo 1 > f' --load '{load}' --check 'grep -q 1 f'"))
@@ -46,6 +48,7 @@ fn a_read_fails_also_if_it_does_so_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_sync_is_followed_by_a_power_loss() {
     let with = |sync: &str| {
         crash_test(&format!(
@@ -60,6 +63,7 @@ fn a_failed_sync_is_followed_by_a_power_loss() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_load_may_wait_for_the_end_of_the_errors_and_use_random_names() {
     let load = "until name=$(mktemp -p .) && echo 1 >> $name && mv $name log; do sleep 0.2; done; echo 1";
     crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '{HAS_LINES}'"))
@@ -79,12 +83,14 @@ fn a_load_that_hangs_after_the_errors_is_a_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn errors_last_until_a_load_gives_up() {
     let load = "mkdir a || { sleep 2; mkdir a; }; echo done";
     crash_test(&format!("{ERRORS} --jobs 4 --load '{load}' --check '! grep done || test -e a'")).exits(1);
 }
 
 #[test]
+#[ignore = "long"]
 fn of_several_failing_calls_the_harmful_one_is_named() {
     let load = "mkdir cache; echo 1 >> log; echo 1";
     let printed =

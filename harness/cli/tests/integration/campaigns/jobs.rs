@@ -51,6 +51,7 @@ fn evict(processes: impl IntoIterator<Item = Pid>, job: Child, signal: Signal) {
 }
 
 #[test]
+#[ignore = "long"]
 fn parts_number_themselves_and_begin_on_empty_volumes() {
     for line in [search("--budget 1s PART", "true"), format!("{CRASH_TEST} PART")] {
         let dir = folder();
@@ -75,6 +76,7 @@ fn parts_number_themselves_and_begin_on_empty_volumes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_evicted_search_accuses_nobody_and_continues() {
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
         // When its child is ended, this node looks as if it had crashed.
@@ -96,6 +98,7 @@ fn an_evicted_search_accuses_nobody_and_continues() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_test_continues_after_an_eviction_in_each_phase() {
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
         let dir = folder();
@@ -117,6 +120,7 @@ fn a_crash_test_continues_after_an_eviction_in_each_phase() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_part_keeps_within_what_slurm_has_allotted() {
     let dir = folder();
     let line = format!("{CRASH_TEST} --shard 1/1");

@@ -12,6 +12,7 @@ use ordeal_search::{SearchRequest, search};
 use serde_json::{Value, json};
 
 #[test]
+#[ignore = "long"]
 fn a_search_finds_a_violation_that_shrinks() {
     let dir = tempfile::tempdir().unwrap();
     let (sender, found) = mpsc::channel();

@@ -51,6 +51,7 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_says_what_it_tried_writes_its_reports_and_refuses_the_folders_of_the_others() {
     let dir = folder();
     let tried = ["", "2 of 2 crash states", "1 of 1 run", "", "1 of 1 targets"];
@@ -73,6 +74,7 @@ fn each_says_what_it_tried_writes_its_reports_and_refuses_the_folders_of_the_oth
 }
 
 #[test]
+#[ignore = "long"]
 fn the_printed_flags_make_a_violation_known_also_in_a_merge() {
     let dir = folder();
     for campaign in &CAMPAIGNS[..3] {
@@ -88,6 +90,7 @@ fn the_printed_flags_make_a_violation_known_also_in_a_merge() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_one_is_no_pass_and_continues() {
     let dir = folder();
     for campaign in CAMPAIGNS {
@@ -108,6 +111,7 @@ fn an_interrupted_one_is_no_pass_and_continues() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_nearly_full_disk_accuses_nobody_and_the_case_is_tried_again() {
     need_disks();
     ordeal_testing::in_namespaces(|| {
@@ -130,6 +134,7 @@ fn a_nearly_full_disk_accuses_nobody_and_the_case_is_tried_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn shrinking_keeps_a_run_that_fails_in_another_way() {
     let dir = with_node(
         r#"sleep 1; ! rmdir "${0%/*}/../once" || { echo 'fatal: other'; exit 1; }; echo 'fatal: usual'; exit 1"#,

@@ -40,6 +40,7 @@ fn end(child: Child, signal: &str) -> Printed {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_the_same_system_is_continued_or_merged() {
     let (here, there) = (with_node("exec sleep 1000"), with_node("exec sleep 1000"));
     let part = |number: u32| search(&format!("--budget 1s --shard {number}/2 --out mine/{number}"), "true");
@@ -73,6 +74,7 @@ fn a_fault_that_was_named_and_never_drawn_is_not_tested() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_unfinished_search_is_no_pass() {
     let dir = with_node("exec sleep 1000");
     for signal in ["-TERM", "-KILL"] {

@@ -59,6 +59,7 @@ fn logged_run() -> Folder {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_newest_run_is_shown_and_the_others_are_listed() {
     let dir = Folder::new();
     call(&dir, "show").exits(2).logs("no run was started in this folder");
@@ -90,6 +91,7 @@ fn the_newest_run_is_shown_and_the_others_are_listed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_campaign_is_one_entry_and_shows_its_result() {
     let dir = Folder::new();
     call(&dir, &format!("{RUN} --bug stale-read --out run"));

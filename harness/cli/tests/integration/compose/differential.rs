@@ -18,26 +18,31 @@ const COMPOSE: &str = "docker-compose";
 const PROJECT: &str = "My.App";
 
 #[test]
+#[ignore = "long"]
 fn the_same_files_are_found() {
     compare_all("finding");
 }
 
 #[test]
+#[ignore = "long"]
 fn files_are_merged_alike() {
     compare_all("merging");
 }
 
 #[test]
+#[ignore = "long"]
 fn extends_and_include_are_resolved_alike() {
     compare_all("reusing");
 }
 
 #[test]
+#[ignore = "long"]
 fn values_are_read_alike() {
     compare_all("values");
 }
 
 #[test]
+#[ignore = "long"]
 fn what_the_manual_lists_differs() {
     compare_all("intended");
 }

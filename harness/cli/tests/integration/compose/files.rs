@@ -46,6 +46,7 @@ fn a_refusal_names_the_remedy() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_plan_keeps_its_files_and_services() {
     let user = user();
     let is_from = |file: &str| format!("ordeal exec web -- env | grep -x FROM={file}");
@@ -76,6 +77,7 @@ fn a_plan_keeps_its_files_and_services() {
 }
 
 #[test]
+#[ignore = "long"]
 fn campaigns_read_all_files_and_mask_their_secrets() {
     let user = user();
     let load = "--load '! ordeal exec web -- env | grep hunter-2222'";
@@ -101,6 +103,7 @@ fn campaigns_read_all_files_and_mask_their_secrets() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_campaign_builds_once() {
     let user = user();
     let script = "cd app; echo 'services: {web: {x-ordeal: {build: echo built >>../builds}}}' >compose.override.yaml

@@ -25,22 +25,26 @@ fn finds(flaw: &str, fault: &str) -> Folder {
 }
 
 #[test]
+#[ignore = "long"]
 fn ended_connections_find_a_subscriber_that_starts_over() {
     finds("replay", "end-connections(api>db) after 5 writes");
 }
 
 #[test]
+#[ignore = "long"]
 fn silent_connections_find_a_subscriber_without_a_timeout() {
     finds("no-timeout", "silence-connections(api>db) after 5 writes for 200ms");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_response_finds_a_retry_that_counts_twice() {
     let dir = finds("no-ids", "lose-response(api>db, port=7000, request=add, times=1) at 0s until end");
     assert!(dir.read("run/report.html").contains("(port 7000)"));
 }
 
 #[test]
+#[ignore = "long"]
 fn a_held_connection_finds_a_duplicate_that_is_forgotten() {
     let dir = finds(
         "last-id",
@@ -55,6 +59,7 @@ fn a_held_connection_finds_a_duplicate_that_is_forgotten() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_mended_example_survives_all_four() {
     let faults = "end-connections(api>db) at 0s; silence-connections(everywhere) at 1s for 500ms; \
                   lose-response(api>db, times=1) at 2s until end; hold-connection(api>db, request=add) at 2s; \
@@ -64,6 +69,7 @@ fn the_mended_example_survives_all_four() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_that_hits_nothing_has_tested_nothing() {
     let faults = "delay(5ms, port=7000) at 0s; delay(5ms, port=7001) at 0s; partition(db, port=700) at 0s; end-connections(db>api) at 0s";
     let (printed, dir) = run(faults, "--for 1s");

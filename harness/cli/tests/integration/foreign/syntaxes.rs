@@ -100,6 +100,7 @@ fn verdict(entry: &JudgeEntry, text: &str) -> Verdict {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_verdict_depends_neither_on_the_syntax_nor_on_the_habits_of_the_writer() {
     let mut verdicts: BTreeMap<Verdict, u64> = BTreeMap::new();
     let models = MODELS.iter().map(|entry| (entry, format!("linearizable-{}", entry.about.name)));

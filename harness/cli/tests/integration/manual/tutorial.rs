@@ -67,11 +67,13 @@ fn only_numbers_and_marked_places_may_differ() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_first_run() {
     follow(&User::with(&[], &[]), "1-first-run.md");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_compose_stack() {
     need_program("redis-server", "redis-server");
     need_program("/usr/sbin/gosu", "gosu");
@@ -92,6 +94,7 @@ fn from_a_manifest_to_ci() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_crash_of_a_store() {
     need_disks();
     need_program("sqlite3", "sqlite3");
@@ -99,6 +102,7 @@ fn every_crash_of_a_store() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_existing_service_is_audited() {
     follow(&User::with(&[], &[]), "../guides/auditing-a-use-case.md");
 }

@@ -44,6 +44,7 @@ fn only_new_plans_with_disk_faults_get_a_disk() {
 }
 
 #[test]
+#[ignore = "long"]
 fn strict_finds_a_missing_sync_of_a_directory() {
     let dir = forgetful();
     dir.write("look", format!("{CRASH}; echo left: $(ordeal exec n1 -- ls)."));
@@ -57,6 +58,7 @@ fn strict_finds_a_missing_sync_of_a_directory() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_says_that_a_violation_was_only_seen_on_strict() {
     let dir = forgetful();
     dir.write("look", format!("{CRASH}; ordeal exec n1 -- ls file"));

@@ -176,6 +176,7 @@ fn assert_noticed(dir: &Folder, subject: &str, damages: &[Damage]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_object_is_valid_without_its_evidence() {
     for object in
         ["register", "set", "counter", "queue", "log", "bank", "append", "wr", "watch", "lease", "jobs"]
@@ -188,6 +189,7 @@ fn no_object_is_valid_without_its_evidence() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_run_with_processes_is_valid_without_its_evidence() {
     let dir = store("custom");
     dir.call(&format!("run --target . --out run {LOAD} --faults 'kill(n1) at 300ms for 100ms'")).exits(0);

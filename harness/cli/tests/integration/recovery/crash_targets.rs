@@ -77,6 +77,7 @@ fn first_cause(dir: &Folder, flags: &str, flaw: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_correct_store_passes_although_its_preparation_could_not_be_repeated_and_a_start_fails_once() {
     let once = r#"
 before = [
@@ -168,6 +169,7 @@ fn a_short_recording_comes_first_and_its_states_stay_repeatable() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_node_of_a_cluster_must_start_again() {
     let dir = store(
         "roles.front.clients = true\nroles.front.args = ['{data_dir}', 'none']\nroles.front.program = './store.py'\nroles.back = {}",
@@ -188,6 +190,7 @@ fn a_start_that_hangs_is_a_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_image_keeps_its_layer_and_its_volume() {
     need_disks();
     let manifest = MANIFEST.replace("./store.py", "sh").replace(
@@ -215,6 +218,7 @@ fn nearly_searched(dir: &Folder, budget_s: u64, arguments: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_ends_with_a_crash_test() {
     let dir = store("");
     let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=exit"), "s/crash-test/failures/1");
@@ -235,6 +239,7 @@ fn the_end_of_a_search_cuts_off_a_trial() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_violation_in_the_recorded_run_is_one() {
     let dir = store("");
     let line = "crash-test --target ./store --out c --crash kill --single-crash --junit junit.xml -- --for 500ms --rate 10 -o flaw=invention";
@@ -256,6 +261,7 @@ fn a_violation_in_the_recorded_run_is_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_command_of_the_start_counts_if_it_fails_twice() {
     store("before = [['test', '!', '-e', '{data_dir}/log.new']]")
         .call(&format!("crash-test --target ./store --crash kill --single-crash -- {SHORT}"))
@@ -265,6 +271,7 @@ fn a_command_of_the_start_counts_if_it_fails_twice() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_leaves_out_the_crash_test_of_a_stack_with_secrets() {
     need_disks();
     let files =

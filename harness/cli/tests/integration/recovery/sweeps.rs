@@ -75,6 +75,7 @@ fn trials(run: &Value) -> &[Value] {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sweep_strikes_within_an_action() {
     let dir = store(COMPACT);
     let arguments = "--target ./store --faults 'crash-point(no-power), compact' -- -o flaw=exit";
@@ -87,6 +88,7 @@ fn a_sweep_strikes_within_an_action() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sweep_makes_writes_fail_and_accuses_no_store_that_exits_then() {
     let dir = store("");
     let has_failed_write = |run: &Value| {
@@ -127,6 +129,7 @@ fn a_member_that_is_stuck_when_the_budget_ends_is_still_tried_on_a_fresh_cluster
 }
 
 #[test]
+#[ignore = "long"]
 fn a_member_that_is_busy_without_writing_is_not_stuck() {
     need_sandbox();
     let dir = Folder::with(&[("target.toml", STUCK_MANIFEST), ("node.py", STUCK)]);

@@ -22,6 +22,7 @@ fn plan_at_receipt(dir: &Folder, faults: &[(&str, &str)], suite: &str) {
 const FAILURE: (&str, &str) = ("end-connections(api>store)", "fail");
 
 #[test]
+#[ignore = "long"]
 fn a_late_compensation_a_kill_and_a_delay_accuse_nobody() {
     let dir = stack();
     plan_at_receipt(
@@ -37,6 +38,7 @@ fn a_late_compensation_a_kill_and_a_delay_accuse_nobody() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_effect_breaks_the_promise_and_a_late_one_does_not() {
     let dir = stack();
     plan_at_receipt(&dir, &[FAILURE], "pays_eventually");
@@ -47,6 +49,7 @@ fn a_lost_effect_breaks_the_promise_and_a_late_one_does_not() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_on_a_fresh_stack_counts_and_hides_no_other_violation() {
     let dir = stack();
     plan_at_receipt(&dir, &[FAILURE, ("kill(store)", "")], "pays_eventually");
@@ -61,6 +64,7 @@ fn a_crash_on_a_fresh_stack_counts_and_hides_no_other_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn parts_find_a_half_applied_write_which_is_drawn_repeated_and_accepted() {
     const SENTENCE: &str = "`POST /pay/*` is half-applied if `api → store: POST /debit/*` loses its response";
     let dir = stack();

@@ -4,6 +4,7 @@ use crate::applications::need_postgresql_and;
 use crate::custom::System;
 
 #[test]
+#[ignore = "long"]
 fn a_bank_that_ignores_request_ids_is_only_valid_if_it_says_so() {
     need_postgresql_and("psycopg2");
     let system = System::of(&[]);

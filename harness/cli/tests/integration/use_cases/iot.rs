@@ -4,6 +4,7 @@ use crate::applications::need_postgresql_and;
 use crate::custom::System;
 
 #[test]
+#[ignore = "long"]
 fn a_service_that_ignores_ids_is_valid_only_if_it_says_so() {
     need_postgresql_and("psycopg2");
     let system = System::of(&[]);

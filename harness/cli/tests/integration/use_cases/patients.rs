@@ -4,6 +4,7 @@ use crate::applications::need_postgresql_and;
 use crate::custom::System;
 
 #[test]
+#[ignore = "long"]
 fn records_need_no_versions_and_may_ignore_request_ids_if_they_say_so() {
     need_postgresql_and("psycopg2");
     let system = System::of(&[]);

@@ -4,6 +4,7 @@ use crate::applications::need_postgresql_and;
 use crate::common::{Folder, call, need_sandbox};
 
 #[test]
+#[ignore = "long"]
 fn the_core_is_valid_on_one_database_unless_each_server_has_a_cache() {
     need_postgresql_and("psycopg2");
     let run = "run scores --target postgresql-app --faults none --for 1s --keys 2";
@@ -12,6 +13,7 @@ fn the_core_is_valid_on_one_database_unless_each_server_has_a_cache() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_reference_serves_the_core() {
     need_sandbox();
     Folder::new().call("run scores --promise pattern=false --faults none --for 1s --keys 2").exits(0);

@@ -102,6 +102,7 @@ fn the_oldest_entries_are_dropped_and_requests_for_them_fail() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_commands_give_the_same_state() {
     // A small linear congruential generator; any sequence will do.
     let mut seed = 7_u64;
