@@ -13,7 +13,7 @@ def audit(*cases):
         root = Path(name)
         shutil.copytree(Path(__file__).parent, root / ".ci")
         (root / ".ci/audits").write_text("".join(f"case{n} {case}\n" for n, case in enumerate(cases)))
-        ordeal = root / "target/debug/ordeal"
+        ordeal = root / "target/long/ordeal"
         ordeal.parent.mkdir(parents=True)
         ordeal.write_text('#!/bin/sh\n[ "$5" = 1 ] && exit "$2" || exit "$3"\n')
         ordeal.chmod(0o755)
