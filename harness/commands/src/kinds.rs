@@ -29,7 +29,7 @@ const fn mergeable<R: Results>() -> StoredKind {
 
 static KINDS: [StoredKind; 6] = [
     mergeable::<Stacks>(),
-    mergeable::<ordeal_search::Found>(),
+    mergeable::<ordeal_search::SearchResults>(),
     mergeable::<ordeal_crash_test::Found>(),
     StoredKind { kind: shrink::KIND, merge: None },
     mergeable::<Audited>(),

@@ -7,21 +7,20 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::explore::Proposal;
 use ordeal_core::Bug;
 use ordeal_engine::error::{Context, Error, Result, usage};
 use ordeal_engine::event::Events;
 use ordeal_engine::exit::{Conclusion, Exit};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::run_backend::{Run, RunCommand};
-use ordeal_engine::pool::stage::{Ended, Job, Stage};
-use ordeal_engine::stored::outcome::{discard, why_not_run};
+use ordeal_engine::pool::stage::{Completion, Ended, Job, Stage};
+use ordeal_engine::stored::outcome::{RunOutcome, discard, why_not_run};
 use ordeal_judge::SkipFinalReads;
 use ordeal_planner::RunRequest;
 use ordeal_targets::{Entry, TARGETS};
 
 use crate::observed::Observed;
-use crate::plans::Plans;
+use crate::plans::{PlannedRun, Plans};
 
 /// The bugs that audits missed most often.
 const RAREST: [&str; 10] = [
@@ -51,7 +50,10 @@ pub fn bench_search(engine: &Engine, request: &BenchSearchRequest) -> Result<Con
     let events = &engine.events;
     let dir = tempfile::tempdir().context("cannot create a directory for the runs")?;
     let mut comparison = Comparison { request, events, dir: dir.path(), sides: sides(request, events)? };
-    let exit = if engine.execute(&mut comparison)?.is_interrupted() { Exit::Undecided } else { Exit::Valid };
+    let exit = match engine.execute(&mut comparison)? {
+        Completion::Finished => Exit::Valid,
+        Completion::Interrupted => Exit::Undecided,
+    };
     Ok(Conclusion::new(comparison.table(), exit))
 }
 
@@ -63,26 +65,15 @@ fn sides(request: &BenchSearchRequest, events: &Events) -> Result<Vec<Side>> {
     }
     let mut sides = Vec::new();
     for name in names {
-        let with_it =
-            |target: &'static Entry| Some((target, target.bugs.iter().find(|bug| bug.name == name)?));
-        let known = sides.len();
-        for (target, bug) in TARGETS.iter().filter_map(with_it) {
-            let run = command(target, bug, request.blind)?;
-            let plans = Plans::new(run.request, None, events)?;
-            let side = |plans| Side {
-                target,
-                bug,
-                words: run.words.clone(),
-                plans,
-                runs: 0,
-                seconds: 0.0,
-                found: false,
-                failed: false,
-                is_running: false,
-            };
-            sides.extend([side(None), side(Some(plans))]);
+        let sides_before = sides.len();
+        for target in TARGETS.iter() {
+            let Some(bug) = target.bugs.iter().find(|bug| bug.name == name) else { continue };
+            let RunCommand { request: run, words } = command(target, bug, request.blind)?;
+            let plans = Plans::new(run, None, events)?;
+            sides.push(Side::new(target, bug, PlanSource::DefaultSchedule(words)));
+            sides.push(Side::new(target, bug, PlanSource::Search(Box::new(plans))));
         }
-        if sides.len() == known {
+        if sides.len() == sides_before {
             return usage(format!("no target has a bug `{name}` (see `ordeal list bugs`)"));
         }
     }
@@ -98,36 +89,70 @@ fn command(target: &Entry, bug: &Bug, is_blind: bool) -> Result<RunCommand> {
     request.workload = Some(workload.to_owned());
     request.target = Some(target.name.to_owned());
     request.bug = Some(bug.name.to_owned());
-    request.faults = (!is_blind).then(|| Vec::from_iter(kinds).join(","));
     let mut words = [workload, "--target", target.name, "--bug", bug.name].map(str::to_owned).to_vec();
-    words.extend(request.faults.iter().map(|faults| format!("--faults={faults}")));
+    if !is_blind {
+        let faults = Vec::from_iter(kinds).join(",");
+        words.push(format!("--faults={faults}"));
+        request.faults = Some(faults);
+    }
     Ok(RunCommand { request, words })
+}
+
+/// Where the plans of a side come from.
+enum PlanSource {
+    /// `ordeal run` draws them, with these arguments.
+    DefaultSchedule(Vec<String>),
+    Search(Box<Plans>),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SideState {
+    /// It has not found its bug, and no run is in progress.
+    Idle,
+    Running,
+    FoundBug,
+    /// A run has ended without a verdict, so no further one is started.
+    Aborted,
 }
 
 /// The runs of a bug with one kind of plan. They run one after another, until the bug is found.
 struct Side {
     target: &'static Entry,
     bug: &'static Bug,
-    words: Vec<String>,
-    /// The plans of `ordeal search`; `None` for the default schedule.
-    plans: Option<Plans>,
+    source: PlanSource,
+    state: SideState,
     runs: u32,
     /// The duration of all runs.
     seconds: f64,
-    found: bool,
-    /// Whether a run could not be carried out. No further runs are then started.
-    failed: bool,
-    is_running: bool,
 }
 
 impl Side {
-    fn text(&self) -> String {
+    fn new(target: &'static Entry, bug: &'static Bug, source: PlanSource) -> Self {
+        Side { target, bug, source, state: SideState::Idle, runs: 0, seconds: 0.0 }
+    }
+
+    fn needs_run(&self, request: &BenchSearchRequest) -> bool {
+        let is_wanted = match self.source {
+            PlanSource::DefaultSchedule(_) => !request.only_search,
+            PlanSource::Search(_) => true,
+        };
+        is_wanted && self.state == SideState::Idle && self.runs < request.runs
+    }
+
+    fn has_bug(&self, outcome: &RunOutcome) -> bool {
+        outcome.anomalies.iter().any(|name| self.bug.anomalies.contains(&name.as_str()))
+    }
+
+    /// Its two cells of the table.
+    fn cells(&self) -> String {
         let Side { runs, seconds, .. } = self;
         if *runs == 0 {
-            return "– | –".to_owned();
+            "– | –".to_owned()
+        } else if self.state == SideState::FoundBug {
+            format!("{runs} | {seconds:.0}")
+        } else {
+            format!("> {runs} | {seconds:.0}")
         }
-        let runs = if self.found { runs.to_string() } else { format!("> {runs}") };
-        format!("{runs} | {seconds:.0}")
     }
 }
 
@@ -135,6 +160,7 @@ struct Comparison<'a> {
     request: &'a BenchSearchRequest,
     events: &'a Events,
     dir: &'a Path,
+    /// For each bug, the side of the default schedule and then that of the search.
     sides: Vec<Side>,
 }
 
@@ -143,81 +169,80 @@ impl Comparison<'_> {
         let mut table =
             "| target | bug | default schedule: runs | s | search: runs | s |\n|---|---|---|---|---|---|\n"
                 .to_owned();
+        let mut default_runs = 0;
+        let mut search_runs = 0;
         for pair in self.sides.chunks(2) {
-            let Side { target, bug, .. } = &pair[0];
-            let [default, searched] = [0, 1].map(|side| pair[side].text());
-            table += &format!("| `{}` | `{}` | {default} | {searched} |\n", target.name, bug.name);
+            let [default, search] = pair else { continue };
+            let Side { target, bug, .. } = default;
+            table += &format!(
+                "| `{}` | `{}` | {} | {} |\n",
+                target.name,
+                bug.name,
+                default.cells(),
+                search.cells()
+            );
+            default_runs += default.runs;
+            search_runs += search.runs;
         }
-        let total = |side: usize| self.sides.chunks(2).map(|pair| pair[side].runs).sum::<u32>();
-        let [default, searched] = [0, 1].map(total);
         format!(
-            "{table}\n{default} runs with the default schedule, {searched} with plans of `ordeal search`\n"
+            "{table}\n{default_runs} runs with the default schedule, {search_runs} with plans of `ordeal search`\n"
         )
     }
 }
 
 impl Stage for Comparison<'_> {
-    /// The side, and the proposal if it searches.
-    type Id = (usize, Option<Proposal>);
+    /// The index of the side, and the run if the search has planned it.
+    type Id = (usize, Option<PlannedRun>);
 
     fn next(&mut self) -> Result<Option<Job<Self::Id>>> {
-        let most = |side: &Side| {
-            if self.request.only_search && side.plans.is_none() { 0 } else { self.request.runs }
-        };
-        let is_free =
-            |side: &&mut Side| !side.is_running && !side.found && !side.failed && side.runs < most(side);
-        // The side with the fewest runs first, so that both meet the machine in the same state.
-        let next = self
-            .sides
-            .iter_mut()
-            .enumerate()
-            .filter(|(_, side)| is_free(side))
-            .min_by_key(|(_, side)| side.runs);
-        let Some((id, side)) = next else { return Ok(None) };
+        let waiting = self.sides.iter_mut().enumerate().filter(|(_, side)| side.needs_run(self.request));
+        // The side with the fewest runs comes first, so that both meet the machine in the same state.
+        let Some((index, side)) = waiting.min_by_key(|(_, side)| side.runs) else { return Ok(None) };
         let seed = self.request.seed + u64::from(side.runs);
-        let out = self.dir.join(format!("{id}-{seed}"));
-        let (proposal, run) = match &mut side.plans {
-            None => (None, Run::of_arguments(side.words.iter().cloned().chain([format!("--seed={seed}")]))),
-            Some(plans) => {
-                let (proposal, plan) = plans.next(seed, u64::MAX)?;
-                (Some(proposal), Run::of_plan(&plan))
+        let (run, planned) = match &mut side.source {
+            PlanSource::DefaultSchedule(words) => {
+                let mut words = words.clone();
+                words.push(format!("--seed={seed}"));
+                (Run::of_arguments(words), None)
+            }
+            PlanSource::Search(plans) => {
+                let planned = plans.next(seed, u64::MAX)?;
+                (Run::of_plan(&planned.plan), Some(planned))
             }
         };
-        side.is_running = true;
-        Ok(Some(Job::new(
-            (id, proposal),
-            run.stop_at(side.bug.anomalies, SkipFinalReads::AfterViolation),
-            out,
-        )))
+        side.state = SideState::Running;
+        let run = run.stop_at(side.bug.anomalies, SkipFinalReads::AfterViolation);
+        Ok(Some(Job::new((index, planned), run, self.dir.join(format!("{index}-{seed}")))))
     }
 
-    fn ended(&mut self, (id, proposal): Self::Id, run: Ended<'_>) -> Result<()> {
-        let Ended { out, outcome, took, interrupted, .. } = run;
-        let side = &mut self.sides[id];
-        side.is_running = false;
-        if interrupted {
+    fn ended(&mut self, (index, planned): Self::Id, run: Ended<'_>) -> Result<()> {
+        let side = &mut self.sides[index];
+        side.state = SideState::Idle;
+        if run.interrupted {
             return Ok(());
         }
-        let found = outcome.map(|outcome| {
-            side.bug.anomalies.iter().any(|anomaly| outcome.anomalies.iter().any(|name| name == anomaly))
-        });
-        side.failed = found.is_none();
-        if let Some(found) = found {
-            side.runs += 1;
-            side.seconds += took.as_secs_f64();
-            side.found = found;
-            if let (Some(plans), Some(proposal)) = (&mut side.plans, proposal) {
-                plans.explorer.learn(&proposal, &Observed::read(out).shown);
-            }
-        }
         let subject = format!("{} with {}", side.target.name, side.bug.name);
-        let plans = if side.plans.is_some() { "search" } else { "default schedule" };
-        self.events.note(&match found {
-            Some(true) => format!("{subject}, {plans}, run {}: found", side.runs),
-            Some(false) => format!("{subject}, {plans}, run {}: not found", side.runs),
-            None => format!("{subject}: a run could not be carried out: {}", why_not_run(out)),
-        });
-        discard(out);
+        let Some(outcome) = &run.outcome else {
+            side.state = SideState::Aborted;
+            self.events.note(&format!("{subject}: a run could not be carried out: {}", why_not_run(run.out)));
+            discard(run.out);
+            return Ok(());
+        };
+        side.runs += 1;
+        side.seconds += run.took.as_secs_f64();
+        if side.has_bug(outcome) {
+            side.state = SideState::FoundBug;
+        }
+        if let (PlanSource::Search(plans), Some(planned)) = (&mut side.source, planned) {
+            plans.learn(&planned, &Observed::read(run.out).shown);
+        }
+        let source = match side.source {
+            PlanSource::DefaultSchedule(_) => "default schedule",
+            PlanSource::Search(_) => "search",
+        };
+        let result = if side.state == SideState::FoundBug { "found" } else { "not found" };
+        self.events.note(&format!("{subject}, {source}, run {}: {result}", side.runs));
+        discard(run.out);
         Ok(())
     }
 }

@@ -8,34 +8,51 @@ use ordeal_planner::Resolved;
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};
 
+const ADVICE_ON_ACTIONS: &str = "The manifest has no actions. To reach the phases of maintenance, add an \
+                                 `[actions.NAME]` for each compaction, backup or failover that an operator can start.";
+const ADVICE_ON_THRESHOLDS: &str = "The manifest has no thresholds, so short runs may never reach a snapshot or a \
+                                    rotation. Add an `[options.NAME]` for each such limit, with a small value in `vary`.";
+
 /// What a manifest would need for the search to reach more phases.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Lacking {
-    actions: bool,
-    thresholds: bool,
+pub(crate) struct ManifestGaps {
+    #[serde(rename = "actions")]
+    lacks_actions: bool,
+    #[serde(rename = "thresholds")]
+    lacks_thresholds: bool,
 }
 
-impl Lacking {
-    pub(super) fn of(all: &Resolved, space: &Space, actions: &[String]) -> Self {
-        let is_own_manifest = all.plan.target.starts_with('/');
-        let matters = is_own_manifest && !space.is_fixed && !space.kinds.is_empty();
-        Lacking { actions: matters && actions.is_empty(), thresholds: matters && space.thresholds.is_empty() }
+impl ManifestGaps {
+    pub(crate) fn of(sample: &Resolved, space: &Space, actions: &[String]) -> Self {
+        let is_users_manifest = sample.plan.target.starts_with('/');
+        let can_sweep = !space.is_fixed && !space.kinds.is_empty();
+        if !is_users_manifest || !can_sweep {
+            return ManifestGaps::default();
+        }
+        ManifestGaps {
+            lacks_actions: actions.is_empty(),
+            lacks_thresholds: sample.target.smallest_thresholds().is_empty(),
+        }
     }
 
-    pub(super) fn lines(self) -> impl Iterator<Item = String> {
-        let actions = "The manifest has no actions. To reach the phases of maintenance, add an `[actions.NAME]` for each \
-                       compaction, backup or failover that an operator can start.";
-        let thresholds = "The manifest has no thresholds, so short runs may never reach a snapshot or a rotation. Add an \
-                          `[options.NAME]` for each such limit, with a small value in `vary`.";
-        [(self.actions, actions), (self.thresholds, thresholds)]
-            .into_iter()
-            .filter(|it| it.0)
-            .map(|it| it.1.to_owned())
+    pub(crate) fn advice(self) -> Vec<String> {
+        let mut advice = Vec::new();
+        if self.lacks_actions {
+            advice.push(ADVICE_ON_ACTIONS.to_owned());
+        }
+        if self.lacks_thresholds {
+            advice.push(ADVICE_ON_THRESHOLDS.to_owned());
+        }
+        advice
     }
 }
 
-/// `None` if the search has no sweep.
-pub(super) fn sweep_text(Swept { recipes, recorded, phases, trials, hits }: &Swept) -> Option<String> {
+/// How far the sweep has got; `None` if the search has no sweep.
+pub(crate) fn sweep_text(sweep: &Swept) -> Option<String> {
+    let Swept { recipes, recorded, phases, trials, hits } = sweep;
+    if *recipes == 0 {
+        return None;
+    }
     let sum = |part: fn(&SweptPhase) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
     let mut text = format!("Recorded {recorded} of {} of a node's life.", count(*recipes as u64, "phase"));
     if !phases.is_empty() {
@@ -52,13 +69,13 @@ pub(super) fn sweep_text(Swept { recipes, recorded, phases, trials, hits }: &Swe
             text += &format!(", {missed} more not reached");
         }
     }
-    (*recipes > 0).then_some(text)
+    Some(text)
 }
 
 /// What the scenarios of a search by an earlier version have covered.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Scenarios {
+pub(crate) struct Scenarios {
     kinds: usize,
     steps: BTreeSet<String>,
     pairs: BTreeMap<String, BTreeSet<String>>,
@@ -67,28 +84,31 @@ pub(super) struct Scenarios {
 }
 
 impl Scenarios {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.steps.is_empty()
     }
 
-    pub(super) fn merge(&mut self, other: Scenarios) {
+    pub(crate) fn merge(&mut self, other: Scenarios) {
         self.kinds = self.kinds.max(other.kinds);
         self.steps.extend(other.steps);
-        other.pairs.into_iter().for_each(|(first, next)| self.pairs.entry(first).or_default().extend(next));
+        for (first, next) in other.pairs {
+            self.pairs.entry(first).or_default().extend(next);
+        }
         self.chains = self.chains.saturating_add(other.chains);
         self.novel = self.novel.saturating_add(other.novel);
     }
 
-    pub(super) fn text(&self) -> Option<String> {
+    pub(crate) fn text(&self) -> Option<String> {
+        if self.is_empty() {
+            return None;
+        }
         let Scenarios { kinds, steps, pairs, chains, novel } = self;
         let pairs: usize = pairs.values().map(BTreeSet::len).sum();
-        (!self.is_empty()).then(|| {
-            format!(
-                "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.",
-                steps.len(),
-                kinds.saturating_mul(*kinds),
-                count(*chains, "longer chain")
-            )
-        })
+        Some(format!(
+            "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.",
+            steps.len(),
+            kinds.saturating_mul(*kinds),
+            count(*chains, "longer chain")
+        ))
     }
 }

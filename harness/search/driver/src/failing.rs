@@ -1,6 +1,6 @@
 //! Describes a run that is not valid, for the results of a search.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_campaign::Example;
 use ordeal_campaign::internal::{Impact, Symptom, Variant};
@@ -9,81 +9,120 @@ use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 use ordeal_engine::stored::outcome::{Detection, RunOutcome, fatal_line};
 
-use super::found::Undecided;
-use super::observed::Observed;
+use crate::observed::Observed;
+use crate::results::UndecidedRuns;
+
+/// A symptom of a run, and where it shows.
+struct ObservedSymptom<'a> {
+    symptom: Symptom,
+    /// `None` for the anomaly that ended the load, if it is in no finding.
+    anomaly: Option<&'a Anomaly>,
+}
+
+impl ObservedSymptom<'_> {
+    fn is_on_node_of(&self, other: &Anomaly) -> bool {
+        self.anomaly.is_some_and(|anomaly| anomaly.details["node"] == other.details["node"])
+    }
+}
 
 /// A variant for each fatal line of a run, and for each anomaly without one.
-pub(super) fn variants(
+pub(crate) fn variants(
     outcome: &RunOutcome,
-    seen: &BTreeMap<String, Detection>,
+    detections: &BTreeMap<String, Detection>,
     plan: &Plan,
     observed: &Observed,
     after_s: u64,
 ) -> Vec<Variant> {
-    let mut symptoms: Vec<(Symptom, Option<&Anomaly>)> = Vec::new();
-    let mut anomalies: Vec<&Anomaly> = outcome.violations().collect();
-    // Each exit of a node counts. Of the panics in its log only the first does, because the others may follow from it.
-    sort_by_key(&mut anomalies, |anomaly| anomaly.events.is_empty());
-    for anomaly in &anomalies {
-        let Some(line) = fatal_line(anomaly) else { continue };
-        let is_known = |(known, of): &(Symptom, Option<&Anomaly>)| {
-            let is_of_node = of.is_some_and(|of| of.details["node"] == anomaly.details["node"]);
-            known.fatal_line.as_ref() == Some(&line) || (is_of_node && anomaly.events.is_empty())
-        };
-        if !symptoms.iter().any(is_known) {
-            symptoms.push((Symptom { anomaly: anomaly.name.clone(), fatal_line: Some(line) }, Some(anomaly)));
-        }
-    }
-    let has_line = !symptoms.is_empty();
-    for name in &outcome.anomalies {
-        if symptoms.iter().all(|(known, _)| known.anomaly != *name) {
-            let first = anomalies.iter().copied().find(|anomaly| anomaly.name == *name);
-            symptoms.push((Symptom { anomaly: name.clone(), fatal_line: None }, first));
-        }
-    }
-    let variant = |(symptom, anomaly): (Symptom, Option<&Anomaly>)| {
-        let complete_ns = seen.get(&symptom.anomaly).map_or(u64::MAX, |seen| seen.time_ns);
-        let earlier = observed.impacts.iter().filter(|(from_ns, _)| *from_ns <= complete_ns);
-        let has_crashed = earlier.clone().any(|(_, impact)| *impact == Impact::UnsyncedLost);
-        Variant {
+    let symptoms = symptoms(outcome);
+    let has_fatal_line = symptoms.iter().any(|found| found.symptom.fatal_line.is_some());
+    let run = plan.seed.to_string();
+    let mut variants = Vec::new();
+    for ObservedSymptom { symptom, anomaly } in symptoms {
+        let impacts = impacts_until(observed, detected_ns(detections, &symptom));
+        // The model of the disk only matters after a loss of power.
+        let disk = if impacts.contains(&Impact::UnsyncedLost) { Settings::of(plan).disk } else { None };
+        variants.push(Variant {
             symptom,
-            impacts: Some(earlier.map(|(_, impact)| *impact).collect()),
+            impacts: Some(impacts),
             common_impacts: None,
             faults: observed.faults.clone(),
-            disk: Settings::of(plan).disk.filter(|_| has_crashed),
+            disk,
             runs: 1,
-            runs_with_line: has_line.into(),
+            runs_with_line: has_fatal_line.into(),
             first_s: after_s,
-            smallest: Example::new(plan.seed.to_string(), headline(&outcome.judgement, anomaly), plan),
-            kept: vec![plan.seed.to_string()],
-        }
-    };
-    symptoms.into_iter().map(variant).collect()
+            smallest: Example::new(run.clone(), headline(&outcome.judgement, anomaly), plan),
+            kept: vec![run.clone()],
+        });
+    }
+    variants
 }
 
-/// One anomaly of a run, in one line. The anomaly that ended the load may be in no finding.
+/// When a symptom was complete. If the history does not tell, that is after everything else.
+pub(crate) fn detected_ns(detections: &BTreeMap<String, Detection>, symptom: &Symptom) -> u64 {
+    detections.get(&symptom.anomaly).map_or(u64::MAX, |detection| detection.time_ns)
+}
+
+/// What the faults that had begun by this time have done.
+fn impacts_until(observed: &Observed, time_ns: u64) -> BTreeSet<Impact> {
+    observed.impacts.iter().filter(|(from_ns, _)| *from_ns <= time_ns).map(|(_, impact)| *impact).collect()
+}
+
+fn symptoms(outcome: &RunOutcome) -> Vec<ObservedSymptom<'_>> {
+    // Each exit of a node counts. Of the panics in its log only the first does, because the others may follow from it.
+    let is_only_logged = |anomaly: &Anomaly| anomaly.events.is_empty();
+    let mut anomalies: Vec<&Anomaly> = outcome.violations().collect();
+    sort_by_key(&mut anomalies, |anomaly| is_only_logged(anomaly));
+    let mut symptoms: Vec<ObservedSymptom<'_>> = Vec::new();
+    for &anomaly in &anomalies {
+        let Some(line) = fatal_line(anomaly) else { continue };
+        let is_line_known = symptoms.iter().any(|known| known.symptom.fatal_line.as_ref() == Some(&line));
+        let is_later_panic =
+            is_only_logged(anomaly) && symptoms.iter().any(|known| known.is_on_node_of(anomaly));
+        if !is_line_known && !is_later_panic {
+            let symptom = Symptom { anomaly: anomaly.name.clone(), fatal_line: Some(line) };
+            symptoms.push(ObservedSymptom { symptom, anomaly: Some(anomaly) });
+        }
+    }
+    for name in &outcome.anomalies {
+        if symptoms.iter().all(|known| known.symptom.anomaly != *name) {
+            let symptom = Symptom { anomaly: name.clone(), fatal_line: None };
+            let first = anomalies.iter().copied().find(|anomaly| anomaly.name == *name);
+            symptoms.push(ObservedSymptom { symptom, anomaly: first });
+        }
+    }
+    symptoms
+}
+
+/// One anomaly of a run in one line, or else the whole judgement.
 fn headline(judgement: &Judgement, anomaly: Option<&Anomaly>) -> String {
-    let one = anomaly.map(|anomaly| {
-        Judgement::of(vec![Finding {
-            anomalies: vec![anomaly.clone()],
-            ..Finding::new("", Verdict::Invalid, "")
-        }])
-    });
-    ordeal_report::headline(one.as_ref().unwrap_or(judgement)).unwrap_or_default()
+    let headline = match anomaly {
+        Some(anomaly) => {
+            let finding =
+                Finding { anomalies: vec![anomaly.clone()], ..Finding::new("", Verdict::Invalid, "") };
+            ordeal_report::headline(&Judgement::of(vec![finding]))
+        }
+        None => ordeal_report::headline(judgement),
+    };
+    headline.unwrap_or_default()
 }
 
 /// Whether a run shows nothing wrong, but none of its faults took effect.
-pub(super) fn only_lacks_faults(judgement: &Judgement) -> bool {
-    let lacks_faults = |it: &Finding| it.checker == finding_names::FAULTS && it.verdict == Verdict::Vacuous;
+pub(crate) fn only_lacks_faults(judgement: &Judgement) -> bool {
+    let lacks_faults =
+        |finding: &Finding| finding.checker == finding_names::FAULTS && finding.verdict == Verdict::Vacuous;
     judgement.verdict == Verdict::Vacuous && judgement.findings.iter().any(lacks_faults)
 }
 
 /// The names of the findings that left a run undecided, and the run.
-pub(super) fn undecided(judgement: &Judgement, run: String) -> (String, Undecided) {
-    let open: Vec<&Finding> = judgement.findings.iter().filter(|it| it.verdict != Verdict::Valid).collect();
-    let headline = ordeal_report::headline(judgement).unwrap_or_default();
-    let lines = open.iter().map(|finding| format!("{}: {}", finding.checker, finding.summary));
-    let findings = lines.filter(|line| !headline.contains(line)).collect();
-    let names: Vec<&str> = open.iter().map(|finding| &*finding.checker).collect();
-    (names.join(", "), Undecided { runs: 1, run, headline, findings, kept: Vec::new() })
+pub(crate) fn undecided(judgement: &Judgement, run: String) -> (String, UndecidedRuns) {
+    let mut undecided = UndecidedRuns::one(run, ordeal_report::headline(judgement).unwrap_or_default());
+    let mut checkers = Vec::new();
+    for finding in judgement.findings.iter().filter(|finding| finding.verdict != Verdict::Valid) {
+        checkers.push(finding.checker.as_str());
+        let line = format!("{}: {}", finding.checker, finding.summary);
+        if !undecided.headline.contains(&line) {
+            undecided.findings.push(line);
+        }
+    }
+    (checkers.join(", "), undecided)
 }

@@ -37,7 +37,7 @@ fn a_search_finds_a_violation_that_shrinks() {
     let request = SearchRequest { run, seed: 1, shrinks: false, options: options("search", 1) };
     let searched = search(&engine, &request).unwrap();
     assert!(found.try_iter().any(|anomaly| anomaly == "nonlinearizable"));
-    let failing = &searched.found.violations.found[0].smallest;
+    let failing = &searched.results.violations.found[0].smallest;
     let request = ShrinkRequest {
         run: searched.dir.join(&failing.run),
         changes: RunCommand::default(),

@@ -1,0 +1,143 @@
+//! The sections of a search's report: one for each likely cause of a violation, and one for each reason for no verdict.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use ordeal_campaign::internal::{Cause, Variant};
+use ordeal_core::internal::DiskModel;
+use ordeal_engine::campaign::kept::broken_rule;
+use ordeal_engine::campaign::report::{Finding, Signature, link};
+use ordeal_engine::quote::argument;
+use ordeal_report::internal::campaign::Section;
+use ordeal_report::{count, shell_word};
+
+use crate::results::{Exploration, NormalSpeedResult, ShrinkResult, UndecidedRuns, of_cause};
+
+/// At most so many kept runs of one cause are named.
+const NAMED_MAX: usize = 12;
+
+/// What a violation seems to need.
+struct Preconditions {
+    /// The beginning of a sentence about them, which says how certain they are.
+    introduction: &'static str,
+    faults: BTreeSet<String>,
+    disk: Option<DiskModel>,
+}
+
+impl Preconditions {
+    fn of(cause: &Cause<'_>, shrunk: Option<&ShrinkResult>) -> Self {
+        let Some(shrunk) = shrunk else {
+            return Preconditions {
+                introduction: "Every failing run had",
+                faults: cause.faults(),
+                disk: cause.disk(),
+            };
+        };
+        let introduction =
+            if shrunk.is_confirmed { "It needs" } else { "It is not confirmed, but was seen with" };
+        Preconditions { introduction, faults: shrunk.faults.clone(), disk: shrunk.disk.min(cause.disk()) }
+    }
+
+    /// `schedule` has the faults of the search.
+    fn add_to(self, section: &mut Section, schedule: &str) {
+        let introduction = self.introduction;
+        if !self.faults.is_empty() {
+            let faults = Vec::from_iter(self.faults);
+            section.facts.push(format!("{introduction} {}.", faults.join(", ")));
+            add_command(
+                section,
+                "to search without",
+                format!("--faults {}", faults_without(schedule, &faults)),
+            );
+        }
+        match self.disk {
+            Some(DiskModel::Ext4) => section.facts.push("It occurs on the default disk, `ext4`.".to_owned()),
+            Some(DiskModel::Strict) => section.facts.push(format!(
+                "{introduction} --disk strict; to leave that out, end the command with: -- --disk ext4"
+            )),
+            None => {}
+        }
+    }
+}
+
+/// The finding about one likely cause. The paths of the runs start at `dir`.
+pub(crate) fn of_violation(cause: &Cause<'_>, explored: &Exploration, dir: &Path) -> Finding {
+    let Variant { symptom, smallest, .. } = cause.variants[0];
+    let rule = broken_rule(&dir.join(&smallest.run), symptom);
+    let shrunk = of_cause(&explored.shrunk, cause);
+    let shown_run = shrunk.map_or(&smallest.run, |shrunk| &shrunk.run);
+    let runs = count(cause.runs(), "run");
+    let mut section = Section {
+        title: format!("`{}` in {runs}, first after {} s", symptom.anomaly, cause.first_s()),
+        link: link(dir, shown_run),
+        ..Section::default()
+    };
+    if rule.is_none() {
+        section.facts.push(smallest.headline.clone());
+    }
+    if let Some(line) = &symptom.fatal_line {
+        section.facts.push(format!("fatal line: {line}"));
+    }
+    if !cause.others.is_empty() {
+        section.facts.push(format!("It occurs together with `{}`.", cause.others.join("`, `")));
+    }
+    if let Some(repeated) = of_cause(&explored.at_normal_speed, cause) {
+        section.facts.push(at_normal_speed(repeated, dir));
+    }
+    let shown_path = argument(dir.join(shown_run));
+    add_command(&mut section, "see it", format!("ordeal show {shown_path}"));
+    if let Some(shrunk) = shrunk {
+        section.facts.push(shrunk.summary.clone());
+    } else {
+        let faults = count(smallest.faults, "fault");
+        let load_s = smallest.load_ms as f64 / 1e3;
+        section.facts.push(format!("The smallest plan has {faults} and {load_s:.1} s of load."));
+        add_command(&mut section, "find cause", format!("ordeal shrink {shown_path}"));
+    }
+    Preconditions::of(cause, shrunk).add_to(&mut section, &explored.schedule);
+    let kept = cause.variants.iter().flat_map(|variant| &variant.kept);
+    section.facts.extend(also_kept(kept.filter(|run| *run != shown_run), dir));
+    let signatures = cause.variants.iter().map(|variant| signature(variant)).collect();
+    Finding { section, signatures, rule, cases: cause.runs() }
+}
+
+/// The finding about the runs with one reason for no verdict.
+pub(crate) fn of_undecided(undecided: &UndecidedRuns, dir: &Path) -> Finding {
+    let mut facts = vec![undecided.headline.clone()];
+    facts.extend(undecided.findings.iter().cloned());
+    facts.extend(also_kept(undecided.kept.iter(), dir));
+    let runs = count(undecided.runs.into(), "run");
+    let section = Section {
+        title: format!("{runs}, such as {}", argument(dir.join(&undecided.run))),
+        facts,
+        link: link(dir, &undecided.run),
+        ..Section::default()
+    };
+    Finding { section, ..Finding::default() }
+}
+
+/// The value of `--faults` for a search like this one, but without these kinds.
+pub(crate) fn faults_without(schedule: &str, kinds: &[String]) -> String {
+    shell_word(&format!("{schedule}; -{}", kinds.join(", -")))
+}
+
+fn signature(variant: &Variant) -> Signature {
+    Signature { symptom: variant.symptom.clone(), impacts: variant.certain_impacts() }
+}
+
+fn at_normal_speed(repeated: &NormalSpeedResult, dir: &Path) -> String {
+    let mut text = format!("It was found with --speed; {}", repeated.summary);
+    if let Some(run) = &repeated.run {
+        text += &format!("; see {}", argument(dir.join(run)));
+    }
+    text
+}
+
+fn add_command(section: &mut Section, purpose: &str, command: String) {
+    section.commands.push((purpose.to_owned(), command));
+}
+
+fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<String> {
+    let runs: Vec<String> = runs.take(NAMED_MAX).map(|run| argument(dir.join(run))).collect();
+    if runs.is_empty() { None } else { Some(format!("Also kept: {}", runs.join(" "))) }
+}
