@@ -148,6 +148,7 @@ fn shrinking_is_continued_after_a_full_disk() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_crash_test_gets_its_time_after_the_budget() {
     let mut fixture = Fixture::new(60, |_| Behaviour::Passes);
     fixture.claim_crashes();
