@@ -158,3 +158,6 @@ fn begin(source: &Source, request: &ShrinkRequest, events: &Events) -> Result<St
     clues.is_about_time = source.is_time_bound(&anomaly);
     Ok(Start { plan, original: outcome.clone(), symptom: outcome.symptom(&anomaly), seen, clues })
 }
+
+#[cfg(test)]
+mod tests;
