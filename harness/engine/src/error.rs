@@ -33,6 +33,9 @@ pub enum Error {
     /// Runs, or the harness itself, have ended without a result.
     #[error("{0}")]
     Aborted(String),
+    /// Trouble of this machine has spoiled a job again and again. The campaign must stay unfinished, so that it is retried.
+    #[error("{0}; the same command with the same --out then tries it again")]
+    Spoiled(String),
     /// What a campaign tests is no longer what it began with.
     #[error("the target has changed during the campaign ({0}); restore it to continue, or use another --out")]
     Changed(String),

@@ -58,8 +58,8 @@ impl Process {
                 return Ok(Exited { out: self.out, is_shortened });
             }
             if attempts == ATTEMPTS_MAX {
-                return Err(Error::Aborted(format!(
-                    "{trouble}, so {} does not count. {}; the same command with the same --out then tries it again",
+                return Err(Error::Spoiled(format!(
+                    "{trouble}, so {} does not count. {}",
                     self.out.display(),
                     trouble.remedy()
                 )));

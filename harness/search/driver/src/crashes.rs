@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ordeal_crash_test::{CrashTestRequest, CrashTested, Found as CrashResults, Subject, crash_test};
 use ordeal_engine::campaign::Options;
-use ordeal_engine::error::Result;
+use ordeal_engine::error::{Error, Result};
 use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::run_backend::RunCommand;
 use ordeal_engine::pool::stage::Completion;
@@ -14,7 +14,6 @@ use ordeal_engine::quote::argument;
 use crate::crash_claim::CrashClaim;
 use crate::reserve::overtime;
 use crate::state::{ROOM_MIN, Search};
-use crate::trouble;
 
 /// The folder of the crash test, in that of the search.
 const FOLDER: &str = "crash-test";
@@ -112,7 +111,7 @@ impl Search<'_> {
         self.campaign.results.explored.left_out.retain(|what| !what.starts_with(NAME));
         let CrashTested { found: results, dir, conclusion } = match tested {
             Ok(tested) => tested,
-            Err(error) if trouble::promises_retry(&error) => return Err(error),
+            Err(error @ Error::Spoiled(_)) => return Err(error),
             Err(error) => {
                 self.leave_out_crash_test(&error.with_causes());
                 return Ok(Completion::Finished);

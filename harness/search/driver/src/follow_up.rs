@@ -22,7 +22,6 @@ use ordeal_runner::RunDir;
 use crate::reserve::{SHRINK_TIME_MAX, SHRINK_TIME_MIN};
 use crate::results::{NormalSpeedResult, ShrinkResult};
 use crate::state::Search;
-use crate::trouble;
 
 /// The share of runs in which a shrunk plan must fail. It is low, because what only a search finds is rare.
 const SHRUNK_FAILURE_RATE: f64 = 0.5;
@@ -56,7 +55,7 @@ impl Search<'_> {
         let smallest = match self.run_shrinker(variant, budget, &out) {
             Ok(smallest) => smallest,
             Err(error @ Error::Changed(_)) => return Err(error),
-            Err(error) if trouble::promises_retry(&error) => return Err(error),
+            Err(error @ Error::Spoiled(_)) => return Err(error),
             Err(error) => {
                 let anomaly = &variant.symptom.anomaly;
                 self.engine.events.note(&format!("`{anomaly}` was not shrunk: {}", error.with_causes()));

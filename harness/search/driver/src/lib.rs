@@ -28,7 +28,6 @@ mod stuck;
 #[cfg(test)]
 mod tests;
 mod text;
-mod trouble;
 
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;

@@ -16,7 +16,6 @@ use ordeal_judge::internal::{RECOVERY, STUCK};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::trouble::RETRY_PROMISE;
 use crate::{SearchRequest, Searched, search};
 
 const RESULTS_FILE: &str = "search.json";
@@ -83,7 +82,7 @@ impl SimulatedBackend for SimulatedSystem {
                 ]
             }
             Behaviour::DoesNotStart => return Ok(()),
-            Behaviour::FillsDisk => return Err(Error::Aborted(format!("the disk is full; {RETRY_PROMISE}"))),
+            Behaviour::FillsDisk => return Err(Error::Spoiled("the disk is full".to_owned())),
         };
         job.leave_run(&run.plan, &[], Judgement::of(findings))
     }
