@@ -7,18 +7,21 @@
 //! tests faster than the disk.
 //!
 //! `durability` says what a power loss may leave, `backlog` what is stored without a sync, and `failed_sync` what a
-//! failed one drops. `recording` keeps all calls, for a crash after any of them, and `probe` makes any one fail.
+//! failed one drops. `recording` keeps all calls, for a crash after any of them, and `probe` counts them and injects a
+//! fault at a `point`.
 //!
-//! Faults prove their effect by [`Disk::affected`], `witness`, [`Disk::unsynced`], [`Lost`], [`TrapHit`] and the files themselves.
+//! Faults prove their effect by [`Disk::affected`], `witness`, [`Disk::unsynced`], [`Lost`], [`Probe::hit`] and the files themselves.
 //!
 //! Sources: the kernel's `Documentation/filesystems/fuse.rst`; for the states after a power loss, LazyFS (Ramos et al.,
 //! VLDB 2024) and ALICE (Pillai et al., OSDI 2014).
 
 mod attributes;
 mod backlog;
-mod census;
 mod core;
+mod countdown;
+mod counts;
 mod device;
+mod doom;
 mod durability;
 mod failed_sync;
 mod fs;
@@ -32,7 +35,6 @@ mod rules;
 mod store;
 #[cfg(test)]
 mod tests;
-mod traps;
 mod tree;
 mod witness;
 
@@ -40,7 +42,7 @@ mod witness;
 pub mod internal {
     pub use super::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
     pub use super::pattern::{Call as CallKind, abridged, masked};
-    pub use super::point::{CallFailure, CallFault, Hit, Point};
+    pub use super::point::{CallFailure, CallFault, CallPoint, Hit, Point};
     pub use super::probe::{POINTS_MAX, Probe};
     pub use super::recording::{Attributes, Files, Recorded, Recorder, Recording, RecordingError, Replay};
     pub use super::{MountedFolder, Observers, cut_power, observe, set_model};
@@ -56,14 +58,15 @@ use ordeal_core::{Cluster, RunEvent, names};
 
 use self::core::Setup;
 pub(crate) use self::core::{Lost, Unsynced};
-pub(crate) use self::device::{Armed, Disk};
+pub(crate) use self::countdown::Countdown;
+pub(crate) use self::device::{AttachedProbe, Disk};
 use self::layer::Layer;
 pub(crate) use self::layer::copy_marks;
 pub(crate) use self::pattern::{Call, matches};
-use self::probe::Probe;
+pub(crate) use self::point::CallPoint;
+pub(crate) use self::probe::Probe;
 use self::recording::Recorder;
 pub(crate) use self::rules::{Action, Rule};
-pub(crate) use self::traps::{Trap, TrapHit};
 use crate::processes::blocking;
 use ordeal_os::mutex::lock;
 
@@ -209,15 +212,20 @@ impl Disks {
 
     /// Counts the calls of a node until the result is called. It has none unless its disk is mounted.
     pub(crate) fn count_calls(&self, node: usize) -> impl FnOnce() -> FileCalls + Send + use<> {
-        let hazards = self.of(node).ok().map(|disk| Arc::clone(&disk.hazards));
-        hazards.iter().for_each(|hazards| hazards.census.begin_recording());
-        move || hazards.map(|hazards| hazards.census.end_recording()).unwrap_or_default()
+        let attached = self.of(node).map(|disk| disk.attach(Probe::counting(Call::CHANGING)));
+        move || {
+            let mut calls = FileCalls::new();
+            if let Ok(attached) = attached {
+                attached.probe.add_counts_to(&mut calls);
+            }
+            calls
+        }
     }
 
     /// Records how often the nodes have made each rare call on their files.
     fn note_calls(&self, cluster: &dyn Cluster) {
         let mut calls = BTreeMap::new();
-        lock(&self.mounted).iter().for_each(|disk| disk.hazards.census.add_to(&mut calls));
+        lock(&self.mounted).iter().for_each(|disk| disk.rare_calls.add_counts_to(&mut calls));
         if !calls.is_empty() {
             cluster.note("file-calls", RunEvent::FileCalls(calls).at(0).value);
         }

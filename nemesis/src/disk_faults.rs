@@ -13,10 +13,10 @@ pub(crate) mod rules;
 use std::sync::Arc;
 
 use ordeal_core::{Rng, Words};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::args::{ArgsError, unexpected};
-use crate::disk::{Call, Disk, Disks};
+use crate::disk::{Disk, Disks};
 
 /// Checks that a share is between 0 and 1.
 fn check_share(name: &str, share: f64, args: &Value) -> Result<(), ArgsError> {
@@ -29,11 +29,6 @@ fn check_share(name: &str, share: f64, args: &Value) -> Result<(), ArgsError> {
 /// The disks of these nodes.
 fn disks_of(disks: &Disks, nodes: &[usize]) -> Result<Vec<(usize, Arc<Disk>)>, String> {
     nodes.iter().map(|&node| Ok((node, disks.of(node)?))).collect()
-}
-
-/// The kind of call with this name.
-fn call(name: &str) -> Option<Call> {
-    serde_json::from_value(json!(name)).ok()
 }
 
 /// Takes `path=glob`.
@@ -53,6 +48,8 @@ fn draw_seed(rng: &mut Rng) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use std::collections::BTreeSet;
 
     use ordeal_core::Fault;

@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::args::ArgsError;
+use crate::disk::CallPoint;
 use crate::kinds::Spec;
 use crate::selection::{self, Selection};
 use crate::{FaultContext, InForce};
@@ -227,15 +228,8 @@ pub enum Change<'a> {
     Silent,
     /// Every sync takes this many microseconds.
     StallSyncs(u64),
-    /// It strikes at the n-th call of a kind, on a path with a pattern. Damage only takes the path.
-    Point {
-        /// The kind of call.
-        call: &'a str,
-        /// The pattern.
-        path: &'a str,
-        /// Counted from 1.
-        nth: u64,
-    },
+    /// It is injected at this file call. Damage only takes the pattern of the path.
+    Point(&'a CallPoint),
     /// Whether a node that it kills also loses what is not synced.
     LosePower(bool),
     /// It runs this operator action.

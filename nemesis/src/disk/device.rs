@@ -1,11 +1,10 @@
-//! One disk: mounts it, sets its rules and traps, and cuts its power.
+//! One disk: mounts it, sets its rules and probes, and cuts its power.
 
 use std::collections::BTreeMap;
 use std::fs as files;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use ordeal_core::DISK_FILES;
 use ordeal_os::mutex::lock;
@@ -15,27 +14,20 @@ use super::core::{Core, Lost, Setup, Unsynced};
 use super::fs::Hazards;
 use super::mount::Mounted;
 use super::pattern::Call;
+use super::probe::Probe;
 use super::recording::Recorder;
 use super::rules::Rule;
-use super::traps::{Spring, Trap, TrapHit};
 
-/// A trap that is set; dropping this removes it.
+/// A probe on a disk. Dropping this detaches it.
 #[derive(Debug)]
-pub(crate) struct Armed {
+pub(crate) struct AttachedProbe {
     hazards: Arc<Hazards>,
-    spring: Arc<Spring>,
+    pub(crate) probe: Arc<Probe>,
 }
 
-impl Armed {
-    /// Waits until it has killed the node. Blocks.
-    pub(crate) fn wait(&self, timeout: Duration) -> Option<TrapHit> {
-        self.spring.wait(timeout)
-    }
-}
-
-impl Drop for Armed {
+impl Drop for AttachedProbe {
     fn drop(&mut self) {
-        self.hazards.traps.disarm(&self.spring);
+        lock(&self.hazards.probes).retain(|other| !Arc::ptr_eq(other, &self.probe));
     }
 }
 
@@ -51,6 +43,8 @@ pub(crate) struct Disk {
     setup: Setup,
     recorder: Option<Arc<Recorder>>,
     pub(super) hazards: Arc<Hazards>,
+    /// It counts the rare calls since the disk was made.
+    pub(super) rare_calls: Arc<Probe>,
     state: Arc<Mutex<State>>,
     _syncs: Option<SyncServer>,
 }
@@ -99,11 +93,24 @@ impl Disk {
         let core = Arc::new(
             Core::new(&files, &parked, setup.clone(), track).map_err(|e| fail("open the files", e))?,
         );
-        let hazards = Arc::default();
+        let hazards = Arc::<Hazards>::default();
+        let rare_calls = Probe::counting(Call::RARE);
+        lock(&hazards.probes).push(Arc::clone(&rare_calls));
+        lock(&hazards.probes).extend(setup.probe.clone());
         let mounted = Some(Mounted::new(&core, &hazards, point)?);
         let state = Arc::new(Mutex::new(State { core, mounted }));
         let _syncs = serve_syncs(point, &state, &hazards);
-        Ok(Disk { point: point.to_path_buf(), files, parked, setup, recorder, hazards, state, _syncs })
+        Ok(Disk {
+            point: point.to_path_buf(),
+            files,
+            parked,
+            setup,
+            recorder,
+            hazards,
+            rare_calls,
+            state,
+            _syncs,
+        })
     }
 
     /// The folder with the changes to the node's image, if the disk holds those instead of volumes.
@@ -207,14 +214,15 @@ impl Disk {
         super::witness::meets(&self.hazards.rules, owner, action, &self.point, &self.files)
     }
 
-    /// Where the files are stored. Reading there triggers no rule or trap.
+    /// Where the files are stored. Reading there triggers no rule or probe.
     pub(crate) fn files(&self) -> &Path {
         &self.files
     }
 
-    /// Sets a trap: the node is killed before the n-th matching call takes effect, and the call then fails.
-    pub(crate) fn arm(&self, trap: Trap) -> Armed {
-        Armed { hazards: Arc::clone(&self.hazards), spring: self.hazards.traps.arm(trap) }
+    /// Shows the calls to this probe, until the result is dropped.
+    pub(crate) fn attach(&self, probe: Arc<Probe>) -> AttachedProbe {
+        lock(&self.hazards.probes).push(Arc::clone(&probe));
+        AttachedProbe { hazards: Arc::clone(&self.hazards), probe }
     }
 
     /// What would be lost in a power loss now.

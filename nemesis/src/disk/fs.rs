@@ -1,4 +1,4 @@
-//! Passes the kernel's calls to a [`Core`], after applying rules and traps.
+//! Passes the kernel's calls to a [`Core`], after applying probes and rules.
 //!
 //! Deliberately not implemented, so that the kernel falls back to its defaults: locks (it keeps them itself, which is
 //! correct while only one kernel uses the disk), flush, seeking for holes, and copying ranges. Extended attributes cost
@@ -26,13 +26,12 @@ use nix::errno::Errno;
 
 use super::Call;
 use super::attributes::Ids;
-use super::census::Census;
 use super::core::Core;
+use super::doom::is_doomed;
 use super::layer::is_init;
-use super::probe::Arrival;
+use super::probe::{Arrival, Interference, Probe};
 use super::recording::note_caller;
-use super::rules::{Asked, CallEffect, Rules};
-use super::traps::{Traps, is_doomed};
+use super::rules::{CallEffect, PendingCall, Rules};
 use ordeal_os::mutex::lock;
 
 /// The maximum number of delayed calls with threads of their own; further ones delay other calls.
@@ -41,12 +40,11 @@ const LATE_MAX: usize = 256;
 /// Carries out a call that has waited.
 type LateCall = Box<dyn FnOnce(&Core, &CallEffect) + Send>;
 
-/// The rules, traps and counts of a disk. They outlive mounts.
+/// The rules and probes of a disk. They outlive mounts.
 #[derive(Debug, Default)]
 pub(super) struct Hazards {
     pub(super) rules: Rules,
-    pub(super) traps: Traps,
-    pub(super) census: Census,
+    pub(super) probes: Mutex<Vec<Arc<Probe>>>,
     /// Whether a file was written since this was last cleared.
     pub(super) is_written: AtomicBool,
     /// Why sync(2) and syncfs(2) do not reach the disk.
@@ -64,7 +62,7 @@ pub(super) struct Served {
     ids: Ids,
 }
 
-/// A call, for rules and traps.
+/// A call, for probes and rules.
 #[derive(Clone, Copy)]
 struct About<'a> {
     call: Call,
@@ -165,12 +163,30 @@ impl Served {
         self.hazards.rules.full() || setup.probe.as_ref().is_some_and(|probe| probe.is_full(setup.number))
     }
 
-    /// Whether a rule, a trap or a probe is about this kind of call.
+    /// Whether a rule or a probe is about this kind of call.
     fn is_watched(&self, call: Call) -> bool {
-        self.hazards.rules.watch(call) || self.hazards.traps.watch(call) || self.core.setup.probe.is_some()
+        self.hazards.rules.watch(call) || lock(&self.hazards.probes).iter().any(|probe| probe.watches(call))
     }
 
-    /// Applies traps and rules, then calls `act`. A delayed call gets a thread of its own, so that it doesn't delay
+    /// Shows a call to the probes that watch its kind, until one of them interferes.
+    fn show_to_probes(&self, about: About<'_>, pending: &PendingCall<'_>) -> Option<Interference> {
+        let setup = &self.core.setup;
+        let arrival = Arrival {
+            disk: setup.number,
+            call: about.call,
+            names: pending.names,
+            path: setup.shown(&pending.names[0]),
+            range: about.at..about.at + about.bytes,
+            needs_space: pending.needs_space,
+            thread: about.pid,
+            is_mapped: about.is_mapped,
+        };
+        // A probe may block, so the list must not stay locked.
+        let probes = lock(&self.hazards.probes).clone();
+        probes.iter().filter(|probe| probe.watches(about.call)).find_map(|probe| probe.meet(&arrival))
+    }
+
+    /// Applies probes and rules, then calls `act`. A delayed call gets a thread of its own, so that it doesn't delay
     /// others.
     fn serve<R: Refuse>(
         &self,
@@ -178,18 +194,10 @@ impl Served {
         reply: R,
         act: impl FnOnce(&Core, &CallEffect, R) + Send + 'static,
     ) {
-        if let Some(strike) = self.hazards.rules.strike_witness(about.pid) {
-            return self.execute(about, strike, reply, act);
+        if let Some(effect) = self.hazards.rules.effect_on_witness(about.pid) {
+            return self.execute(about, effect, reply, act);
         }
         note_caller(about.pid);
-        let is_own = LazyCell::new(|| self.is_own(about.pid));
-        let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
-        match about.to {
-            Some((directory, to)) if !*is_own => {
-                self.hazards.census.count_rename(name(about.ino, about.name), name(directory, Some(to)));
-            }
-            _ => self.hazards.census.count(about.call, || (!*is_own).then(|| name(about.ino, about.name))),
-        }
         let unreported = about.syncs.and_then(|_| lock(&self.hazards.write_back_errors).remove(&about.ino.0));
         if unreported.is_some() {
             return self.execute(
@@ -199,52 +207,42 @@ impl Served {
                 act,
             );
         }
-        if !self.is_watched(about.call) || *is_own {
+        if !self.is_watched(about.call) || self.is_own(about.pid) {
             return act(&self.core, &CallEffect::default(), reply);
         }
+        let name = |ino: INodeNo, child: Option<&OsStr>| self.core.live_name(ino.0, child.map(Path::new));
         let mut names: Vec<PathBuf> = vec![name(about.ino, about.name)];
         names.extend(about.to.map(|(directory, to)| name(directory, Some(to))));
-        if self.hazards.traps.step_on(about.call, &names, about.pid) {
-            if about.is_mapped {
-                act(&self.core, &CallEffect::default(), reply);
-            } else {
-                reply.refuse(Errno::EIO);
-            }
-            return;
-        }
-        let needs_space = || match about.space {
+        let needs_space = LazyCell::new(|| match about.space {
             Space::None => false,
             Space::Some => true,
             Space::For { handle, at, bytes } => self.core.needs_space(handle, at, bytes),
+        });
+        let pending = PendingCall { call: about.call, names: &names, needs_space: &|| *needs_space };
+        let effect = match self.show_to_probes(about, &pending) {
+            Some(Interference::Killed) if about.is_mapped => CallEffect::default(),
+            Some(Interference::Killed) => return reply.refuse(Errno::EIO),
+            Some(Interference::Error(errno)) => CallEffect { error: Some(errno), ..CallEffect::default() },
+            Some(Interference::ShortWrite(bytes)) => {
+                CallEffect { stored_bytes: Some(bytes), ..CallEffect::default() }
+            }
+            None => self.hazards.rules.apply(&pending),
         };
-        let setup = &self.core.setup;
-        if let Some(probe) = setup.probe.as_ref().filter(|_| !about.is_mapped) {
-            let strike = probe.meet(Arrival {
-                disk: setup.number,
-                call: about.call,
-                path: setup.shown(&names[0]),
-                range: about.at..about.at + about.bytes,
-                needs_space: needs_space(),
-                thread: about.pid,
-            });
-            return self.execute(about, strike, reply, act);
-        }
-        let asked = Asked { call: about.call, names: &names, needs_space: &needs_space };
-        self.execute(about, self.hazards.rules.strike(&asked), reply, act);
+        self.execute(about, effect, reply, act);
     }
 
     fn execute<R: Refuse>(
         &self,
         about: About<'_>,
-        mut strike: CallEffect,
+        mut effect: CallEffect,
         reply: R,
         act: impl FnOnce(&Core, &CallEffect, R) + Send + 'static,
     ) {
         let About { call, syncs, pid, ino, is_mapped, .. } = about;
-        if let Some(errno) = strike.error.take_if(|_| is_mapped) {
+        if let Some(errno) = effect.error.take_if(|_| is_mapped) {
             lock(&self.hazards.write_back_errors).insert(ino.0, errno);
         }
-        let act = move |core: &Core, strike: &CallEffect| match strike.error {
+        let act = move |core: &Core, effect: &CallEffect| match effect.error {
             Some(errno) => {
                 if let Some(handle) = syncs {
                     core.fail_sync(handle, pid);
@@ -252,23 +250,23 @@ impl Served {
                 reply.refuse(errno);
             }
             // Its delay has ended early. If it completed, a slow sync could never be lost with the power.
-            None if call == Call::Fsync && !strike.waits.is_empty() && is_doomed(pid) => {
+            None if call == Call::Fsync && !effect.waits.is_empty() && is_doomed(pid) => {
                 reply.refuse(Errno::EIO);
             }
-            None => act(core, strike, reply),
+            None => act(core, effect, reply),
         };
-        if strike.waits.is_empty() {
-            act(&self.core, &strike);
+        if effect.waits.is_empty() {
+            act(&self.core, &effect);
         } else {
-            self.later(pid, strike, Box::new(act));
+            self.later(pid, effect, Box::new(act));
         }
     }
 
-    fn later(&self, pid: u32, strike: CallEffect, act: LateCall) {
+    fn later(&self, pid: u32, effect: CallEffect, act: LateCall) {
         let (core, hazards) = (Arc::clone(&self.core), Arc::clone(&self.hazards));
         let late = move || {
-            hazards.rules.wait(&strike.waits, pid);
-            act(&core, &strike);
+            hazards.rules.wait(&effect.waits, pid);
+            act(&core, &effect);
             hazards.late.fetch_sub(1, Ordering::Relaxed);
         };
         if self.hazards.late.fetch_add(1, Ordering::Relaxed) >= LATE_MAX {

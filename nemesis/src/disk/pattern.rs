@@ -1,6 +1,4 @@
-//! How rules and traps select calls: by their kind, and by a pattern for the paths of files.
-
-use std::path::{Path, PathBuf};
+//! The kinds of calls, and patterns for the paths of files.
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +20,17 @@ pub enum Call {
 }
 
 impl Call {
+    /// The kinds that change a file as a whole. They are rare enough to be counted all the time.
+    pub(super) const RARE: &[Call] = &[Call::Create, Call::Rename, Call::Unlink, Call::Truncate];
+    /// The kinds that change or sync a file.
+    pub(super) const CHANGING: &[Call] =
+        &[Call::Create, Call::Write, Call::Fsync, Call::Rename, Call::Unlink, Call::Truncate, Call::Mkdir];
+
+    /// The kind with this name in plans and histories.
+    pub fn named(name: &str) -> Option<Call> {
+        serde_json::from_value(name.into()).ok()
+    }
+
     /// Whether it leaves the files as they are.
     pub fn only_reads(self) -> bool {
         matches!(self, Call::Open | Call::Read)
@@ -32,16 +41,6 @@ impl std::fmt::Display for Call {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.serialize(f)
     }
-}
-
-/// Whether any of the names matches the pattern, if there is one.
-pub(super) fn is_about(pattern: Option<&str>, names: &[PathBuf]) -> bool {
-    let Some(pattern) = pattern else { return true };
-    names.iter().any(|name: &PathBuf| matches(pattern.as_bytes(), bytes(name)))
-}
-
-fn bytes(name: &Path) -> &[u8] {
-    name.as_os_str().as_encoded_bytes()
 }
 
 /// Matches a path against a pattern in which `*` stands for any bytes, including slashes, and `?` for one.

@@ -10,7 +10,18 @@ use super::pattern::{Call, masked};
 /// Shorter names are not taken for random ones.
 const RANDOM_CHARS_MIN: usize = 6;
 
-/// A call of a program.
+/// Names a file call so that another run finds it again: the n-th call of a kind on the files with a pattern.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CallPoint {
+    /// The kind of call.
+    pub call: Call,
+    /// The path, with `*` for its counters and random parts.
+    pub pattern: String,
+    /// It is counted from 1, beginning when the recording or the fault does.
+    pub nth: u64,
+}
+
+/// A call as a probe has listed it: its [`CallPoint`], and what else was seen of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Point {
     /// The number of its disk.
@@ -37,15 +48,19 @@ impl Point {
         masked(&self.path)
     }
 
-    /// Whether a call of another run is this one. A random name can look like a word, but it keeps its length.
-    pub(super) fn is(&self, other: &Point) -> bool {
-        let may_be_random = self.path != other.path
+    /// The name by which another run finds it on its disk.
+    pub fn call_point(&self) -> CallPoint {
+        CallPoint { call: self.call, pattern: self.pattern(), nth: self.occurrence }
+    }
+
+    /// Whether a call of another run is this one although its pattern differs. A random name can look like a word, but
+    /// it keeps its length.
+    pub(super) fn has_other_random_name(&self, other: &Point) -> bool {
+        let is_replaced = |name: &str| name.len() >= RANDOM_CHARS_MIN && !other.path.contains(name);
+        self.call == other.call
+            && self.position == other.position
             && self.path.len() == other.path.len()
-            && self.path.rsplit('/').any(|name| name.len() >= RANDOM_CHARS_MIN && !other.path.contains(name));
-        self.disk == other.disk
-            && self.call == other.call
-            && ((self.occurrence == other.occurrence && self.pattern() == other.pattern())
-                || (self.position == other.position && may_be_random))
+            && self.path.split('/').any(is_replaced)
     }
 }
 
@@ -96,27 +111,4 @@ pub struct Hit {
     pub follows_truncation: bool,
     /// Whether the errors have ended before the load did.
     pub is_healed: bool,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_point_is_found_under_another_random_name() {
-        let at = |path: &str, occurrence, position| Point {
-            disk: 0,
-            call: Call::Write,
-            path: path.to_owned(),
-            occurrence,
-            position,
-            needs_space: true,
-            can_be_short: false,
-            mark: 0,
-        };
-        assert!(at("wal/17.log", 2, 5).is(&at("wal/9.log", 2, 8)));
-        assert!(at("save.x81k_d", 2, 5).is(&at("save.qzrtwu", 1, 5)));
-        assert!(!at("journal", 2, 5).is(&at("journal", 1, 5)));
-        assert!(!at("folder/a", 2, 5).is(&at("folder/b", 2, 5)));
-    }
 }

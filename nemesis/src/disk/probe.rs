@@ -1,39 +1,65 @@
-//! Lists the calls on some disks as points, or makes one of them fail.
+//! A probe sees the calls on the disks that it is attached to. It counts them, lists them as points, or injects a fault
+//! at one of them.
+//!
+//! The search and the crash test both use probes: one to record the points, and one to kill a process at a point. A
+//! crash test also makes calls fail with a probe. The errors of a plan are [rules](super::rules), which count down to
+//! their first call in the same way.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::internal::{DiskModel, FileCalls};
 use ordeal_os::mutex::lock;
 
+use super::countdown::Countdown;
+use super::counts::CallCounts;
+use super::doom::await_doom;
 use super::durability::PAGE;
 use super::pattern::{Call, masked};
 use super::point::{CallFailure, CallFault, Hit, Point};
 use super::recording::{SystemCall, process_name};
-use super::rules::CallEffect;
-use super::traps::await_doom;
 
 /// Later calls are not listed.
 pub const POINTS_MAX: usize = 100_000;
-/// The longest wait for the owner of the probe to kill the caller.
+/// The longest wait for the owner of the probe to notice the hit and kill the caller.
 const KILL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest wait for the signal after the probe itself has killed the caller.
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sees the calls on the disks that it is given to.
 pub struct Probe {
-    fault: Option<CallFault>,
+    task: Task,
     state: Mutex<State>,
     mark: Box<dyn Fn() -> u64 + Send + Sync>,
 }
 
+enum Task {
+    /// It counts the calls of these kinds.
+    Count(&'static [Call]),
+    /// It lists every call.
+    List,
+    /// It injects a fault at the call at which the countdown ends.
+    Inject(Mutex<Countdown>, Fault),
+}
+
+enum Fault {
+    /// A fault of a crash test. If it is a kill, the owner of the probe does that.
+    Listed(CallFault),
+    /// This function kills the node.
+    Kill(Box<dyn Fn() + Send + Sync>),
+}
+
 #[derive(Default)]
 struct State {
+    /// By the number of the disk.
+    counts: BTreeMap<usize, CallCounts>,
     points: Vec<Point>,
-    /// By disk, kind and pattern; without a pattern, for all paths.
-    counts: BTreeMap<(usize, Call, Option<String>), u64>,
     /// The kernel splits some writes. This is the last one, with its bytes so far.
     write: Option<(SystemCall, u64)>,
     hit: Option<(Hit, Instant)>,
@@ -42,40 +68,83 @@ struct State {
 }
 
 /// A call that is about to be served.
-pub(super) struct Arrival {
+pub(super) struct Arrival<'a> {
     pub(super) disk: usize,
     pub(super) call: Call,
+    /// Its paths below the mount point. A rename has two.
+    pub(super) names: &'a [PathBuf],
+    /// The first of them, as the program names it.
     pub(super) path: String,
     /// What it reads or writes.
     pub(super) range: Range<u64>,
-    pub(super) needs_space: bool,
+    pub(super) needs_space: &'a dyn Fn() -> bool,
     pub(super) thread: u32,
+    /// Whether it is the kernel's write-back of mapped pages.
+    pub(super) is_mapped: bool,
 }
 
-impl Arrival {
+/// What a probe does to a call.
+#[derive(Debug, PartialEq)]
+pub(super) enum Interference {
+    /// The caller was killed, and the call must have no effect.
+    Killed,
+    Error(Errno),
+    /// The write stores only so many bytes.
+    ShortWrite(u64),
+}
+
+impl Arrival<'_> {
     /// What a short write stores: about half, up to the end of a page.
     fn fitting_bytes(&self) -> Option<u64> {
         let Range { start, end } = self.range;
         let cut = (start.midpoint(end) / PAGE).max(start / PAGE + 1) * PAGE;
-        (self.needs_space && cut < end).then(|| cut - start)
+        (cut < end && (self.needs_space)()).then(|| cut - start)
     }
 }
 
 impl fmt::Debug for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Probe").field("fault", &self.fault).finish_non_exhaustive()
+        f.debug_struct("Probe").field("fault", &self.listed_fault()).finish_non_exhaustive()
     }
 }
 
 impl Probe {
     /// Without a fault, it lists the points. `mark` runs before each call, and must not use the disks.
     pub fn new(fault: Option<CallFault>, mark: impl Fn() -> u64 + Send + Sync + 'static) -> Arc<Self> {
-        Arc::new(Probe { fault, state: Mutex::default(), mark: Box::new(mark) })
+        let task = match fault {
+            Some(fault) => {
+                let countdown = Countdown::to_listed(fault.point.call_point());
+                Task::Inject(Mutex::new(countdown), Fault::Listed(fault))
+            }
+            None => Task::List,
+        };
+        Probe::with(task, mark)
+    }
+
+    /// A probe that counts the calls of these kinds.
+    pub(super) fn counting(calls: &'static [Call]) -> Arc<Self> {
+        Probe::with(Task::Count(calls), || 0)
+    }
+
+    /// A probe that calls `kill` when the countdown ends, before that call takes effect.
+    pub(crate) fn killing(countdown: Countdown, kill: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
+        Probe::with(Task::Inject(Mutex::new(countdown), Fault::Kill(Box::new(kill))), || 0)
+    }
+
+    fn with(task: Task, mark: impl Fn() -> u64 + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Probe { task, state: Mutex::default(), mark: Box::new(mark) })
     }
 
     /// The calls so far.
     pub fn points(&self) -> Vec<Point> {
         lock(&self.state).points.clone()
+    }
+
+    /// Adds the counts of the calls so far to these.
+    pub(super) fn add_counts_to(&self, all: &mut FileCalls) {
+        for counts in lock(&self.state).counts.values() {
+            counts.add_to(all);
+        }
     }
 
     /// `None` until the fault has met its call.
@@ -90,70 +159,81 @@ impl Probe {
 
     /// Whether a call waits for its process to be killed.
     pub fn awaits_kill(&self) -> bool {
-        self.fault.as_ref().is_some_and(|fault| fault.failure == CallFailure::Kill)
+        self.listed_fault().is_some_and(|fault| fault.failure == CallFailure::Kill)
             && self.since_hit().is_some()
     }
 
     /// Ends the errors.
     pub fn heal(&self) {
-        lock(&self.state).hit.iter_mut().for_each(|(hit, _)| hit.is_healed = true);
+        if let Some((hit, _)) = &mut lock(&self.state).hit {
+            hit.is_healed = true;
+        }
     }
 
     /// The rules of the power loss that is to follow.
     pub fn power_loss(&self) -> Option<DiskModel> {
-        self.fault.as_ref()?.power_loss
+        self.listed_fault()?.power_loss
+    }
+
+    fn listed_fault(&self) -> Option<&CallFault> {
+        match &self.task {
+            Task::Inject(_, Fault::Listed(fault)) => Some(fault),
+            _ => None,
+        }
     }
 
     pub(super) fn is_full(&self, disk: usize) -> bool {
-        let state = lock(&self.state);
-        let fills =
-            |fault: &CallFault| fault.persists && fault.point.disk == disk && errno(fault) == Errno::ENOSPC;
-        self.fault.as_ref().is_some_and(fills) && state.hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed)
+        let Some(fault) = self.listed_fault() else { return false };
+        let fills_disk = fault.persists && fault.point.disk == disk && errno(fault) == Errno::ENOSPC;
+        fills_disk && lock(&self.state).hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed)
     }
 
-    pub(super) fn meet(&self, arrival: Arrival) -> CallEffect {
+    /// Whether it needs to see the calls of this kind.
+    pub(super) fn watches(&self, call: Call) -> bool {
+        match &self.task {
+            Task::Count(calls) => calls.contains(&call),
+            Task::Inject(countdown, Fault::Kill(_)) => lock(countdown).selects_kind(call),
+            Task::List | Task::Inject(_, Fault::Listed(_)) => true,
+        }
+    }
+
+    /// Takes a call of a kind that it watches. If the caller is to be killed, this blocks until that has happened.
+    pub(super) fn meet(&self, arrival: &Arrival<'_>) -> Option<Interference> {
         let mut state = lock(&self.state);
-        let point = state.count(&arrival, (self.mark)());
-        let Some(fault) = &self.fault else {
-            let has_room = state.points.len() < POINTS_MAX;
-            state.points.extend(has_room.then_some(point));
-            return CallEffect::default();
-        };
-        if state.hit.is_some() {
-            return CallEffect {
-                error: state.fails_too(fault, &arrival).then(|| errno(fault)),
-                ..CallEffect::default()
-            };
+        match &self.task {
+            Task::Count(_) => {
+                state.counts.entry(arrival.disk).or_default().add_under_glob(arrival.call, arrival.names);
+                None
+            }
+            // A program does not see the result of a write-back, so a crash test has no point there.
+            Task::List | Task::Inject(_, Fault::Listed(_)) if arrival.is_mapped => None,
+            Task::List => {
+                let point = state.count(arrival, (self.mark)());
+                if state.points.len() < POINTS_MAX {
+                    state.points.push(point);
+                }
+                None
+            }
+            Task::Inject(countdown, Fault::Listed(fault)) => {
+                let interference = state.inject(fault, &mut lock(countdown), arrival, (self.mark)());
+                drop(state);
+                if interference == Some(Interference::Killed) {
+                    await_doom(arrival.thread, KILL_TIMEOUT);
+                }
+                interference
+            }
+            Task::Inject(countdown, Fault::Kill(kill)) => {
+                if lock(countdown).count(arrival.call, arrival.names) != Some(Ordering::Equal) {
+                    return None;
+                }
+                let point = state.count(arrival, (self.mark)());
+                state.record_hit(point, arrival, 0, 0);
+                drop(state);
+                kill();
+                await_doom(arrival.thread, SIGNAL_TIMEOUT);
+                Some(Interference::Killed)
+            }
         }
-        let earlier_bytes = state.earlier_bytes(&arrival);
-        let is_short = fault.failure == CallFailure::ShortWrite;
-        let is_possible =
-            (point.can_be_short || !is_short) && (point.needs_space || errno(fault) == Errno::EIO);
-        if !(is_possible && fault.point.is(&point)) {
-            return CallEffect::default();
-        }
-        let stored_bytes = arrival.fitting_bytes().filter(|_| is_short);
-        let hit = Hit {
-            follows_truncation: state.counts.contains_key(&(
-                point.disk,
-                Call::Truncate,
-                Some(point.pattern()),
-            )),
-            point,
-            process: process_name(arrival.thread),
-            stored_bytes: earlier_bytes + stored_bytes.unwrap_or(0),
-            bytes: earlier_bytes + arrival.range.end - arrival.range.start,
-            later_errors: 0,
-            last_error: None,
-            is_healed: false,
-        };
-        state.hit = Some((hit, Instant::now()));
-        state.unreadable = (arrival.call == Call::Read).then_some(arrival.range);
-        drop(state);
-        if fault.failure == CallFailure::Kill {
-            await_doom(arrival.thread, KILL_TIMEOUT);
-        }
-        CallEffect { error: (!is_short).then(|| errno(fault)), stored_bytes, ..CallEffect::default() }
     }
 }
 
@@ -165,48 +245,169 @@ fn errno(fault: &CallFault) -> Errno {
 }
 
 impl State {
-    fn count(&mut self, arrival: &Arrival, mark: u64) -> Point {
-        let &Arrival { disk, call, needs_space, ref path, .. } = arrival;
-        let mut count =
-            |pattern| *self.counts.entry((disk, call, pattern)).and_modify(|it| *it += 1).or_insert(1);
+    fn count(&mut self, arrival: &Arrival<'_>, mark: u64) -> Point {
+        let counts = self.counts.entry(arrival.disk).or_default();
+        let (occurrence, position) = counts.add(arrival.call, masked(&arrival.path));
         Point {
-            disk,
-            call,
-            path: path.clone(),
-            occurrence: count(Some(masked(path))),
-            position: count(None),
-            needs_space,
+            disk: arrival.disk,
+            call: arrival.call,
+            path: arrival.path.clone(),
+            occurrence,
+            position,
+            needs_space: (arrival.needs_space)(),
             can_be_short: arrival.fitting_bytes().is_some(),
             mark,
         }
     }
 
+    /// Decides what the fault of a crash test does to a call.
+    fn inject(
+        &mut self,
+        fault: &CallFault,
+        countdown: &mut Countdown,
+        arrival: &Arrival<'_>,
+        mark: u64,
+    ) -> Option<Interference> {
+        if arrival.disk != fault.point.disk {
+            return None;
+        }
+        let point = self.count(arrival, mark);
+        if self.hit.is_some() {
+            return self.fails_too(fault, &point, &arrival.range).then(|| Interference::Error(errno(fault)));
+        }
+        let earlier_bytes = self.earlier_bytes(arrival);
+        let is_nth = countdown.count(point.call, &[PathBuf::from(&point.path)]) == Some(Ordering::Equal);
+        if !is_nth && !fault.point.has_other_random_name(&point) {
+            return None;
+        }
+        let (interference, stored_bytes) = match fault.failure {
+            CallFailure::Kill => (Interference::Killed, 0),
+            CallFailure::NoSpace if !point.needs_space => return None,
+            CallFailure::NoSpace | CallFailure::Io => (Interference::Error(errno(fault)), 0),
+            CallFailure::ShortWrite => {
+                let bytes = arrival.fitting_bytes()?;
+                (Interference::ShortWrite(bytes), bytes)
+            }
+        };
+        self.record_hit(point, arrival, earlier_bytes, stored_bytes);
+        self.unreadable = (arrival.call == Call::Read).then(|| arrival.range.clone());
+        Some(interference)
+    }
+
+    fn record_hit(&mut self, point: Point, arrival: &Arrival<'_>, earlier_bytes: u64, stored_bytes: u64) {
+        let hit = Hit {
+            follows_truncation: self.counts[&point.disk].has(Call::Truncate, &point.pattern()),
+            point,
+            process: process_name(arrival.thread),
+            stored_bytes: earlier_bytes + stored_bytes,
+            bytes: earlier_bytes + arrival.range.end - arrival.range.start,
+            later_errors: 0,
+            last_error: None,
+            is_healed: false,
+        };
+        self.hit = Some((hit, Instant::now()));
+    }
+
     /// What the same system call has written before.
-    fn earlier_bytes(&mut self, Arrival { call, range, thread, .. }: &Arrival) -> u64 {
-        let may_be_split = *call == Call::Write && (self.write.is_some() || range.end % PAGE == 0);
-        let Some(current) = may_be_split.then(|| SystemCall::of(*thread)).flatten() else { return 0 };
-        let earlier = self.write.filter(|(last, _)| *last == current).map_or(0, |(_, bytes)| bytes);
-        self.write = (range.end % PAGE == 0).then_some((current, earlier + range.end - range.start));
+    fn earlier_bytes(&mut self, Arrival { call, range, thread, .. }: &Arrival<'_>) -> u64 {
+        let may_continue = range.end % PAGE == 0;
+        let may_be_split = *call == Call::Write && (self.write.is_some() || may_continue);
+        if !may_be_split {
+            return 0;
+        }
+        let Some(current) = SystemCall::of(*thread) else { return 0 };
+        let earlier = match self.write {
+            Some((last, bytes)) if last == current => bytes,
+            _ => 0,
+        };
+        self.write = may_continue.then_some((current, earlier + range.end - range.start));
         earlier
     }
 
-    /// Whether a call after the hit fails.
-    fn fails_too(&mut self, fault: &CallFault, arrival: &Arrival) -> bool {
-        let is_exposed = |hit: &Hit| !hit.is_healed && arrival.disk == hit.point.disk;
-        let Some((hit, _)) = self.hit.as_mut().filter(|(hit, _)| is_exposed(hit)) else { return false };
-        let is_repeated = arrival.call == hit.point.call && arrival.path == hit.point.path;
-        if self.unreadable.take_if(|range| is_repeated && range.contains(&arrival.range.start)).is_some() {
+    /// Whether a call that comes after the hit, on the same disk, fails.
+    fn fails_too(&mut self, fault: &CallFault, later: &Point, range: &Range<u64>) -> bool {
+        let Some((hit, _)) = self.hit.as_mut().filter(|(hit, _)| !hit.is_healed) else { return false };
+        let is_repeated = later.call == hit.point.call && later.path == hit.point.path;
+        if is_repeated && self.unreadable.take_if(|unreadable| unreadable.contains(&range.start)).is_some() {
             return true;
         }
         let is_affected = match errno(fault) {
-            Errno::ENOSPC => arrival.needs_space,
+            Errno::ENOSPC => later.needs_space,
             _ if hit.point.call.only_reads() => is_repeated,
-            _ => !arrival.call.only_reads(),
+            _ => !later.call.only_reads(),
         };
-        if fault.persists && is_affected {
+        let fails = fault.persists && is_affected;
+        if fails {
             hit.later_errors += 1;
-            hit.last_error = Some((arrival.call, arrival.path.clone()));
+            hit.last_error = Some((later.call, later.path.clone()));
         }
-        fault.persists && is_affected
+        fails
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Shows a call to the probe as a disk does.
+    fn call(probe: &Probe, call: Call, path: &str) -> Option<Interference> {
+        if !probe.watches(call) {
+            return None;
+        }
+        probe.meet(&Arrival {
+            disk: 0,
+            call,
+            names: &[path.into()],
+            path: path.to_owned(),
+            range: 0..1,
+            needs_space: &|| true,
+            thread: 0,
+            is_mapped: false,
+        })
+    }
+
+    /// Lists one run, and returns which write of the other run a fault at the last write of the first one hits.
+    fn hit_in(listed: &[&str], other: &[&str]) -> Option<usize> {
+        let listing = Probe::new(None, || 0);
+        for path in listed {
+            call(&listing, Call::Write, path);
+        }
+        let point = listing.points().pop().unwrap();
+        let fault = CallFault { point, failure: CallFailure::Io, persists: false, power_loss: None };
+        let failing = Probe::new(Some(fault), || 0);
+        other.iter().position(|path| call(&failing, Call::Write, path).is_some())
+    }
+
+    #[test]
+    fn a_point_is_found_under_another_random_name() {
+        assert_eq!(hit_in(&["wal/16.log", "wal/17.log"], &["wal/8.log", "a", "wal/9.log"]), Some(2));
+        assert_eq!(hit_in(&["save.x70j_d", "save.x81k_d"], &["a", "save.qzrtwu"]), Some(1));
+        assert_eq!(hit_in(&["journal", "journal"], &["a", "journal"]), None);
+        assert_eq!(hit_in(&["folder/a", "folder/a"], &["folder/b", "folder/b"]), None);
+    }
+
+    #[test]
+    fn only_a_recording_has_writes_and_syncs() {
+        let calls = |probes: &[&Probe]| {
+            for probe in probes {
+                for kind in [Call::Rename, Call::Write, Call::Fsync, Call::Read] {
+                    call(probe, kind, "7.log");
+                }
+            }
+        };
+        let counts = |probe: &Probe| {
+            let mut all = FileCalls::new();
+            probe.add_counts_to(&mut all);
+            json!(all)
+        };
+        let rare = Probe::counting(Call::RARE);
+        calls(&[&rare]);
+        let recording = Probe::counting(Call::CHANGING);
+        calls(&[&rare, &recording]);
+        let once = json!({ "*.log": 1 });
+        assert_eq!(counts(&recording), json!({ "rename": once, "write": once, "fsync": once }));
+        assert_eq!(counts(&rare), json!({ "rename": { "*.log": 2 } }));
     }
 }

@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use ordeal_core::Rng;
 
-use super::pattern::{Call, is_about};
-use super::traps::is_doomed;
+use super::countdown::Countdown;
+use super::doom::is_doomed;
+use super::pattern::Call;
 use ordeal_os::mutex::lock;
 
 /// Poll interval for whether a delayed caller has been killed.
@@ -26,12 +27,8 @@ const FILES_MAX: usize = 16;
 /// Makes some calls misbehave.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Rule {
-    /// The kinds of calls; empty: all.
-    pub(crate) calls: Vec<Call>,
-    /// A pattern for the files' current paths below the mount point: `*` stands for any characters, `?` for one.
-    pub(crate) path: Option<String>,
-    /// So many matching calls are still to pass before any is affected.
-    pub(crate) spared: u64,
+    /// Selects the calls. Those before its end are spared.
+    pub(crate) countdown: Countdown,
     /// The probability that a matching call is affected.
     pub(crate) chance: f64,
     pub(crate) action: Action,
@@ -71,7 +68,7 @@ struct Set {
 }
 
 /// A call that is about to be served.
-pub(super) struct Asked<'a> {
+pub(super) struct PendingCall<'a> {
     pub(super) call: Call,
     /// Its paths below the root; a rename has two.
     pub(super) names: &'a [PathBuf],
@@ -157,7 +154,7 @@ impl Rules {
 
     /// Whether any rule is about this kind of call.
     pub(super) fn watch(&self, call: Call) -> bool {
-        let watches = |rule: &Rule| rule.calls.is_empty() || rule.calls.contains(&call);
+        let watches = |rule: &Rule| rule.countdown.selects_kind(call);
         !self.none() && lock(&self.sets).values().any(|set| set.rules.iter().any(watches))
     }
 
@@ -183,35 +180,33 @@ impl Rules {
     }
 
     /// Applies all rules to a call, and counts it.
-    pub(super) fn strike(&self, asked: &Asked<'_>) -> CallEffect {
-        let mut strike = CallEffect::default();
+    pub(super) fn apply(&self, pending: &PendingCall<'_>) -> CallEffect {
+        let mut effect = CallEffect::default();
         if self.none() {
-            return strike;
+            return effect;
         }
         for (&owner, set) in lock(&self.sets).iter_mut() {
             for rule in &mut set.rules {
-                if !rule.is_about(asked.call, asked.names) || !rule.action.can_strike(asked) {
+                let is_due =
+                    rule.countdown.count(pending.call, pending.names).is_some_and(|order| order.is_ge());
+                if !is_due || !rule.action.can_affect(pending) {
                     continue;
                 }
-                if rule.spared > 0 {
-                    rule.spared -= 1;
+                if !set.rng.chance(rule.chance) || effect.error.is_some() {
                     continue;
                 }
-                if !set.rng.chance(rule.chance) || strike.error.is_some() {
-                    continue;
-                }
-                *set.affected.entry(asked.call).or_default() += 1;
+                *set.affected.entry(pending.call).or_default() += 1;
                 if rule.action == Action::FlipBit && set.files.len() < FILES_MAX {
-                    set.files.extend(asked.names.iter().cloned());
+                    set.files.extend(pending.names.iter().cloned());
                 }
-                strike.add(rule.action, owner, set.generation, || set.rng.next_u64());
+                effect.add(rule.action, owner, set.generation, || set.rng.next_u64());
             }
         }
-        strike
+        effect
     }
 
     /// Some of the files in whose data this owner's rules have flipped a bit.
-    pub(super) fn struck_files(&self, owner: &'static str) -> BTreeSet<PathBuf> {
+    pub(super) fn flipped_files(&self, owner: &'static str) -> BTreeSet<PathBuf> {
         lock(&self.sets).get(owner).map(|set| set.files.clone()).unwrap_or_default()
     }
 
@@ -225,13 +220,13 @@ impl Rules {
     }
 
     /// What a call of this thread meets, if it is a witness.
-    pub(super) fn strike_witness(&self, thread: u32) -> Option<CallEffect> {
+    pub(super) fn effect_on_witness(&self, thread: u32) -> Option<CallEffect> {
         let sets = (!self.none()).then(|| lock(&self.sets))?;
         let (owner, set) = sets.iter().find(|(_, set)| set.witness == Some(thread))?;
-        let mut strike = CallEffect::default();
-        set.rules.iter().for_each(|rule| strike.add(rule.action, owner, set.generation, || 0));
-        strike.waits.iter_mut().for_each(|wait| wait.time = wait.time.min(WITNESS_DELAY_MAX));
-        Some(strike)
+        let mut effect = CallEffect::default();
+        set.rules.iter().for_each(|rule| effect.add(rule.action, owner, set.generation, || 0));
+        effect.waits.iter_mut().for_each(|wait| wait.time = wait.time.min(WITNESS_DELAY_MAX));
+        Some(effect)
     }
 
     /// Delays a call, until its rules change or its caller is killed.
@@ -252,13 +247,7 @@ impl Rules {
 }
 
 fn touches_reads(rule: &Rule) -> bool {
-    rule.calls.is_empty() || rule.calls.contains(&Call::Read) || rule.action == Action::FlipBit
-}
-
-impl Rule {
-    fn is_about(&self, call: Call, names: &[PathBuf]) -> bool {
-        (self.calls.is_empty() || self.calls.contains(&call)) && is_about(self.path.as_deref(), names)
-    }
+    rule.countdown.selects_kind(Call::Read) || rule.action == Action::FlipBit
 }
 
 impl Action {
@@ -274,11 +263,11 @@ impl Action {
     }
 
     /// Whether it can affect this call.
-    fn can_strike(&self, asked: &Asked<'_>) -> bool {
+    fn can_affect(&self, pending: &PendingCall<'_>) -> bool {
         match self {
             Action::Error(_) | Action::Delay { .. } => true,
-            Action::FlipBit => matches!(asked.call, Call::Read | Call::Write),
-            Action::Full => (asked.needs_space)(),
+            Action::FlipBit => matches!(pending.call, Call::Read | Call::Write),
+            Action::Full => (pending.needs_space)(),
         }
     }
 }
@@ -288,11 +277,11 @@ mod tests {
     use super::*;
 
     fn rule(calls: &[Call], path: Option<&str>, chance: f64, action: Action) -> Rule {
-        Rule { calls: calls.to_vec(), path: path.map(str::to_owned), spared: 0, chance, action }
+        Rule { countdown: Countdown::to_first(calls, path), chance, action }
     }
 
     fn ask(rules: &Rules, call: Call, name: &str, needs_space: bool) -> CallEffect {
-        rules.strike(&Asked { call, names: &[name.into()], needs_space: &|| needs_space })
+        rules.apply(&PendingCall { call, names: &[name.into()], needs_space: &|| needs_space })
     }
 
     #[test]
@@ -330,11 +319,11 @@ mod tests {
 
     #[test]
     fn exactly_one_bit_is_flipped() {
-        let strike = CallEffect { flips: vec![1_234_567], ..CallEffect::default() };
+        let effect = CallEffect { flips: vec![1_234_567], ..CallEffect::default() };
         let mut data = vec![0; 4096];
-        strike.flip(&mut data);
+        effect.flip(&mut data);
         assert_eq!(data.iter().map(|byte| byte.count_ones()).sum::<u32>(), 1);
-        strike.flip(&mut []);
+        effect.flip(&mut []);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Observes a rule as a program does, by a system call on the mount point.
 //!
 //! The call must neither change nor sync the node's files. So it is `statfs` for errors and delays, and a read past the
-//! cache for wrong bits. The rule strikes it whatever its own calls, path and chance are.
+//! cache for wrong bits. The rule affects it whatever its own calls, path and chance are.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -24,7 +24,7 @@ pub(super) fn meets(rules: &Rules, owner: &'static str, action: Action, point: &
             let start = Instant::now();
             statvfs(point).is_ok() && start.elapsed() >= Duration::from_micros(us).min(WITNESS_DELAY_MAX)
         }
-        Action::FlipBit => rules.struck_files(owner).iter().any(|name| {
+        Action::FlipBit => rules.flipped_files(owner).iter().any(|name| {
             let both = (beginning(&point.join(name), O_DIRECT), beginning(&files.join(name), 0));
             matches!(both, (Ok(read), Ok(stored)) if read != stored)
         }),
@@ -41,8 +41,8 @@ fn beginning(file: &Path, flags: i32) -> io::Result<Vec<u8>> {
 mod tests {
     use nix::errno::Errno;
 
-    use super::super::Call;
-    use super::super::rules::{Asked, Rule};
+    use super::super::rules::{PendingCall, Rule};
+    use super::super::{Call, Countdown};
     use super::*;
 
     #[test]
@@ -50,8 +50,8 @@ mod tests {
         let (folder, rules) = (tempfile::tempdir().unwrap(), Rules::default());
         std::fs::write(folder.path().join("log"), "data").unwrap();
         for action in [Action::Error(Errno::EIO), Action::Full, Action::FlipBit] {
-            rules.set("a", vec![Rule { calls: Vec::new(), path: None, spared: 0, chance: 1.0, action }], 1);
-            rules.strike(&Asked { call: Call::Read, names: &["log".into()], needs_space: &|| true });
+            rules.set("a", vec![Rule { countdown: Countdown::to_first(&[], None), chance: 1.0, action }], 1);
+            rules.apply(&PendingCall { call: Call::Read, names: &["log".into()], needs_space: &|| true });
             assert_eq!(rules.affected("a").len(), 1);
             assert!(!meets(&rules, "a", action, folder.path(), folder.path()), "{action:?}");
         }

@@ -1,7 +1,7 @@
 //! `crash-point`: kills a node at its n-th sync (or write, rename, …) of a matching file, just before the call
 //! takes effect. With `power`, it is a [power loss](super::power_loss).
 //!
-//! Mechanism: a trap in the node's disk ([`crate::disk::Disk::arm`]) holds the call back while
+//! Mechanism: a probe on the node's disk ([`disk::Probe::killing`]) holds the call back while
 //! [`crate::lifecycle::trigger`] kills the node. Of several nodes, only the first to reach the point dies, or several
 //! if they reach it simultaneously.
 //! Proof: see [`crate::lifecycle`]. If no node reaches the point within half the fault's duration, that is an error
@@ -18,15 +18,14 @@ use serde_json::{Value, json};
 
 use super::adaptive::Fallback;
 use super::power_loss::PowerCut;
-use super::{call, check_share, disks_of, draw_seed, read_path, read_seed};
+use super::{check_share, disks_of, draw_seed, read_path, read_seed};
 use crate::FaultContext;
 use crate::args::{ArgsError, parse, unexpected};
-use crate::disk::{Armed, Call, Disk, Trap, TrapHit};
+use crate::disk::{self, AttachedProbe, Call, Countdown, Disk};
 use crate::kinds::{Feature, Group, Spec};
-use crate::lifecycle::trigger::{Trigger, triggers};
+use crate::lifecycle::trigger::triggers;
 use crate::nodes::{Incarnation, some_running};
 use crate::point::PointWait;
-use crate::processes::blocking;
 use crate::selection::Selection;
 use crate::silence::no_silence;
 use crate::typed::{Change, Draw, FaultError, Injection, Installed, Request, Site, TypedFault};
@@ -37,8 +36,6 @@ const EXPECTED: &str = r#"{"nodes": …, "call": "fsync", "path": "*.wal" or nul
 pub(crate) const POWER: &str = "power";
 /// The highest `nth` that is drawn.
 const NTH_MAX: u64 = 20;
-/// The longest wait for a trap's report after the node has died.
-const HIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct CrashPoint;
 
@@ -64,22 +61,16 @@ pub(crate) struct Args {
     seed: u64,
 }
 
-/// A trap in a node's disk.
-struct ArmedTrap {
-    node: usize,
-    armed: Armed,
-}
-
-/// What became of a set of traps.
-struct TrapOutcome {
+/// What became of the wait for the point.
+struct Kills {
     killed: Vec<usize>,
-    /// The trap of the first killed node.
-    traps: Vec<ArmedTrap>,
+    /// The first killed node, with its probe.
+    probes: Vec<(usize, AttachedProbe)>,
     allowed: Duration,
 }
 
 impl Trapped {
-    /// Sets the traps, and waits until one has killed its node.
+    /// Attaches a probe to each disk, and waits until one has killed its node.
     async fn kill_at_call(
         &mut self,
         cluster: &dyn Cluster,
@@ -87,24 +78,20 @@ impl Trapped {
         alive: Vec<Incarnation>,
         disks: &[(usize, Arc<Disk>)],
         limit: Duration,
-    ) -> Result<TrapOutcome, FaultError> {
+    ) -> Result<Kills, FaultError> {
+        let args = &request.args;
         let (triggers, watch) = triggers(alive);
-        let mut traps: Vec<ArmedTrap> = Vec::new();
+        let mut probes = Vec::new();
         for trigger in triggers {
             let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
-            let armed = disk.arm(trap(&request.args, trigger));
-            traps.push(ArmedTrap { node: *node, armed });
+            let countdown = Countdown::to_nth(args.nth, &[args.call], args.path.as_deref());
+            probes.push((*node, disk.attach(disk::Probe::killing(countdown, move || trigger.pull()))));
         }
-        let disarm = |first: Option<usize>| traps.retain(|trap| Some(trap.node) == first);
+        let disarm = |first: Option<usize>| probes.retain(|(node, _)| Some(*node) == first);
         let wait = PointWait::begin(limit, request.arming.as_ref());
         let killed = watch.first(cluster, &mut self.cut.killed_nodes, &wait, disarm).await?;
-        Ok(TrapOutcome { killed, traps, allowed: wait.allowed() })
+        Ok(Kills { killed, probes, allowed: wait.allowed() })
     }
-}
-
-fn trap(args: &Args, trigger: Trigger) -> Trap {
-    let kill = Box::new(move || trigger.pull());
-    Trap { call: args.call, path: args.path.clone(), nth: args.nth, kill }
 }
 
 impl TypedFault for CrashPoint {
@@ -137,7 +124,7 @@ impl TypedFault for CrashPoint {
 
     fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
         let mut args = self.draw(draw);
-        args.call = words.take(call).unwrap_or(args.call);
+        args.call = words.take(Call::named).unwrap_or(args.call);
         args.nth = words.value("nth", "a number", |text| text.parse().ok())?.unwrap_or(args.nth);
         args.power |= words.flag("power");
         args.power &= !words.flag("no-power");
@@ -155,10 +142,10 @@ impl TypedFault for CrashPoint {
 
     fn change(&self, args: &mut Args, change: Change<'_>) {
         match change {
-            Change::Point { call: name, path, nth } => {
-                args.call = call(name).unwrap_or(args.call);
-                args.path = Some(path.to_owned());
-                args.nth = nth;
+            Change::Point(point) => {
+                args.call = point.call;
+                args.path = Some(point.pattern.clone());
+                args.nth = point.nth;
             }
             Change::LosePower(power) => args.power = power,
             _ => {}
@@ -171,17 +158,17 @@ impl TypedFault for CrashPoint {
         trapped.power = request.args.power;
         trapped.cut.killed_nodes.is_silent = request.args.power;
         let disks = disks_of(&site.context.disks, &request.nodes)?;
-        let mut outcome =
+        let mut kills =
             trapped.kill_at_call(cluster, &request, alive.clone(), &disks, request.half()).await?;
         if let Some(timeout) = trapped.fallback.timeout(request.is_adaptive)
-            && outcome.killed.is_empty()
+            && kills.killed.is_empty()
         {
             request.args.call = Call::Write;
             request.args.nth = 1;
-            outcome = trapped.kill_at_call(cluster, &request, alive, &disks, timeout).await?;
+            kills = trapped.kill_at_call(cluster, &request, alive, &disks, timeout).await?;
         }
         let Request { args, nodes, .. } = request;
-        let TrapOutcome { killed, traps, allowed } = outcome;
+        let Kills { killed, probes, allowed } = kills;
         trapped.fallback.took_effect |= !killed.is_empty();
         if killed.is_empty() {
             let path = args.path.as_deref().unwrap_or("*");
@@ -198,10 +185,11 @@ impl TypedFault for CrashPoint {
             trapped.cut.revert_disks(site, &killed, args.torn, args.seed).await?;
         }
         let mut at = Vec::new();
-        for ArmedTrap { node, armed } in traps {
-            if let Some(hit) = blocking(move || armed.wait(HIT_TIMEOUT)).await? {
-                let TrapHit { call, path, count } = hit;
-                at.push(json!({ "node": node, "call": call, "path": path, "count": count }));
+        for (node, attached) in probes {
+            if let Some(hit) = attached.probe.hit() {
+                at.push(
+                    json!({ "node": node, "call": args.call, "path": hit.point.path, "count": args.nth }),
+                );
             }
         }
         Ok(json!({ "killed": killed, "armed": nodes, "down": down, "at": at, POWER: args.power }))

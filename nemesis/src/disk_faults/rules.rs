@@ -24,7 +24,7 @@ use serde_json::json;
 
 use super::adaptive::Fallback;
 use super::damage::{WATCH, started_json};
-use super::{call, disks_of};
+use super::disks_of;
 use crate::disk::{Action, Call, Disk, Rule};
 use crate::kinds::Spec;
 use crate::lifecycle::KilledNodes;
@@ -121,7 +121,7 @@ impl SetRules {
         let disks = disks_of(&site.context.disks, nodes)?;
         let (alive, down) = running(cluster, nodes).await?;
         let lives = alive.into_iter().map(|life| (life.node, life)).collect();
-        let is_full = rule.action == Action::Full && rule.path.is_none();
+        let is_full = rule.action == Action::Full && rule.countdown.selects_all_files();
         let active = self.active.insert(Active { spec, is_full, action: rule.action, disks, lives });
         if spec.has(Effect::MayExit) {
             nodes.iter().for_each(|&node| cluster.expect_death(node));
@@ -137,7 +137,8 @@ impl SetRules {
         if let Some(limit) =
             self.fallback.timeout(request.is_adaptive).filter(|_| !affected && rule.action != Action::Full)
         {
-            let rule = Rule { calls: vec![Call::Write, Call::Fsync], chance: 1.0, ..rule };
+            let countdown = rule.countdown.with_calls(&[Call::Write, Call::Fsync]);
+            let rule = Rule { countdown, chance: 1.0, action: rule.action };
             active.set(&rule, seed);
             active.takes_effect(cluster, PointWait::begin(limit, None)).await;
         }
@@ -207,6 +208,6 @@ impl Injection for SetRules {
 
 /// Takes kinds of calls, if there are any.
 fn read_calls(words: &mut Words, drawn: Vec<Call>) -> Vec<Call> {
-    let calls: Vec<Call> = std::iter::from_fn(|| words.take(call)).collect();
+    let calls: Vec<Call> = std::iter::from_fn(|| words.take(Call::named)).collect();
     if calls.is_empty() { drawn } else { calls }
 }

@@ -5,6 +5,7 @@
 
 mod outcome;
 mod phase;
+mod point;
 mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,8 @@ use serde::Serialize;
 
 pub use self::outcome::{Outcome, Swept, SweptPhase};
 pub(super) use self::phase::Case;
-use self::phase::{Injection, Phase, Point, Recipe, file_damage};
+use self::phase::{Injection, Phase, Recipe, file_damage};
+use self::point::Point;
 pub(super) use self::trial::Batch;
 use super::events::Event;
 use super::experience::Experience;
@@ -154,7 +156,7 @@ impl Sweep {
 
     /// The number of events at which a fault was aimed.
     pub(super) fn aimed_at(&self) -> usize {
-        let events = self.tries.keys().filter_map(|case| Some(&case.fault.as_ref()?.0.event));
+        let events = self.tries.keys().filter_map(|case| Some(case.fault.as_ref()?.0.event()));
         BTreeSet::from_iter(events).len()
     }
 
@@ -204,10 +206,9 @@ impl Sweep {
                     _ if has_calls => (1, delay::LOG_LINE * (1.0 + jitter(event))),
                     _ => (1, delay::FREQUENT_CALL),
                 };
-                let point = |nth| {
-                    (Point { event: event.clone(), nth }, delay + delay::LATER_OCCURRENCE * (nth - 1) as f64)
-                };
-                points.extend((1..=count.min(OCCURRENCES_MAX)).map(point));
+                let point =
+                    |nth| Some((Point::at(event, nth)?, delay + delay::LATER_OCCURRENCE * (nth - 1) as f64));
+                points.extend((1..=count.min(OCCURRENCES_MAX)).filter_map(point));
             }
             if (!new.is_empty() || phase.recipe == Recipe::Relay) && !points.is_empty() {
                 kept.push((phase, points));
@@ -268,9 +269,9 @@ impl Sweep {
     /// Whether no earlier phase, and no earlier point of this one, writes the file.
     fn is_first_write(&self, phase: &Phase, point: &Point) -> bool {
         let writes_it =
-            |it: &&Phase| self.recorded.get(*it).is_some_and(|all| all.contains_key(&point.event));
-        matches!(&point.event, Event::File(call, _) if call == WRITE)
-            && point.nth == 1
+            |it: &&Phase| self.recorded.get(*it).is_some_and(|all| all.contains_key(&point.event()));
+        matches!(&point.event(), Event::File(call, _) if call == WRITE)
+            && point.nth() == 1
             && self.phases.iter().find(writes_it) == Some(phase)
     }
 
@@ -288,8 +289,8 @@ impl Sweep {
             let damage = file_damage(space).filter(|_| allows_damage && self.is_first_write(phase, &point));
             let damage = damage.map(|kind| Injection::Damage(kind.name.clone()));
             trials.extend(damage.map(case).map(|case| (jitter(&case), case)));
-            let cases = Vec::from_iter(strikes(&point.event, space).map(case));
-            let misses = misses.entry(point.event.clone()).or_default();
+            let cases = Vec::from_iter(strikes(&point.event(), space).map(case));
+            let misses = misses.entry(point.event()).or_default();
             *misses +=
                 cases.iter().filter_map(|case| self.tries.get(case)).map(|tries| tries.missed).sum::<u32>();
             for (place, case) in cases.into_iter().enumerate() {

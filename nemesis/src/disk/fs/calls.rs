@@ -312,9 +312,9 @@ impl Filesystem for Served {
         reply: ReplyData,
     ) {
         let about = About { at, bytes: size.into(), ..About::file(Call::Read, request, ino) };
-        self.serve(about, reply, move |core, strike, reply| {
+        self.serve(about, reply, move |core, effect, reply| {
             answer(core.read(handle.0, at, size as usize), reply, |reply, mut data| {
-                strike.flip(&mut data);
+                effect.flip(&mut data);
                 reply.data(&data);
             });
         });
@@ -345,7 +345,7 @@ impl Filesystem for Served {
         {
             self.hazards.is_written.store(true, Ordering::Relaxed);
         }
-        if !self.is_watched(Call::Write) && !self.hazards.census.is_recording() {
+        if !self.is_watched(Call::Write) {
             note_caller(thread);
             let written = self.core.write(handle.0, at, data, writer, thread);
             return answer(written, reply, |reply, ()| reply.written(size));
@@ -355,9 +355,9 @@ impl Filesystem for Served {
         let is_mapped = matches!(writer, Writer::Mapping);
         let about =
             About { is_mapped, space, at, bytes: size.into(), ..About::file(Call::Write, request, ino) };
-        self.serve(about, reply, move |core, strike, reply| {
-            strike.flip(&mut data);
-            data.truncate(strike.stored_bytes.unwrap_or(size.into()) as usize);
+        self.serve(about, reply, move |core, effect, reply| {
+            effect.flip(&mut data);
+            data.truncate(effect.stored_bytes.unwrap_or(size.into()) as usize);
             let written = core.write(handle.0, at, &data, writer, thread);
             answer(written, reply, |reply, ()| reply.written(data.len() as u32));
         });
@@ -434,9 +434,9 @@ impl Filesystem for Served {
                 space.fragment_size() as u32,
             );
         };
-        let strike = self.hazards.rules.strike_witness(request.pid()).unwrap_or_default();
+        let effect = self.hazards.rules.effect_on_witness(request.pid()).unwrap_or_default();
         let about = About::file(Call::Read, request, ino);
-        self.execute(about, strike, reply, move |core, _, reply| answer(core.space(), reply, tell));
+        self.execute(about, effect, reply, move |core, _, reply| answer(core.space(), reply, tell));
     }
 
     fn fallocate(

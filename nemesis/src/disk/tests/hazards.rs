@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
 
-use super::super::{Action, Call, Rule};
+use super::super::{Action, Call, Countdown, Rule};
 use super::{Home, append, until, with_disk};
 
 fn rule(calls: &[Call], path: Option<&str>, action: Action) -> Vec<Rule> {
-    vec![Rule { calls: calls.to_vec(), path: path.map(str::to_owned), spared: 0, chance: 1.0, action }]
+    vec![Rule { countdown: Countdown::to_first(calls, path), chance: 1.0, action }]
 }
 
 fn errno<T>(result: std::io::Result<T>) -> Option<Errno> {

@@ -3,12 +3,11 @@
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::super::{Call, Trap, TrapHit};
+use super::super::{Call, Countdown, Probe};
 use super::{BOUND, Home, need_python, sandboxed, say, shell, until, with_disk};
 
 /// Starts a program in a process group of its own.
@@ -33,7 +32,7 @@ const LOG: &str =
     echo $i >> $ACKS; done";
 
 #[test]
-fn a_trap_kills_at_exactly_the_nth_call() {
+fn a_probe_kills_at_exactly_the_nth_call() {
     sandboxed(|| {
         for nth in [1, 5, 12] {
             let home = Home::new();
@@ -43,19 +42,20 @@ fn a_trap_kills_at_exactly_the_nth_call() {
                 let group = group.lock().unwrap().recv_timeout(BOUND).unwrap();
                 killpg(Pid::from_raw(group), Signal::SIGKILL).unwrap();
             };
-            let path = Some("*.wal".to_owned());
-            let armed = home.disk.arm(Trap { call: Call::Fsync, path, nth, kill: Box::new(kill) });
+            let countdown = Countdown::to_nth(nth, &[Call::Fsync], Some("*.wal"));
+            let attached = home.disk.attach(Probe::killing(countdown, kill));
             let mut child = start("sh", &["-c", LOG], &home);
             started.send(child.id() as i32).unwrap();
-            let hit = armed.wait(BOUND);
+            until("the probe has hit", || attached.probe.hit().is_some());
             child.wait().unwrap();
-            assert_eq!(hit, Some(TrapHit { call: Call::Fsync, path: "x.wal".to_owned(), count: nth }));
+            let hit = attached.probe.hit().unwrap();
+            assert_eq!((hit.point.call, &*hit.point.path), (Call::Fsync, "x.wal"));
             assert_eq!(acknowledged(&home) as u64, nth - 1);
             home.disk.crash(0.0, 1).unwrap();
             let left = fs::read_to_string(home.path("x.wal")).unwrap_or_default();
             assert_eq!(left.lines().count() as u64, nth - 1, "the call had no effect");
-            assert_eq!(armed.wait(Duration::ZERO), hit);
-            drop(armed);
+            assert_eq!(attached.probe.hit(), Some(hit));
+            drop(attached);
             fs::write(home.path("x.wal"), "").unwrap();
             fs::File::open(home.path("x.wal")).unwrap().sync_all().unwrap();
         }

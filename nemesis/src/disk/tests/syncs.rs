@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 
 use nix::errno::Errno;
 
-use super::super::{Action, Call, Rule};
+use super::super::{Action, Call, Countdown, Rule};
 use super::{Home, sandboxed, shell};
 
 fn synced_file(home: &Home, contents: &[u8]) -> File {
@@ -17,9 +17,7 @@ fn synced_file(home: &Home, contents: &[u8]) -> File {
 
 pub(super) fn fail_all_syncs(home: &Home) {
     let rule = Rule {
-        calls: vec![Call::Fsync],
-        path: None,
-        spared: 0,
+        countdown: Countdown::to_first(&[Call::Fsync], None),
         chance: 1.0,
         action: Action::Error(Errno::EIO),
     };

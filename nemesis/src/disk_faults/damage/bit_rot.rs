@@ -75,8 +75,8 @@ impl TypedFault for BitRot {
     }
 
     fn change(&self, args: &mut Args, change: Change<'_>) {
-        if let Change::Point { path, .. } = change {
-            args.path = Some(path.to_owned());
+        if let Change::Point(point) = change {
+            args.path = Some(point.pattern.clone());
         }
     }
 

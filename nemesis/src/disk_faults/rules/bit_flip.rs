@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::SetRules;
 use crate::args::{ArgsError, parse};
-use crate::disk::{Action, Call, Rule};
+use crate::disk::{Action, Call, Countdown, Rule};
 use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Group, Severity, Spec};
 use crate::selection::Selection;
@@ -60,9 +60,7 @@ impl TypedFault for BitFlip {
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let rule = Rule {
-            calls: vec![Call::Read],
-            path: args.path.clone(),
-            spared: 0,
+            countdown: Countdown::to_first(&[Call::Read], args.path.as_deref()),
             chance: args.chance,
             action: Action::FlipBit,
         };

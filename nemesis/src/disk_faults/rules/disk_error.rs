@@ -13,8 +13,8 @@ use serde_json::Value;
 
 use super::{SetRules, read_calls};
 use crate::args::{ArgsError, parse, unexpected};
-use crate::disk::{Action, Call, Rule};
-use crate::disk_faults::{call, check_share, draw_seed, read_path, read_seed};
+use crate::disk::{Action, Call, Countdown, Rule};
+use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Feature, Group, Spec};
 use crate::selection::Selection;
 use crate::typed::{Change, Draw, Installed, Request, Site, TypedFault};
@@ -105,12 +105,12 @@ impl TypedFault for DiskError {
     }
 
     fn change(&self, args: &mut Args, change: Change<'_>) {
-        if let Change::Point { call: name, path, nth } = change {
-            args.calls = Vec::from_iter(call(name));
-            args.path = Some(path.to_owned());
-            args.nth = NonZero::new(nth);
+        if let Change::Point(point) = change {
+            args.calls = vec![point.call];
+            args.path = Some(point.pattern.clone());
+            args.nth = NonZero::new(point.nth);
             args.chance = 1.0;
-            let needs_space = matches!(args.calls[..], [Call::Create | Call::Mkdir | Call::Write]);
+            let needs_space = matches!(point.call, Call::Create | Call::Mkdir | Call::Write);
             args.errno = if needs_space { "ENOSPC" } else { "EIO" }.to_owned();
         }
     }
@@ -118,9 +118,9 @@ impl TypedFault for DiskError {
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let action = Action::Error(errno(&args.errno).unwrap_or(Errno::EIO));
-        let spared = args.nth.map_or(0, |nth| nth.get() - 1);
-        let rule =
-            Rule { calls: args.calls.clone(), path: args.path.clone(), spared, chance: args.chance, action };
+        let countdown =
+            Countdown::to_nth(args.nth.map_or(1, NonZero::get), &args.calls, args.path.as_deref());
+        let rule = Rule { countdown, chance: args.chance, action };
         rules.begin(site, self.spec(), &request, rule, args.seed).await
     }
 }

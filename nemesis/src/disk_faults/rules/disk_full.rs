@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::SetRules;
 use crate::args::{ArgsError, parse};
-use crate::disk::{Action, Rule};
+use crate::disk::{Action, Countdown, Rule};
 use crate::disk_faults::{draw_seed, read_path, read_seed};
 use crate::kinds::{Feature, Group, Spec};
 use crate::selection::Selection;
@@ -53,8 +53,11 @@ impl TypedFault for DiskFull {
 
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
-        let rule =
-            Rule { calls: Vec::new(), path: args.path.clone(), spared: 0, chance: 1.0, action: Action::Full };
+        let rule = Rule {
+            countdown: Countdown::to_first(&[], args.path.as_deref()),
+            chance: 1.0,
+            action: Action::Full,
+        };
         rules.begin(site, self.spec(), &request, rule, args.seed).await
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{SetRules, read_calls};
 use crate::args::{ArgsError, parse, unexpected};
-use crate::disk::{Action, Call, Rule};
+use crate::disk::{Action, Call, Countdown, Rule};
 use crate::disk_faults::{check_share, draw_seed, read_path, read_seed};
 use crate::kinds::{Excludes, Feature, Group, Spec};
 use crate::selection::Selection;
@@ -86,9 +86,7 @@ impl TypedFault for SlowDisk {
         let args = &request.args;
         let action = Action::Delay { us: args.delay_us };
         let rule = Rule {
-            calls: args.calls.clone(),
-            path: args.path.clone(),
-            spared: 0,
+            countdown: Countdown::to_first(&args.calls, args.path.as_deref()),
             chance: args.chance,
             action,
         };

@@ -6,6 +6,7 @@ use ordeal_core::Effect;
 use ordeal_nemesis::internal::Feature;
 use serde::{Deserialize, Serialize};
 
+use super::point::Point;
 use crate::explore::events::Event;
 use crate::explore::kinds::FaultKind;
 use crate::explore::system::{Role, Space};
@@ -60,13 +61,6 @@ pub(super) enum Meanwhile {
     Writes,
     Restart,
     Action(String),
-}
-
-/// An occurrence of a call or a log line within a phase.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Point {
-    pub(super) event: Event,
-    pub(super) nth: u64,
 }
 
 /// What happens at a point.

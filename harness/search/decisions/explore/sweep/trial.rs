@@ -6,7 +6,7 @@ use ordeal_core::{Condition, Trigger};
 use ordeal_nemesis::internal::{Change, Feature};
 
 use super::phase::{Absence, Case, Injection, Meanwhile, Recipe, Subject, joiner, recorder};
-use crate::explore::events::Event;
+use super::point::Point;
 use crate::explore::kinds::FaultKind;
 use crate::explore::layout::{BURST, Id, Layout, On};
 use crate::explore::system::Space;
@@ -36,7 +36,9 @@ impl Batch {
         let mut used = Vec::from_iter(Absence::Stopped.kind(space));
         for case @ Case { phase, fault } in &self.cases {
             used.extend(case.last_restart(space));
-            used.extend(fault.as_ref().map_or(recorder(space), |(point, how)| how.kind(&point.event, space)));
+            used.extend(
+                fault.as_ref().map_or(recorder(space), |(point, how)| how.kind(&point.event(), space)),
+            );
             used.extend(match &phase.recipe {
                 Recipe::Return(absence, _) => absence.kind(space),
                 Recipe::Relay => Absence::Isolated.kind(space),
@@ -155,7 +157,7 @@ impl Trial<'_, '_> {
     /// Ends the node's absence, under the strike.
     fn come_back(&mut self, away: Id, absence: Absence) -> Option<()> {
         // A fault on calls needs a node that runs. It is armed sooner than a program gets to its files.
-        let is_at_line = matches!(&self.case.fault, Some((point, _)) if matches!(point.event, Event::Log(_)));
+        let is_at_line = matches!(self.case.fault, Some((Point::LogLine(_), _)));
         let strike = if absence == Absence::Isolated || is_at_line {
             let strike = self.arm()?;
             self.layout.end(away);
@@ -263,20 +265,19 @@ impl Trial<'_, '_> {
             self.layout.mark(id, |_, mark| mark.part = Some(TrialPart::Recording));
             return Some(id);
         };
-        let kind = strike.kind(&point.event, self.space)?;
-        let id = match &point.event {
-            Event::File(call, path) => {
+        let kind = strike.kind(&point.event(), self.space)?;
+        let id = match point {
+            Point::Call(point) => {
                 let id = self.on_subject(kind)?;
-                self.layout.change(id, Change::Point { call, path, nth: point.nth });
+                self.layout.change(id, Change::Point(point));
                 self.layout.change(id, Change::LosePower(*strike == Injection::PowerLoss));
                 id
             }
-            Event::Log(text) => {
+            Point::LogLine(text) => {
                 let id = self.layout.begin(kind, On::ThatNode)?;
                 self.layout.step(id).trigger = Some(Trigger::Logged { text: text.clone(), node: None });
                 id
             }
-            Event::Primary => return None,
         };
         self.layout.mark(id, |_, mark| mark.part = Some(TrialPart::Strike));
         Some(id)

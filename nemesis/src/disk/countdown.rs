@@ -1,0 +1,98 @@
+//! Finds a point again by counting the calls that lead up to it. Every fault at a file call is aimed in this way.
+
+use std::cmp::Ordering;
+use std::path::PathBuf;
+
+use super::pattern::{Call, masked, matches};
+use super::point::CallPoint;
+
+/// Selects calls by their kind and file, and counts them up to the n-th.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Countdown {
+    /// If this is empty, all kinds are selected.
+    calls: Vec<Call>,
+    files: Files,
+    nth: u64,
+    counted: u64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Files {
+    All,
+    /// Those whose path below the mount point [`matches`] this glob.
+    Matching(String),
+    /// Those whose [`masked`] path is exactly this.
+    WithMask(String),
+}
+
+impl Countdown {
+    /// Counts to the first call of these kinds on a path that matches the glob. Without kinds or without a glob, any
+    /// will do.
+    pub(crate) fn to_first(calls: &[Call], glob: Option<&str>) -> Self {
+        Countdown::to_nth(1, calls, glob)
+    }
+
+    /// Counts to the n-th such call.
+    pub(crate) fn to_nth(nth: u64, calls: &[Call], glob: Option<&str>) -> Self {
+        let files = glob.map_or(Files::All, |glob| Files::Matching(glob.to_owned()));
+        Countdown { calls: calls.to_vec(), files, nth, counted: 0 }
+    }
+
+    /// Counts to a point that a probe has listed. Its pattern is not read as a glob, because the `*` of a glob would
+    /// also match files that the probe has counted under other patterns.
+    pub(super) fn to_listed(CallPoint { call, pattern, nth }: CallPoint) -> Self {
+        Countdown { calls: vec![call], files: Files::WithMask(pattern), nth, counted: 0 }
+    }
+
+    /// The same countdown for other kinds of calls.
+    pub(crate) fn with_calls(self, calls: &[Call]) -> Self {
+        Countdown { calls: calls.to_vec(), ..self }
+    }
+
+    pub(crate) fn selects_all_files(&self) -> bool {
+        self.files == Files::All
+    }
+
+    pub(super) fn selects_kind(&self, call: Call) -> bool {
+        self.calls.is_empty() || self.calls.contains(&call)
+    }
+
+    /// Whether it counts this call. A rename has two paths, and either may match.
+    pub(super) fn selects(&self, call: Call, paths: &[PathBuf]) -> bool {
+        let is_selected = |path: &PathBuf| match &self.files {
+            Files::All => true,
+            Files::Matching(glob) => matches(glob.as_bytes(), path.as_os_str().as_encoded_bytes()),
+            Files::WithMask(mask) => masked(&path.to_string_lossy()) == *mask,
+        };
+        self.selects_kind(call) && paths.iter().any(is_selected)
+    }
+
+    /// Counts a call, and returns how its number compares to the n-th. Returns `None` if the call is not selected.
+    pub(super) fn count(&mut self, call: Call, paths: &[PathBuf]) -> Option<Ordering> {
+        if !self.selects(call, paths) {
+            return None;
+        }
+        self.counted += 1;
+        Some(self.counted.cmp(&self.nth))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use Ordering::{Equal, Greater, Less};
+
+    use super::*;
+
+    fn positions(mut countdown: Countdown) -> [Option<Ordering>; 4] {
+        [(Call::Write, "1.log"), (Call::Fsync, "1.log"), (Call::Write, "old/2.log"), (Call::Write, "3.log")]
+            .map(|(call, path)| countdown.count(call, &[path.into()]))
+    }
+
+    #[test]
+    fn a_glob_selects_more_files_than_the_pattern_of_a_listed_point() {
+        let glob = Countdown::to_nth(2, &[Call::Write], Some("*.log"));
+        assert_eq!(positions(glob), [Some(Less), None, Some(Equal), Some(Greater)]);
+        let point = CallPoint { call: Call::Write, pattern: "*.log".to_owned(), nth: 2 };
+        assert_eq!(positions(Countdown::to_listed(point)), [Some(Less), None, None, Some(Equal)]);
+    }
+}

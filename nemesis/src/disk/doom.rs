@@ -1,0 +1,32 @@
+//! Tells whether the caller of a file call is about to die.
+//!
+//! A thread that waits for a file system only handles signals after the reply. So a call at which a process is to be
+//! killed is held back until `SIGKILL` is pending, and the process never sees its result.
+
+use std::time::{Duration, Instant};
+
+const POLL: Duration = Duration::from_micros(100);
+/// `SIGKILL` in the signal masks of `/proc/P/status`.
+const SIGKILL_BIT: u64 = 1 << (nix::libc::SIGKILL - 1);
+
+pub(super) fn await_doom(pid: u32, timeout: Duration) {
+    let deadline = Instant::now() + timeout;
+    while !is_doomed(pid) && Instant::now() < deadline {
+        std::thread::sleep(POLL);
+    }
+}
+
+/// Whether the process or thread has exited or has a pending `SIGKILL`. `pid` 0 is the kernel itself.
+pub(super) fn is_doomed(pid: u32) -> bool {
+    if pid == 0 {
+        return false;
+    }
+    // This fails after it has exited.
+    let Ok(status) = std::fs::read(format!("/proc/{pid}/status")) else { return true };
+    let status = String::from_utf8_lossy(&status);
+    status.lines().any(|line| {
+        let mask = line.strip_prefix("SigPnd:").or_else(|| line.strip_prefix("ShdPnd:"));
+        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+        mask.is_some_and(|mask| mask & SIGKILL_BIT != 0)
+    })
+}
