@@ -41,7 +41,6 @@ pub(crate) use self::args::ClockFault;
 pub use self::skew::Clocks;
 pub(crate) use self::skew::supported;
 pub use self::speed::{SpedUp, SpeedError, speed_up};
-pub(crate) use self::tracee::stopped_by_signal;
 use crate::args::ArgsError;
 use crate::kinds::{Excludes, Feature, Group, Spec};
 use crate::nodes::some_running;

@@ -65,6 +65,7 @@ mod sockets;
 mod started;
 mod sweep;
 mod tap;
+mod tracer_call;
 mod trigger_words;
 mod typed;
 mod upgrade;

@@ -193,7 +193,9 @@ impl Process {
 /// In a faster run, a thread is in the state `t` both if a signal has stopped it and if it waits for the tracer.
 fn as_if_untraced(threads: &mut [(i32, char)]) {
     let traced: Vec<i32> = threads.iter().filter(|(_, state)| *state == 't').map(|(tid, _)| *tid).collect();
-    if let Some(stopped) = (!traced.is_empty()).then(|| crate::clock::stopped_by_signal(traced)).flatten() {
+    if let Some(stopped) =
+        (!traced.is_empty()).then(|| crate::tracer_call::stopped_by_signal(traced)).flatten()
+    {
         for (tid, state) in threads.iter_mut().filter(|(_, state)| *state == 't') {
             *state = if stopped.contains(tid) { 'T' } else { 'R' };
         }

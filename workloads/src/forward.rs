@@ -14,13 +14,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use hyper::Method;
 use ordeal_core::{BoxFuture, CLIENT_ERROR, CLIENT_EXITED, Client, Op, Outcome};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 pub use self::contract::Contract;
 use self::contract::Route;
-use crate::http::{HttpError, Method, Reply};
+use crate::http::reply::{HttpError, Reply};
 
 tokio::task_local! {
     /// The program of the operation in progress.

@@ -47,8 +47,7 @@ use self::aarch64 as arch;
 pub(super) use self::arch::{FIRST_CALLS, gate_page, start_tracer};
 use self::arch::{PAGE, REACH};
 use self::maps::{Maps, PAGES};
-pub(crate) use self::requests::stopped_by_signal;
-use self::requests::{Request, ask, is_traced};
+use self::requests::{Request, ask};
 use self::session::{Session, sleeping_first};
 pub(super) use self::trouble::Trouble;
 use self::vdso::Plan;
@@ -57,6 +56,7 @@ use self::x86_64 as arch;
 use super::deadline::{Call, Change, Changed};
 use super::page::{Setting, Skew};
 use super::reading::{Off, Reading};
+use crate::tracer_call::is_traced;
 
 /// The cost of patching a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

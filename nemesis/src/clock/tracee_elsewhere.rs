@@ -52,7 +52,3 @@ pub(super) fn read(_: i32) -> Result<Reading, Trouble> {
 pub(super) fn start_tracer(_: u32, _: &dyn Fn(&str)) -> Result<Option<Result<i32, Signal>>, String> {
     Err("that needs an x86-64 machine".to_owned())
 }
-
-pub(crate) fn stopped_by_signal(_: Vec<i32>) -> Option<Vec<i32>> {
-    None
-}

@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
+use hyper::Method;
 use serde_json::{Map, Value};
 
-use crate::http::Method;
 use crate::objects::Call;
 
 macro_rules! contracts {

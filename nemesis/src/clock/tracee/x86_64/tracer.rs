@@ -1,7 +1,7 @@
 //! The tracer of a faster run: it follows every process and thread that the harness starts, and the harness itself.
 //!
 //! It patches each program before its first instruction, sends each system call with a timeout through the gate
-//! (tracer/gate.rs), and answers the harness (requests.rs). Signals and job control pass through (tracer/signals.rs).
+//! (tracer/gate.rs), and answers the harness (tracer_call.rs). Signals and job control pass through (tracer/signals.rs).
 //!
 //! Invariant: it never waits for one thread that may depend on another. Every process needs the tracer to continue,
 //! including the harness, which serves the nodes' disks.
@@ -29,7 +29,8 @@ use crate::clock::faster::{self, Speed};
 use crate::clock::nodes::name_of;
 use crate::clock::tracee::session::Session;
 use crate::clock::tracee::sys::{self, Request as Trace, trace};
-use crate::clock::tracee::{Trouble, own_plan, place_code, requests};
+use crate::clock::tracee::{Trouble, own_plan, place_code};
+use crate::tracer_call;
 
 const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
     | libc::PTRACE_O_TRACESECCOMP
@@ -43,7 +44,7 @@ const FIRST_STOP: Duration = Duration::from_secs(60);
 
 /// The page from which the processes of a faster run make their calls with a timeout.
 pub(in crate::clock) fn gate_page() -> Option<u32> {
-    requests::is_traced().then_some(gate::ADDRESS as u32)
+    tracer_call::is_traced().then_some(gate::ADDRESS as u32)
 }
 
 /// Forks. The parent traces the child until that ends, and returns its code or signal. The child returns `None`.
@@ -183,7 +184,7 @@ impl Tracer<'_> {
     fn on_call(&mut self, tid: i32) -> Result<(), Errno> {
         let mut registers = sys::registers(tid)?;
         match registers.orig_rax as i64 {
-            requests::CALL if jobs::is_from(self.harness, tid) => {
+            tracer_call::CALL if jobs::is_from(self.harness, tid) => {
                 // It continues when it has its answer.
                 self.jobs.take(PendingRequest::read(tid, &registers), &self.stopped);
                 return Ok(());

@@ -6,7 +6,7 @@ use ordeal_os::seccomp::{self, ALLOW, answer, any_bit, equal, load};
 use super::calls::{CALLS, Call, Format};
 use super::gate;
 use crate::clock::filter::{self, argument, by_page, if_one_of, unless_injected, unless_null};
-use crate::clock::tracee::requests;
+use crate::tracer_call;
 
 const TRACE: sock_filter = answer(libc::SECCOMP_RET_TRACE);
 
@@ -20,8 +20,8 @@ pub(super) fn install() -> Result<(), String> {
 }
 
 fn program() -> Vec<sock_filter> {
-    let request = [if_one_of(3, u32::MAX, &[requests::MARK]), vec![TRACE]].concat();
-    let others = [(requests::CALL, request), (libc::SYS_io_uring_setup, vec![TRACE])];
+    let request = [if_one_of(3, u32::MAX, &[tracer_call::MARK]), vec![TRACE]].concat();
+    let others = [(tracer_call::CALL, request), (libc::SYS_io_uring_setup, vec![TRACE])];
     filter::program(CALLS.iter().map(|call| (call.number, checks(call))).chain(others))
 }
 

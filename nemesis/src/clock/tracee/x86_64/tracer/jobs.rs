@@ -14,6 +14,7 @@ use crate::clock::tracee::requests::Request;
 use crate::clock::tracee::session::{STOP_TIMEOUT, Session, sleeping_first};
 use crate::clock::tracee::sys::{self, Registers, trace};
 use crate::clock::tracee::{Trouble, attach_in, read_in, retime_in};
+use crate::tracer_call::Message;
 
 /// The requests that wait.
 #[derive(Default)]
@@ -34,11 +35,13 @@ impl Jobs {
             None => {
                 pending.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())));
             }
-            Some(Request::Stopped { tids }) => {
+            Some(Message::Stopped { tids }) => {
                 let tids: Vec<i32> = tids.iter().copied().filter(|tid| stopped.contains(tid)).collect();
                 pending.answer(&Ok(tids));
             }
-            &Some(Request::Attach { pid, .. } | Request::Read { pid } | Request::Retime { tid: pid, .. }) => {
+            &Some(Message::Clock(
+                Request::Attach { pid, .. } | Request::Read { pid } | Request::Retime { tid: pid, .. },
+            )) => {
                 self.begin(pending, pid);
             }
         }
@@ -46,7 +49,7 @@ impl Jobs {
 
     fn begin(&mut self, pending: PendingRequest, pid: i32) {
         let threads = match pending.request {
-            Some(Request::Retime { tid, .. }) => vec![tid],
+            Some(Message::Clock(Request::Retime { tid, .. })) => vec![tid],
             _ => sleeping_first(pid).unwrap_or_default(),
         };
         match threads.into_iter().find(|&tid| trace(sys::Request::Interrupt, tid, 0).is_ok()) {
@@ -62,11 +65,11 @@ impl Jobs {
         let Job { pending, pid, .. } = self.0.remove(place);
         let session = Session::of_tracer(tid, 0);
         match &pending.request {
-            Some(Request::Attach { file, .. }) => {
+            Some(Message::Clock(Request::Attach { file, .. })) => {
                 let attached = session.and_then(|mut session| attach_in(&mut session, pid, file));
                 pending.answer(&attached);
             }
-            &Some(Request::Retime { call, change, .. }) => {
+            &Some(Message::Clock(Request::Retime { call, change, .. })) => {
                 pending.answer(&session.and_then(|session| retime_in(session, tid, &call, change)));
             }
             _ => pending.answer(&session.and_then(|session| read_in(session, pid, speed.setting()))),
@@ -107,7 +110,7 @@ pub(super) struct PendingRequest {
     tid: i32,
     registers: Registers,
     /// `None` if it cannot be read.
-    request: Option<Request>,
+    request: Option<Message<Request>>,
 }
 
 impl PendingRequest {
