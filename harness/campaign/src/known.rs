@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::fatal_line::general_line;
-use crate::search::causes::Cause;
 use crate::symptom::{Impact, Symptom};
 
 /// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`.
@@ -61,11 +60,8 @@ impl fmt::Display for KnownCauseError {
                 out.write_str("expected ANOMALY, 'ANOMALY after EFFECT' or 'ANOMALY: FATAL LINE'")?;
             }
             KnownCauseError::Impact(word) => {
-                write!(
-                    out,
-                    "there is no effect `{word}`; there are {}",
-                    Vec::from_iter(Impact::all().map(name)).join(", ")
-                )?;
+                let names: Vec<String> = Impact::all().map(name).collect();
+                write!(out, "there is no effect `{word}`; there are {}", names.join(", "))?;
             }
         }
         out.write_str(". The result of a campaign has the text for each violation")
@@ -75,11 +71,6 @@ impl fmt::Display for KnownCauseError {
 impl std::error::Error for KnownCauseError {}
 
 impl KnownCause {
-    /// The narrowest one that covers a cause.
-    pub fn of(cause: &Cause<'_>) -> Self {
-        KnownCause::after(cause.variants[0].symptom.clone(), cause.impacts().first().copied())
-    }
-
     /// The runs with this symptom: those with its fatal line if it has one, and else those that had this impact.
     /// Its text can be printed and parsed again unchanged.
     pub fn after(Symptom { anomaly, fatal_line }: Symptom, impact: Option<Impact>) -> Self {
@@ -92,27 +83,28 @@ impl KnownCause {
 
     /// Whether it covers runs with this symptom, all of which had these impacts.
     pub fn covers(&self, symptom: &Symptom, impacts: &BTreeSet<Impact>) -> bool {
-        let has_line = |wanted: &String| {
-            let Some(line) = symptom.fatal_line.as_deref().map(printable) else { return false };
-            let wanted = printable(wanted);
-            line.contains(&wanted) || line.contains(&general_line(&wanted))
-        };
-        // A power loss also stops the node.
-        let has_impact = |impact| {
-            impacts.contains(&impact)
-                || impact == Impact::Other(Effect::Stopped) && impacts.contains(&Impact::UnsyncedLost)
-        };
         nameable(&self.anomaly) == nameable(&symptom.anomaly)
-            && self.line.as_ref().is_none_or(has_line)
-            && self.impact.is_none_or(has_impact)
+            && self.matches_line(symptom)
+            && self.matches_impact(impacts)
     }
 
-    /// Whether these cover every run of a cause.
-    pub fn cover(known: &BTreeSet<KnownCause>, cause: &Cause<'_>) -> bool {
-        cause
-            .variants
-            .iter()
-            .all(|variant| known.iter().any(|it| it.covers(&variant.symptom, &variant.certain_impacts())))
+    fn matches_line(&self, symptom: &Symptom) -> bool {
+        match (&self.line, &symptom.fatal_line) {
+            (None, _) => true,
+            (Some(_), None) => false,
+            (Some(wanted), Some(line)) => {
+                let line = printable(line);
+                let wanted = printable(wanted);
+                line.contains(&wanted) || line.contains(&general_line(&wanted))
+            }
+        }
+    }
+
+    fn matches_impact(&self, impacts: &BTreeSet<Impact>) -> bool {
+        let Some(wanted) = self.impact else { return true };
+        // A power loss also stops the node.
+        let is_implied = wanted == Impact::Other(Effect::Stopped) && impacts.contains(&Impact::UnsyncedLost);
+        impacts.contains(&wanted) || is_implied
     }
 }
 
@@ -120,24 +112,34 @@ impl FromStr for KnownCause {
     type Err = KnownCauseError;
 
     fn from_str(text: &str) -> Result<Self, KnownCauseError> {
-        let (head, line) =
-            text.split_once(": ").map_or((text, None), |(head, line)| (head, Some(line.trim())));
-        let (anomaly, impact) =
-            head.split_once(" after ").map_or((head, None), |(name, it)| (name, Some(it.trim())));
+        let (head, line) = split_off(text, ": ");
+        let (anomaly, impact) = split_off(head, " after ");
         let anomaly = anomaly.trim();
-        let is_whole = !anomaly.is_empty() && !anomaly.ends_with(':') && !anomaly.ends_with(" after");
-        if !is_whole || line.is_some_and(|line| impact.is_some() || !has_words(line)) {
+        let is_cut_short = anomaly.is_empty() || anomaly.ends_with(':') || anomaly.ends_with(" after");
+        let has_line_and_impact = line.is_some() && impact.is_some();
+        // Such a line would match nearly any other.
+        let has_line_without_words = line.is_some_and(|line| !has_words(line));
+        if is_cut_short || has_line_and_impact || has_line_without_words {
             return Err(KnownCauseError::Form);
         }
-        let named = |word: &str| {
-            Impact::all().find(|it| name(*it) == word).ok_or(KnownCauseError::Impact(word.to_owned()))
-        };
         Ok(KnownCause {
             anomaly: anomaly.to_owned(),
-            impact: impact.map(named).transpose()?,
+            impact: impact.map(parse_impact).transpose()?,
             line: line.map(str::to_owned),
         })
     }
+}
+
+/// The text before the separator, and the trimmed text after it if it occurs.
+fn split_off<'a>(text: &'a str, separator: &str) -> (&'a str, Option<&'a str>) {
+    match text.split_once(separator) {
+        Some((before, after)) => (before, Some(after.trim())),
+        None => (text, None),
+    }
+}
+
+fn parse_impact(word: &str) -> Result<Impact, KnownCauseError> {
+    Impact::all().find(|impact| name(*impact) == word).ok_or_else(|| KnownCauseError::Impact(word.to_owned()))
 }
 
 impl fmt::Display for KnownCause {
@@ -176,7 +178,8 @@ mod tests {
             let symptom = Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(general_line) };
             known.covers(&symptom, &impacts.iter().copied().collect())
         };
-        let (stopped, lost) = (Impact::Other(Effect::Stopped), Impact::UnsyncedLost);
+        let stopped = Impact::Other(Effect::Stopped);
+        let lost = Impact::UnsyncedLost;
         assert!(covers("lost-element", "lost-element", None, &[]));
         assert!(!covers("lost-element", "divergence", None, &[]));
         assert!(covers("divergence after unsynced-lost", "divergence", None, &[lost, stopped]));

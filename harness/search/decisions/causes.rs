@@ -4,13 +4,14 @@
 //! possible (a greedy set cover), because most faults of a failing run have nothing to do with its bug.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::Effect;
 use ordeal_core::internal::DiskModel;
 use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
+use crate::known::KnownCause;
 use crate::symptom::{Impact, KEPT_RUNS, Symptom};
 use crate::{Example, Failures, Violations};
 
@@ -25,7 +26,7 @@ pub struct Variant {
     /// How they fail.
     #[serde(flatten)]
     pub symptom: Symptom,
-    /// Those of the faults before the violation; `None` with a fatal line, and for runs of earlier versions.
+    /// The impacts of the faults before the violation. It is `None` with a fatal line, and for runs of earlier versions.
     pub impacts: Option<BTreeSet<Impact>>,
     /// The impacts that all of them had, if that is fewer, because runs with similar ones were counted with them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,15 +62,21 @@ impl Variant {
     /// A name that no other variant has. Without a line and without impacts, it is that of the anomaly.
     pub fn name(&self) -> String {
         let Symptom { anomaly, fatal_line } = &self.symptom;
-        match (fatal_line, self.impacts.as_ref().filter(|impacts| !impacts.is_empty())) {
+        match (fatal_line, &self.impacts) {
             (Some(line), _) => format!("{anomaly}: {line}"),
-            (None, Some(impacts)) => format!("{anomaly} after {}", serde_json::json!(impacts)),
-            (None, None) => anomaly.clone(),
+            (None, Some(impacts)) if !impacts.is_empty() => {
+                format!("{anomaly} after {}", serde_json::json!(impacts))
+            }
+            (None, _) => anomaly.clone(),
         }
     }
 
     fn has(&self, impact: Impact) -> bool {
-        self.impacts.iter().flatten().any(|own| *own == impact)
+        self.impacts.as_ref().is_some_and(|impacts| impacts.contains(&impact))
+    }
+
+    fn shared_impacts(&self, other: &Variant) -> usize {
+        self.impacts.iter().flatten().filter(|impact| other.has(**impact)).count()
     }
 
     fn needs_no_fault(&self) -> bool {
@@ -81,10 +88,11 @@ impl Variant {
         self.common_impacts.as_ref().or(self.impacts.as_ref()).cloned().unwrap_or_default()
     }
 
+    /// Counts the runs of another variant with this one.
     fn absorb(&mut self, other: Variant) {
         let common = &self.certain_impacts() & &other.certain_impacts();
-        self.common_impacts =
-            Some(common).filter(|common| self.impacts.as_ref().is_some_and(|own| own != common));
+        let are_fewer = self.impacts.as_ref().is_some_and(|own| *own != common);
+        self.common_impacts = are_fewer.then_some(common);
         self.runs = self.runs.saturating_add(other.runs);
         self.runs_with_line = self.runs_with_line.saturating_add(other.runs_with_line);
         self.first_s = self.first_s.min(other.first_s);
@@ -135,6 +143,16 @@ impl Cause<'_> {
     }
 }
 
+impl KnownCause {
+    /// Whether these cover every run of a cause.
+    pub fn cover(known: &BTreeSet<KnownCause>, cause: &Cause<'_>) -> bool {
+        cause.variants.iter().all(|variant| {
+            let impacts = variant.certain_impacts();
+            known.iter().any(|known| known.covers(&variant.symptom, &impacts))
+        })
+    }
+}
+
 fn runs<'a>(variants: impl Iterator<Item = &'a Variant>) -> u64 {
     variants.map(|variant| u64::from(variant.runs)).sum()
 }
@@ -146,35 +164,41 @@ pub struct Variants(pub Vec<Variant>);
 impl Variants {
     /// Adds a variant of one run. Returns whether it points to a new cause.
     pub fn add(&mut self, mut new: Variant) -> bool {
-        let of_anomaly = self.0.iter().filter(|known| known.symptom.anomaly == new.symptom.anomaly);
-        let lines = of_anomaly.filter(|known| known.symptom.fatal_line.is_some()).count();
-        if lines >= LINES_MAX && self.0.iter().all(|known| known.symptom != new.symptom) {
+        if self.has_no_room_for_line(&new.symptom) {
             new.symptom.fatal_line = None;
         }
-        new.impacts = new.impacts.filter(|_| new.symptom.fatal_line.is_none());
-        let mut alike: Vec<&mut Variant> = self.0.iter_mut().filter(|it| it.symptom == new.symptom).collect();
-        let shared = |known: &Variant| new.impacts.iter().flatten().filter(|it| known.has(**it)).count();
-        let same = alike.iter().position(|known| known.impacts == new.impacts);
-        let nearest =
-            (0..alike.len()).filter(|at| shared(alike[*at]) > 0).max_by_key(|at| shared(alike[*at]));
-        let is_explained = same.or(nearest).is_some() || alike.iter().any(|known| known.needs_no_fault());
-        let Some(at) = same.or(nearest.filter(|_| alike.len() >= VARIANTS_MAX)) else {
-            let is_new = alike.is_empty() || !(is_explained || new.needs_no_fault());
+        if new.symptom.fatal_line.is_some() {
+            new.impacts = None;
+        }
+        let mut alike: Vec<&mut Variant> =
+            self.0.iter_mut().filter(|known| known.symptom == new.symptom).collect();
+        let Some(place) = place_to_absorb(&alike, &new) else {
+            let is_new_cause = !alike.iter().any(|known| may_share_cause(known, &new));
             self.0.push(new);
-            return is_new;
+            return is_new_cause;
         };
-        let is_early = alike.iter().map(|known| known.kept.len()).sum::<usize>() < KEPT_RUNS;
-        if !is_early && alike.iter().any(|known| known.smallest.size() <= new.smallest.size()) {
+        let keeps_enough = alike.iter().map(|known| known.kept.len()).sum::<usize>() >= KEPT_RUNS;
+        let is_smallest = alike.iter().all(|known| new.smallest.size() < known.smallest.size());
+        if keeps_enough && !is_smallest {
             new.kept.clear();
         }
-        alike[at].absorb(new);
+        alike[place].absorb(new);
         false
+    }
+
+    /// Whether the symptom is new, and its anomaly has [`LINES_MAX`] fatal lines already.
+    fn has_no_room_for_line(&self, symptom: &Symptom) -> bool {
+        let mut known = self.0.iter().map(|variant| &variant.symptom);
+        let lines =
+            known.clone().filter(|known| known.anomaly == symptom.anomaly && known.fatal_line.is_some());
+        lines.count() >= LINES_MAX && known.all(|known| known != symptom)
     }
 
     /// Adds those of another search.
     pub fn merge(&mut self, other: Variants) {
         for new in other.0 {
-            match self.0.iter_mut().find(|it| (&it.symptom, &it.impacts) == (&new.symptom, &new.impacts)) {
+            match self.0.iter_mut().find(|known| known.symptom == new.symptom && known.impacts == new.impacts)
+            {
                 Some(known) => known.absorb(new),
                 None => self.0.push(new),
             }
@@ -211,18 +235,7 @@ impl Variants {
         let mut causes = Vec::new();
         for group in failures.group(violations) {
             let names: Vec<&str> = group.iter().map(|violation| &*violation.anomaly).collect();
-            let of_group = self.0.iter().filter(|variant| names.contains(&&*variant.symptom.anomaly));
-            let (lined, plain): (Vec<_>, Vec<_>) = of_group.partition(|it| it.symptom.fatal_line.is_some());
-            let lines: BTreeSet<_> = lined.iter().map(|variant| &variant.symptom.fatal_line).collect();
-            let with_line = |line| lined.iter().copied().filter(|it| it.symptom.fatal_line == line).collect();
-            let mut parts: Vec<Vec<&Variant>> = lines.into_iter().cloned().map(with_line).collect();
-            let unexplained = |name: &&str| -> Vec<&Variant> {
-                let of_name = plain.iter().copied().filter(|variant| variant.symptom.anomaly == *name);
-                of_name.filter(|variant| lined.is_empty() || variant.runs > variant.runs_with_line).collect()
-            };
-            parts
-                .extend(names.iter().map(unexplained).find(|it| !it.is_empty()).map_or_else(Vec::new, cover));
-            for mut variants in parts {
+            for mut variants in self.split_by_cause(&names) {
                 sort_by_key(&mut variants, |variant| variant.smallest.size());
                 let others =
                     names.iter().copied().filter(|name| *name != variants[0].symptom.anomaly).collect();
@@ -232,27 +245,76 @@ impl Variants {
         sort_by_key(&mut causes, Cause::first_s);
         causes
     }
+
+    /// Splits the variants of anomalies that occur together, of which the most frequent comes first.
+    fn split_by_cause(&self, anomalies: &[&str]) -> Vec<Vec<&Variant>> {
+        let mut by_line: BTreeMap<&str, Vec<&Variant>> = BTreeMap::new();
+        let mut without_line = Vec::new();
+        for variant in self.0.iter().filter(|variant| anomalies.contains(&variant.symptom.anomaly.as_str())) {
+            match &variant.symptom.fatal_line {
+                Some(line) => by_line.entry(line).or_default().push(variant),
+                None => without_line.push(variant),
+            }
+        }
+        if !by_line.is_empty() {
+            // A fatal line explains the other anomalies of its run.
+            without_line.retain(|variant| variant.runs > variant.runs_with_line);
+        }
+        let mut parts: Vec<Vec<&Variant>> = by_line.into_values().collect();
+        // The first anomaly that is left stands for the others.
+        let is_left = |anomaly: &str| without_line.iter().any(|variant| variant.symptom.anomaly == anomaly);
+        if let Some(&anomaly) = anomalies.iter().find(|anomaly| is_left(anomaly)) {
+            without_line.retain(|variant| variant.symptom.anomaly == anomaly);
+            parts.extend(split_by_impact(without_line));
+        }
+        parts
+    }
+}
+
+/// Which of the variants with its symptom a new one is counted with, if any. That is the one with the same impacts or,
+/// once there are too many, the one that shares most impacts with it.
+fn place_to_absorb(alike: &[&mut Variant], new: &Variant) -> Option<usize> {
+    if let Some(same) = alike.iter().position(|known| known.impacts == new.impacts) {
+        return Some(same);
+    }
+    if alike.len() < VARIANTS_MAX {
+        return None;
+    }
+    let shared = |place: &usize| alike[*place].shared_impacts(new);
+    (0..alike.len()).filter(|place| shared(place) > 0).max_by_key(shared)
+}
+
+/// Whether one bug could explain two variants with the same symptom.
+fn may_share_cause(a: &Variant, b: &Variant) -> bool {
+    a.shared_impacts(b) > 0 || a.needs_no_fault() || b.needs_no_fault()
 }
 
 /// Splits the variants of one anomaly into few parts, in each of which all have one impact.
-fn cover(mut left: Vec<&Variant>) -> Vec<Vec<&Variant>> {
+fn split_by_impact(mut left: Vec<&Variant>) -> Vec<Vec<&Variant>> {
     if left.iter().any(|variant| variant.needs_no_fault()) {
         return vec![left];
     }
     // If stopping a node is enough, it also explains the disk faults that stop one.
     let stop = Impact::Other(Effect::Stopped);
-    let is_stop_enough =
-        left.iter().any(|it| it.has(stop) && !it.impacts.iter().flatten().any(|impact| impact.is_of_disk()));
+    let has_disk_impact =
+        |variant: &Variant| variant.impacts.iter().flatten().any(|impact| impact.is_of_disk());
+    let is_stop_enough = left.iter().any(|variant| variant.has(stop) && !has_disk_impact(variant));
     let explains = |impact: Impact, variant: &Variant| {
-        let is_stopped = variant.has(Impact::UnsyncedLost) || variant.has(Impact::Other(Effect::DataDamaged));
-        variant.impacts.is_none() || variant.has(impact) || (impact == stop && is_stop_enough && is_stopped)
+        let is_stopped_by_disk_fault =
+            variant.has(Impact::UnsyncedLost) || variant.has(Impact::Other(Effect::DataDamaged));
+        let is_implied = impact == stop && is_stop_enough && is_stopped_by_disk_fault;
+        variant.impacts.is_none() || variant.has(impact) || is_implied
     };
     let mut parts = Vec::new();
     while !left.is_empty() {
         let impacts = left.iter().flat_map(|variant| variant.impacts.iter().flatten().copied());
-        let explained = |impact: Impact| runs(left.iter().copied().filter(|it| explains(impact, it)));
-        let best = impacts.min_by_key(|impact| (Reverse(explained(*impact)), *impact));
-        parts.push(left.extract_if(.., |it| best.is_none_or(|impact| explains(impact, it))).collect());
+        let explained_runs = |impact| runs(left.iter().copied().filter(|variant| explains(impact, variant)));
+        let Some(best) = impacts.min_by_key(|impact| (Reverse(explained_runs(*impact)), *impact)) else {
+            // The impacts of the rest are unknown.
+            parts.push(left);
+            break;
+        };
+        parts.push(left.extract_if(.., |variant| explains(best, variant)).collect());
     }
     parts
 }

@@ -25,7 +25,7 @@ const WITH_QUIET: f64 = 1.6;
 /// The most kinds of fault in a run.
 pub(crate) const KINDS: [usize; 4] = [2, 3, 3, 4];
 /// The probability that a fault that can hit the node that has just acknowledged a write does so.
-const AIM: f64 = 0.4;
+const AIM_PROBABILITY: f64 = 0.4;
 /// Shorter faults end before they take effect.
 const FAULT_MS_MIN: u64 = 50;
 
@@ -41,7 +41,8 @@ impl Variation {
     /// The variation for this seed.
     pub fn new(seed: u64) -> Self {
         let mut rng = Rng::fork(seed, "variation");
-        let (load_ms, pace) = (*rng.pick(&LOADS_MS), *rng.pick(&PACES));
+        let load_ms = *rng.pick(&LOADS_MS);
+        let pace = *rng.pick(&PACES);
         Variation { rng, load_ms, pace }
     }
 
@@ -58,43 +59,59 @@ impl Variation {
 
     pub(crate) fn vary(mut self, mut plan: Plan, registry: Registry) -> Plan {
         self.choose_kinds(&mut plan, registry);
-        // The steps of an upgrade leave no quiet time to cut, and the last one must not be lost.
-        let is_full = plan.faults.iter().any(|fault| registry.effects(fault).has(Effect::VersionChanged));
-        let pace = if is_full { self.pace / WITH_QUIET } else { self.pace };
-        for fault in &mut plan.faults {
-            let [at_ms, for_ms] = [fault.at_ms, fault.for_ms].map(|ms| (ms as f64 * pace) as u64);
-            (fault.at_ms, fault.for_ms) = (at_ms, for_ms.max(1));
-            if can_aim_at_a_write(fault, registry) && fault.until().is_none() && self.rng.chance(AIM) {
-                registry.select(fault, &Selection::LastAcknowledged);
-            }
-        }
-        plan.duration_ms = self.load_ms;
-        close_gaps(&mut plan, QUIET_MS);
-        // Faults moved to earlier times leave quiet time at the end: cut it.
-        let last_ms = plan.faults.iter().map(FaultStep::end_ms).max();
-        let load_ms = last_ms.map_or(self.load_ms, |last_ms| (last_ms + QUIET_MS).min(self.load_ms));
-        end_load(&mut plan, load_ms, registry);
-        plan.faults.retain(|fault| fault.for_ms >= FAULT_MS_MIN);
-        let left = plan.faults.iter().map(|fault| fault.fault.clone()).collect::<Vec<_>>();
-        plan.fault_kinds.retain(|kind| left.contains(kind));
-        // A manifest may limit them.
-        plan.keys = plan.keys.min(*self.rng.pick(&KEYS));
-        plan.rate = plan.rate.map(|rate| rate * *self.rng.pick(&RATES));
-        plan.warmup_ms = *self.rng.pick(&WARM_UPS_MS);
+        self.vary_faults(&mut plan, registry);
+        self.cut_quiet_time(&mut plan, registry);
+        self.vary_load(&mut plan);
         plan
     }
 
-    /// Keeps a few kinds of fault; the one that adds nodes always stays.
+    /// Keeps a few kinds of fault. One that adds nodes always stays.
     fn choose_kinds(&mut self, plan: &mut Plan, registry: Registry) {
-        let join = plan.faults.iter().find(|fault| registry.effects(fault).has(Effect::Joins));
-        let join = join.map(|fault| fault.fault.clone());
-        let mut kinds: Vec<String> =
-            plan.fault_kinds.iter().filter(|kind| Some(*kind) != join.as_ref()).cloned().collect();
-        self.rng.shuffle(&mut kinds);
-        kinds.truncate(*self.rng.pick(&KINDS));
-        let is_left = |kind: &String| Some(kind) == join.as_ref() || kinds.contains(kind);
-        plan.faults.retain(|fault| is_left(&fault.fault));
-        plan.fault_kinds.retain(is_left);
+        let joining_step = plan.faults.iter().find(|step| registry.effects(step).has(Effect::Joins));
+        let joining = joining_step.map(|step| step.fault.clone());
+        let mut kept = plan.fault_kinds.clone();
+        kept.retain(|kind| Some(kind) != joining.as_ref());
+        self.rng.shuffle(&mut kept);
+        kept.truncate(*self.rng.pick(&KINDS));
+        kept.extend(joining);
+        plan.faults.retain(|step| kept.contains(&step.fault));
+        plan.fault_kinds.retain(|kind| kept.contains(kind));
+    }
+
+    /// Scales the times of the faults, and aims some at the node that has just acknowledged a write.
+    fn vary_faults(&mut self, plan: &mut Plan, registry: Registry) {
+        // The steps of an upgrade leave no quiet time to cut, and the last one must not be lost.
+        let has_upgrade = plan.faults.iter().any(|step| registry.effects(step).has(Effect::VersionChanged));
+        let pace = if has_upgrade { self.pace / WITH_QUIET } else { self.pace };
+        let scaled = |ms: u64| (ms as f64 * pace) as u64;
+        for step in &mut plan.faults {
+            step.at_ms = scaled(step.at_ms);
+            step.for_ms = scaled(step.for_ms).max(1);
+            let can_aim = can_aim_at_a_write(step, registry) && step.until().is_none();
+            if can_aim && self.rng.chance(AIM_PROBABILITY) {
+                registry.select(step, &Selection::LastAcknowledged);
+            }
+        }
+    }
+
+    /// Moves the faults together, ends the load soon after the last, and drops those that no longer fit.
+    fn cut_quiet_time(&self, plan: &mut Plan, registry: Registry) {
+        plan.duration_ms = self.load_ms;
+        close_gaps(plan, QUIET_MS);
+        let last_ms = plan.faults.iter().map(FaultStep::end_ms).max();
+        let load_ms = last_ms.map_or(self.load_ms, |last_ms| (last_ms + QUIET_MS).min(self.load_ms));
+        end_load(plan, load_ms, registry);
+        plan.faults.retain(|step| step.for_ms >= FAULT_MS_MIN);
+        plan.fault_kinds.retain(|kind| plan.faults.iter().any(|step| step.fault == *kind));
+    }
+
+    fn vary_load(&mut self, plan: &mut Plan) {
+        // A manifest may limit the keys, so they never become more.
+        plan.keys = plan.keys.min(*self.rng.pick(&KEYS));
+        if let Some(rate) = &mut plan.rate {
+            *rate *= *self.rng.pick(&RATES);
+        }
+        plan.warmup_ms = *self.rng.pick(&WARM_UPS_MS);
     }
 }
 

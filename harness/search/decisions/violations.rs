@@ -25,6 +25,7 @@ impl Example {
         Example { run, headline, faults: plan.faults.len() as u64, load_ms: plan.duration_ms }
     }
 
+    /// Fewer faults make a run smaller, and then a shorter load.
     pub(crate) fn size(&self) -> (u64, u64) {
         (self.faults, self.load_ms)
     }
@@ -63,7 +64,7 @@ impl Violations {
         self.failed += u32::from(!anomalies.is_empty());
         let known = self.found.len();
         for (anomaly, smallest) in anomalies {
-            self.put(Violation { anomaly, runs: 1, first_s: after_s, smallest });
+            self.add_violation(Violation { anomaly, runs: 1, first_s: after_s, smallest });
         }
         self.found[known..].iter().map(|violation| violation.anomaly.clone()).collect()
     }
@@ -73,11 +74,13 @@ impl Violations {
         self.runs = self.runs.saturating_add(other.runs);
         self.failed = self.failed.saturating_add(other.failed);
         self.undecided = self.undecided.saturating_add(other.undecided);
-        other.found.into_iter().for_each(|violation| self.put(violation));
+        for violation in other.found {
+            self.add_violation(violation);
+        }
         sort_by_number(&mut self.found, |violation| violation.first_s);
     }
 
-    fn put(&mut self, new: Violation) {
+    fn add_violation(&mut self, new: Violation) {
         let Some(known) = self.found.iter_mut().find(|known| known.anomaly == new.anomaly) else {
             self.found.push(new);
             return;
@@ -178,7 +181,9 @@ mod tests {
         let parts = [search("stale", 9, 1), search("lost", 3, 2), search("stale", 4, 5)];
         let merged = |order: [usize; 3]| {
             let mut all = Violations::default();
-            order.into_iter().for_each(|part| all.merge(parts[part].clone()));
+            for part in order {
+                all.merge(parts[part].clone());
+            }
             all
         };
         assert_eq!(merged([0, 1, 2]), merged([2, 0, 1]));

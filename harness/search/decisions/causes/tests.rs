@@ -34,7 +34,9 @@ impl Search {
                 smallest: smallest.clone(),
                 kept: vec![run.clone()],
             });
-            self.announced.extend(is_new.then(|| run.clone()));
+            if is_new {
+                self.announced.push(run.clone());
+            }
         }
         self.violations.add(names.iter().map(|name| (name.clone(), smallest.clone())).collect(), 0);
         self.failures.add(names, BTreeSet::new());
@@ -72,7 +74,9 @@ fn runs_that_no_impact_explains_together_are_different_causes() {
         (&["stopped", "link-cut", ""], &[3]),
     ] {
         let mut search = Search::default();
-        runs.iter().for_each(|impacts| search.add(&["lost"], impacts));
+        for impacts in runs {
+            search.add(&["lost"], impacts);
+        }
         assert_eq!(search.causes(), causes, "{runs:?}");
         assert_eq!(search.kept(), runs.len());
     }
@@ -98,6 +102,8 @@ fn one_bug_among_random_faults_stays_one_cause_and_keeps_few_runs() {
 #[test]
 fn lines_that_always_differ_are_bounded() {
     let mut search = Search::default();
-    (0..100).for_each(|key| search.add(&[&format!("crash: no key {key}")], "stopped"));
+    for key in 0..100 {
+        search.add(&[&format!("crash: no key {key}")], "stopped");
+    }
     assert!(search.causes().len() <= LINES_MAX + 1 && search.kept() == LINES_MAX + KEPT_RUNS);
 }

@@ -2,8 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The length of a log template, in bytes. Shorter texts occur in too many lines.
-const TEMPLATE_BYTES: (usize, usize) = (8, 80);
+/// A shorter log template would occur in too many lines.
+const TEMPLATE_BYTES_MIN: usize = 8;
+/// A longer one is cut.
+const TEMPLATE_BYTES_MAX: usize = 80;
+/// What comes before the message in a structured line.
+const MESSAGE_KEYS: [&str; 3] = [r#""msg":""#, r#""message":""#, r#"msg=""#];
 
 /// Something that a node does, and at which a fault can be aimed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -18,6 +22,12 @@ pub enum Event {
     Primary,
 }
 
+impl Event {
+    pub(super) fn is_file_call(&self) -> bool {
+        matches!(self, Event::File(..))
+    }
+}
+
 /// The fault that came before an event: its kind, and its name if it is an operator's action.
 pub type Cause = (String, Option<String>);
 
@@ -27,20 +37,37 @@ pub type Sighting = (Event, Option<Cause>);
 /// The text that a line shares with others of its kind: its longest series of words without digits. Of a structured
 /// line, only the message counts.
 pub fn log_template(line: &str) -> Option<&str> {
-    let message = [r#""msg":""#, r#""message":""#, r#"msg=""#].iter().find_map(|key| line.split_once(key));
-    let message = message.map_or(line, |(_, rest)| rest.split('"').next().unwrap_or(rest));
-    let (mut longest, mut from, mut at) = ("", 0, 0);
+    let longest = longest_constant_text(message_of(line));
+    let end = (0..=longest.len().min(TEMPLATE_BYTES_MAX)).rfind(|&end| longest.is_char_boundary(end))?;
+    let is_distinctive = end >= TEMPLATE_BYTES_MIN && longest.contains(char::is_alphabetic);
+    is_distinctive.then(|| &longest[..end])
+}
+
+/// The message of a structured line, or else the whole line.
+fn message_of(line: &str) -> &str {
+    match MESSAGE_KEYS.iter().find_map(|key| line.split_once(key)) {
+        Some((_, rest)) => rest.split_once('"').map_or(rest, |(message, _)| message),
+        None => line,
+    }
+}
+
+/// The longest series of words without digits and unprintable characters.
+fn longest_constant_text(message: &str) -> &str {
+    let varies = |c: char| c.is_ascii_digit() || c.is_control() || c == char::REPLACEMENT_CHARACTER;
+    let mut longest = "";
+    let mut start = 0;
+    let mut end = 0;
     for word in message.split_inclusive(' ') {
-        at += word.len();
-        if word.contains(|c: char| c.is_ascii_digit() || c.is_control() || c == '\u{fffd}') {
-            from = at;
-        } else if message[from..at].trim().len() > longest.len() {
-            longest = message[from..at].trim();
+        end += word.len();
+        if word.contains(varies) {
+            start = end;
+        }
+        let series = message[start..end].trim();
+        if series.len() > longest.len() {
+            longest = series;
         }
     }
-    let (least, most) = TEMPLATE_BYTES;
-    let end = (0..=longest.len().min(most)).rfind(|&end| longest.is_char_boundary(end))?;
-    (end >= least && longest.contains(char::is_alphabetic)).then(|| &longest[..end])
+    longest
 }
 
 #[cfg(test)]

@@ -22,9 +22,9 @@ const WEIGHTS: [(Effect, f64); 12] = [
     (Effect::Starved, 0.6),
 ];
 /// Among the kinds with its effect, one of the default faults is drawn this much more often.
-const USUAL: f64 = 3.0;
+const DEFAULT_FAULT_FACTOR: f64 = 3.0;
 /// A kind that matters little is drawn this much less often.
-const MINOR: f64 = 5.0;
+const MINOR_DIVISOR: f64 = 5.0;
 
 /// A kind of fault that a search may inject.
 #[derive(Clone, Debug, PartialEq)]
@@ -107,7 +107,13 @@ impl FaultKind {
 
     /// Whether it can keep a node from working with the others, for as long as it lasts.
     pub(super) fn takes_a_node_away(&self) -> bool {
-        self.halts_a_node() || self.isolates_a_node() || self.is_free && self.is(Feature::DelaysCalls)
+        let stalls_its_disk = self.is_free && self.is(Feature::DelaysCalls);
+        self.halts_a_node() || self.isolates_a_node() || stalls_its_disk
+    }
+
+    /// Whether the others must take over from a node with this fault. One with a stalled disk may still answer.
+    pub(super) fn forces_a_failover(&self) -> bool {
+        self.takes_a_node_away() && !self.is(Feature::DelaysCalls)
     }
 
     /// Whether it is an action that may run on any node.
@@ -117,42 +123,46 @@ impl FaultKind {
 
     /// Whether a system can work under it for a whole run.
     pub(super) fn can_be_background(&self) -> bool {
-        self.can_overlap
-            && !self.is(Feature::OnConnections)
-            && [Effect::Slowed, Effect::LinkDegraded, Effect::ClockWrong]
-                .into_iter()
-                .any(|effect| self.has(effect))
+        let is_mild =
+            self.has(Effect::Slowed) || self.has(Effect::LinkDegraded) || self.has(Effect::ClockWrong);
+        is_mild && self.can_overlap && !self.is(Feature::OnConnections)
     }
 
     /// Whether one of the two would keep the other from its nodes.
     pub(super) fn clashes_with(&self, other: &FaultKind) -> bool {
-        self.name == other.name || self.has(Effect::ClockWrong) && other.has(Effect::ClockWrong)
+        let both_change_clocks = self.has(Effect::ClockWrong) && other.has(Effect::ClockWrong);
+        self.name == other.name || both_change_clocks
     }
 
+    /// Its row in [`WEIGHTS`].
     fn class(&self) -> Option<(Effect, f64)> {
         WEIGHTS.into_iter().find(|(effect, _)| self.has(*effect))
     }
 
-    /// How often it is drawn from these kinds.
-    pub(super) fn weight(&self, among: &[&FaultKind]) -> f64 {
-        let share = |kind: &FaultKind| if kind.is_usual { USUAL } else { 1.0 };
-        let class: f64 =
-            among.iter().filter(|kind| kind.class() == self.class()).map(|kind| share(kind)).sum();
-        let weight = self.class().map_or(1.0, |(_, weight)| weight) * share(self) / class;
-        if self.is_minor { weight / MINOR } else { weight }
+    fn share_in_class(&self) -> f64 {
+        if self.is_usual { DEFAULT_FAULT_FACTOR } else { 1.0 }
+    }
+
+    /// How often it is drawn from these kinds. Those of one class divide its weight among themselves.
+    fn weight(&self, among: &[&FaultKind]) -> f64 {
+        let class_weight = self.class().map_or(1.0, |(_, weight)| weight);
+        let class = among.iter().filter(|kind| kind.class() == self.class());
+        let all_shares: f64 = class.map(|kind| kind.share_in_class()).sum();
+        let weight = class_weight * self.share_in_class() / all_shares;
+        if self.is_minor { weight / MINOR_DIVISOR } else { weight }
     }
 }
 
-/// Draws up to `count` different kinds, by their weight among `all` and this factor.
-pub(super) fn draw(
-    kinds: &[&FaultKind],
+/// Draws up to `count` different candidates, by their weight among `all` times this factor.
+pub(super) fn draw<'a>(
+    candidates: impl IntoIterator<Item = &'a FaultKind>,
     all: &[&FaultKind],
     count: usize,
     rng: &mut Rng,
     factor: impl Fn(&FaultKind) -> f64,
 ) -> Vec<FaultKind> {
     let mut left: Vec<(&FaultKind, f64)> =
-        kinds.iter().map(|kind| (*kind, kind.weight(all) * factor(kind))).collect();
+        candidates.into_iter().map(|kind| (kind, kind.weight(all) * factor(kind))).collect();
     let mut drawn = Vec::new();
     while drawn.len() < count
         && let Some(&(kind, _)) = pick(&left, rng, |(_, weight)| *weight)
@@ -167,21 +177,25 @@ pub(super) fn draw(
 pub(super) fn pick<'a, T>(items: &'a [T], rng: &mut Rng, weight: impl Fn(&T) -> f64) -> Option<&'a T> {
     let weights: Vec<f64> = items.iter().map(weight).collect();
     let mut left = weights.iter().sum::<f64>() * rng.below(1 << 32) as f64 / (1_u64 << 32) as f64;
-    let is_hit = |weight: &f64| {
+    for (item, weight) in items.iter().zip(weights) {
         left -= weight;
-        left < 0.0
-    };
-    weights.iter().position(is_hit).map(|place| &items[place]).or(items.last())
+        if left < 0.0 {
+            return Some(item);
+        }
+    }
+    // Rounding can leave a remainder.
+    items.last()
 }
 
-/// A node can only leave after it has joined. And a node that is replaced while another one has damaged files makes
-/// two that lack data.
+/// Removes and adds kinds, so that they fit together in one run.
 pub(super) fn make_consistent(kinds: &mut Vec<FaultKind>, all: &[FaultKind]) {
-    let any = |kinds: &[FaultKind], effect| kinds.iter().any(|kind| kind.has(effect));
-    if any(kinds, Effect::DataDamaged) {
+    let any_has = |kinds: &[FaultKind], effect| kinds.iter().any(|kind| kind.has(effect));
+    // If one node is replaced while another has damaged files, two nodes lack data.
+    if any_has(kinds, Effect::DataDamaged) {
         kinds.retain(|kind| !kind.has(Effect::Leaves));
     }
-    if any(kinds, Effect::Leaves) && !any(kinds, Effect::Joins) {
+    // A node can only leave after one has joined.
+    if any_has(kinds, Effect::Leaves) && !any_has(kinds, Effect::Joins) {
         kinds.extend(all.iter().filter(|kind| kind.has(Effect::Joins)).cloned());
     }
 }

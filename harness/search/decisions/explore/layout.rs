@@ -1,5 +1,5 @@
-//! Writes down faults and waits, one after another, as the scenarios of an ordinary plan. Steps that were drawn as usual
-//! supply the arguments.
+//! Writes down faults and waits, one after another, as the scenarios of an ordinary plan. The steps that the
+//! planner has drawn supply the arguments.
 
 use ordeal_core::internal::{Marks, ScenarioMark};
 use ordeal_core::{Condition, FaultStep, Rng, Trigger};
@@ -24,7 +24,7 @@ pub(super) enum On {
 
 /// A step that was begun.
 #[derive(Clone, Copy)]
-pub(super) struct Id(usize);
+pub(super) struct StepId(usize);
 
 /// What the next beginning or end waits for.
 #[derive(Clone, Copy)]
@@ -37,7 +37,7 @@ struct Wait {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Pace {
     /// How long to wait for the system to react.
-    pub(super) patience_ms: u64,
+    pub(super) reaction_timeout_ms: u64,
     /// The time of the load after which no scenario begins.
     pub(super) latest_ms: u64,
 }
@@ -49,8 +49,9 @@ pub(super) struct Layout<'a> {
     pub(super) rng: Rng,
     steps: Vec<FaultStep>,
     now_ms: u64,
-    /// The current scenario, and its last step.
+    /// The number of the current scenario.
     scenario: u32,
+    /// The number of its last step.
     position: u32,
     wait: Option<Wait>,
 }
@@ -91,13 +92,15 @@ impl<'a> Layout<'a> {
         self.wait = Some(Wait { condition: None, writes: BURST });
     }
 
+    /// Lets this much time pass before the next beginning or end.
     pub(super) fn pause(&mut self, ms: u64) {
         self.now_ms += ms;
     }
 
     /// Begins a fault that is in force on these nodes until its end. `None` if no step of its kind was drawn.
-    pub(super) fn begin(&mut self, kind: &FaultKind, on: On) -> Option<Id> {
-        let mut step = self.example(kind)?;
+    pub(super) fn begin(&mut self, kind: &FaultKind, on: On) -> Option<StepId> {
+        let mut step = self.drawn_step(kind)?;
+        // Of the marks that it was drawn with, only this one still applies.
         let minority = Marks::of(&step.args).minority;
         Marks { minority, ..Marks::default() }.store(&mut step.args);
         for change in [Change::StayDown, Change::Abrupt, Change::StallSyncs(STALL_US)] {
@@ -111,19 +114,23 @@ impl<'a> Layout<'a> {
             On::Primary => self.registry.aim_at(&mut step, None),
             On::ThatNode => self.registry.select(&mut step, &Selection::ThatNode),
         }
-        let mark =
-            ScenarioMark { armed: true, wait_ms: Some(self.pace.patience_ms), ..ScenarioMark::default() };
+        let mark = ScenarioMark {
+            armed: true,
+            wait_ms: Some(self.pace.reaction_timeout_ms),
+            ..ScenarioMark::default()
+        };
         Some(self.add(step, mark))
     }
 
     /// Lets a step begin directly after a write of the next burst is acknowledged.
-    pub(super) fn at_a_write(&mut self, id: Id) {
+    pub(super) fn at_a_write(&mut self, id: StepId) {
         let count = self.rng.between(1, BURST);
         self.step(id).trigger = Some(Trigger::Acknowledged { count, f: None, node: None });
         self.mark(id, |_, mark| mark.armed = false);
     }
 
-    pub(super) fn end(&mut self, id: Id) {
+    /// Ends a step that was begun.
+    pub(super) fn end(&mut self, id: StepId) {
         self.now_ms += GAP_MS;
         let step = &mut self.steps[id.0];
         step.for_ms = self.now_ms - step.at_ms;
@@ -143,17 +150,29 @@ impl<'a> Layout<'a> {
         self.end(id);
     }
 
-    /// One of the drawn steps of this kind.
-    pub(super) fn example(&mut self, kind: &FaultKind) -> Option<FaultStep> {
-        let has_action = |step: &FaultStep| match (&kind.action, self.registry.need(step)) {
+    /// A copy of one of the drawn steps of this kind, without its conditions.
+    pub(super) fn drawn_step(&mut self, kind: &FaultKind) -> Option<FaultStep> {
+        let candidates: Vec<&FaultStep> =
+            self.drawn.iter().filter(|step| self.is_of_kind(step, kind)).collect();
+        if candidates.is_empty() {
+            return None;
+        }
+        let mut step = (*self.rng.pick(&candidates)).clone().without_conditions();
+        if let Some(action) = &kind.action {
+            self.registry.change(&mut step, Change::Action(action));
+        }
+        Some(step)
+    }
+
+    fn is_of_kind(&self, step: &FaultStep, kind: &FaultKind) -> bool {
+        if step.fault != kind.name {
+            return false;
+        }
+        match (&kind.action, self.registry.need(step)) {
+            // A step with arguments of the user keeps its action. Any other can be given the wanted one.
             (Some(wanted), Some(Need::Action(action))) => kind.is_free || *wanted == action,
             _ => true,
-        };
-        let drawn =
-            Vec::from_iter(self.drawn.iter().filter(|step| step.fault == kind.name && has_action(step)));
-        let mut step = (!drawn.is_empty()).then(|| (*self.rng.pick(&drawn)).clone())?.without_conditions();
-        kind.action.iter().for_each(|action| self.registry.change(&mut step, Change::Action(action)));
-        Some(step)
+        }
     }
 
     /// The nodes that a drawn step is known to hit, among so many.
@@ -161,16 +180,16 @@ impl<'a> Layout<'a> {
         self.registry.selection(step).map(|selection| selection.known(nodes)).unwrap_or_default()
     }
 
-    pub(super) fn step(&mut self, id: Id) -> &mut FaultStep {
+    pub(super) fn step(&mut self, id: StepId) -> &mut FaultStep {
         &mut self.steps[id.0]
     }
 
-    pub(super) fn change(&mut self, id: Id, change: Change<'_>) {
+    pub(super) fn change(&mut self, id: StepId, change: Change<'_>) {
         self.registry.change(&mut self.steps[id.0], change);
     }
 
     /// Changes the marks of a step.
-    pub(super) fn mark(&mut self, id: Id, change: impl FnOnce(&mut Marks, &mut ScenarioMark)) {
+    pub(super) fn mark(&mut self, id: StepId, change: impl FnOnce(&mut Marks, &mut ScenarioMark)) {
         Marks::edit(&mut self.steps[id.0].args, |marks| {
             let mut mark = marks.scenario.take().unwrap_or_default();
             change(marks, &mut mark);
@@ -178,16 +197,17 @@ impl<'a> Layout<'a> {
         });
     }
 
-    fn add(&mut self, step: FaultStep, mut mark: ScenarioMark) -> Id {
+    fn add(&mut self, step: FaultStep, mut mark: ScenarioMark) -> StepId {
         self.now_ms += GAP_MS;
         self.position += 1;
         mark.number = self.scenario;
         mark.step = self.position;
+        // Before each further scenario, the nodes are compared, and the run may end if it is late.
         mark.compares = self.position == 1 && self.scenario > 1;
         mark.latest_ms = mark.compares.then_some(self.pace.latest_ms);
         let wait = self.wait.take();
         mark.writes_before = wait.map(|wait| wait.writes);
-        let id = Id(self.steps.len());
+        let id = StepId(self.steps.len());
         self.steps.push(FaultStep { at_ms: self.now_ms, for_ms: GAP_MS, ..step });
         self.mark(id, |marks, own| {
             marks.after = wait.and_then(|wait| wait.condition);

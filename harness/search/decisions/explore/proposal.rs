@@ -1,47 +1,17 @@
-//! The description of one run of a search, and what is learned from it.
+//! The description of one run of a search.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ordeal_nemesis::internal::Registry;
-use serde::{Deserialize, Serialize};
 
 use super::events::Sighting;
 use super::kinds::FaultKind;
 use super::layout::Pace;
-use super::sweep::{Batch, Case, Outcome};
+use super::lesson::{Lesson, RunFeedback};
+use super::sweep::{Batch, Trial, TrialOutcome};
 use super::system::Space;
-
-/// How a run arranges its faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Tactic {
-    /// At random, in quick succession.
-    Random,
-    /// Only in stored searches: crashes and pauses at events.
-    Strike,
-    /// Only in stored searches: brief faults, again and again.
-    Storm,
-    /// Only in stored searches: pairs of faults on one node.
-    SameNode,
-    /// One scenario, in which a node is away for so long that the others must have taken over.
-    Absence,
-    /// Only in stored searches: the primary is taken away when a node returns.
-    Rejoin,
-    /// Members or versions change, under one other kind of fault.
-    Change,
-    /// No faults, and the highest rate.
-    Calm,
-    /// Only in stored searches: short scenarios of random steps.
-    Scenarios,
-    /// Trials that record a rare phase, or strike at one of its points.
-    #[doc(hidden)]
-    Sweep,
-    /// A long sequence over a few moves.
-    #[doc(hidden)]
-    Walk,
-}
+use super::tactic::Tactic;
 
 /// The next run. Its caller plans it as usual with these kinds and settings, and passes the plan to [`Proposal::apply`].
 #[derive(Clone, Debug)]
@@ -60,8 +30,9 @@ pub struct Proposal {
     pub(super) registry: Registry,
     pub(super) space: Arc<Space>,
     pub(super) kinds: Vec<FaultKind>,
-    /// Those of a walk that have not taken effect yet.
+    /// The labels of its kinds that have not taken effect yet. A walk begins with these.
     pub(super) untried: Vec<String>,
+    /// A fault that lasts throughout the run, beneath the others.
     pub(super) background: Option<FaultKind>,
     /// The trials of a sweep.
     pub(super) batch: Batch,
@@ -74,56 +45,14 @@ pub struct Proposal {
     pub(super) settings: Vec<String>,
 }
 
-/// What an explorer learns from a run. A new explorer that recalls the same lessons continues the search.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Lesson {
-    pub(super) tactic: Tactic,
-    pub(super) kinds: Vec<String>,
-    #[serde(default)]
-    pub(super) settings: Vec<String>,
-    pub(super) events: BTreeSet<Sighting>,
-    /// Whether each kind that was tried has taken effect.
-    #[serde(default)]
-    pub(super) effects: BTreeMap<String, bool>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) trials: Vec<(Case, Outcome)>,
-    /// The one of several trials after which a new violation has shown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) suspected_trial: Option<Case>,
-    /// If it has failed: the kinds and settings that may have made it fail.
-    #[serde(default)]
-    pub(super) suspects: BTreeSet<String>,
-    /// See [`Shown::overhead_ms`].
-    #[serde(default)]
-    pub(super) overhead_ms: Option<u64>,
-    /// See [`Shown::work`].
-    #[serde(default)]
-    pub(super) work: u64,
-}
-
-/// What a run has shown.
-#[derive(Debug, Default)]
-pub struct Shown {
-    /// For each kind of fault, or action, that it got to: whether that has taken effect.
-    pub effects: BTreeMap<String, bool>,
-    /// The trials that it got to, by the number of their scenario.
-    pub trials: BTreeMap<u32, Outcome>,
-    /// Whether it has a violation.
-    pub has_failed: bool,
-    /// The last scenario before a violation that no earlier run has.
-    pub new_failure_in: Option<u32>,
-    /// Its time besides the load, if it reached its end.
-    pub overhead_ms: Option<u64>,
-    /// An estimate of its processor time, in starts of a node.
-    pub work: u64,
-}
-
 impl Proposal {
     /// The names of its kinds of fault.
     pub fn kinds(&self) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         for kind in self.kinds.iter().chain(&self.background) {
-            names.extend((!names.contains(&kind.name)).then(|| kind.name.clone()));
+            if !names.contains(&kind.name) {
+                names.push(kind.name.clone());
+            }
         }
         names
     }
@@ -131,30 +60,45 @@ impl Proposal {
     /// The lesson of its run, which showed these events, and in which every step took effect.
     pub fn lesson(self, events: BTreeSet<Sighting>) -> Lesson {
         let effects = self.kinds.iter().map(|kind| (kind.label().to_owned(), true)).collect();
-        Lesson { events, ..self.lesson_of(&Shown { effects, ..Shown::default() }) }
+        let feedback = RunFeedback { effects, ..RunFeedback::default() };
+        Lesson { events, ..self.lesson_of(&feedback) }
     }
 
-    pub(super) fn lesson_of(&self, shown: &Shown) -> Lesson {
-        let cases = &self.batch.cases;
-        let outcome = |number| shown.trials.get(&number).cloned().unwrap_or(Outcome::Omitted);
-        let suspected = shown.new_failure_in.and_then(|number| cases.get(number.checked_sub(1)? as usize));
-        let mut suspects = BTreeSet::new();
-        if shown.has_failed {
-            let effective = shown.effects.iter().filter(|(_, has_effect)| **has_effect);
-            suspects.extend(effective.map(|(kind, _)| kind).chain(&self.settings).cloned());
-        }
+    pub(super) fn lesson_of(&self, feedback: &RunFeedback) -> Lesson {
+        // Scenarios are counted from 1.
+        let trials = self.batch.trials.iter().zip(1..).map(|(trial, scenario)| {
+            (trial.clone(), feedback.trials.get(&scenario).cloned().unwrap_or(TrialOutcome::Omitted))
+        });
         Lesson {
             tactic: self.tactic,
             kinds: self.kinds.iter().chain(&self.background).map(|kind| kind.label().to_owned()).collect(),
             settings: self.settings.clone(),
             events: BTreeSet::new(),
-            effects: shown.effects.clone(),
-            trials: (1..).zip(cases).map(|(number, case)| (case.clone(), outcome(number))).collect(),
-            suspected_trial: suspected.filter(|_| cases.len() > 1).cloned(),
-            suspects,
-            overhead_ms: shown.overhead_ms,
-            work: shown.work,
+            effects: feedback.effects.clone(),
+            trials: trials.collect(),
+            suspected_trial: self.suspected_trial(feedback).cloned(),
+            suspects: self.suspects(feedback),
+            overhead_ms: feedback.overhead_ms,
+            work: feedback.work,
         }
+    }
+
+    /// The trial that is to be repeated alone, because a new violation has followed it.
+    fn suspected_trial(&self, feedback: &RunFeedback) -> Option<&Trial> {
+        if self.batch.trials.len() == 1 {
+            return None;
+        }
+        let place = feedback.new_failure_in?.checked_sub(1)?;
+        self.batch.trials.get(place as usize)
+    }
+
+    /// The kinds and settings that may have made the run fail.
+    fn suspects(&self, feedback: &RunFeedback) -> BTreeSet<String> {
+        if !feedback.has_failed {
+            return BTreeSet::new();
+        }
+        let effective = feedback.effects.iter().filter(|(_, has_effect)| **has_effect).map(|(kind, _)| kind);
+        effective.chain(&self.settings).cloned().collect()
     }
 
     /// Whether it has the highest rate.

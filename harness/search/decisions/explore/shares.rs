@@ -1,75 +1,89 @@
-//! Divides the processor time of a search among its tactics.
+//! Divides the CPU time of a search among its tactics.
 
 use ordeal_core::sorting::sort_by;
 
-use super::proposal::Tactic;
+use super::tactic::Tactic;
 
-/// The parts of the time for the sweep, the walks and all other runs. The crash test has one more.
-const PARTS: [(Share, f64); 3] = [(Share::Walk, 2.0), (Share::Sweep, 4.0), (Share::Others, 1.0)];
 /// The work that is assumed of a run until one of its share has ended.
-const WORK: f64 = 30.0;
-/// A share begins with this much of a run to its debit, so that the smaller ones do not come first.
-const HEAD_START: f64 = 0.8;
+const ASSUMED_WORK: f64 = 30.0;
+/// Each share begins as if it had used this much of a run, so that the smaller ones do not come first.
+const INITIAL_RUNS: f64 = 0.8;
 
+/// The tactics that have a share of the time together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Share {
+pub(super) enum TimeShare {
     Walk,
     Sweep,
     Others,
 }
 
-impl Share {
+impl TimeShare {
+    const ALL: [TimeShare; 3] = [TimeShare::Walk, TimeShare::Sweep, TimeShare::Others];
+
     fn of(tactic: Tactic) -> Self {
         match tactic {
-            Tactic::Sweep => Share::Sweep,
-            Tactic::Walk | Tactic::Scenarios => Share::Walk,
-            _ => Share::Others,
+            Tactic::Sweep => TimeShare::Sweep,
+            Tactic::Walk | Tactic::Scenarios => TimeShare::Walk,
+            _ => TimeShare::Others,
+        }
+    }
+
+    /// Its parts of the time. The crash test within a search has one further part.
+    fn parts(self) -> f64 {
+        match self {
+            TimeShare::Sweep => 4.0,
+            TimeShare::Walk => 2.0,
+            TimeShare::Others => 1.0,
         }
     }
 }
 
+/// The runs of one share.
 #[derive(Clone, Copy, Debug, Default)]
 struct Account {
     begun: u32,
     ended: u32,
+    /// The sum of [`super::lesson::RunFeedback::work`] over the runs that have ended.
     work: u64,
 }
 
 impl Account {
-    /// Its work, with that of the runs in progress.
-    fn due(&self) -> f64 {
-        let mean = if self.work == 0 { WORK } else { self.work as f64 / f64::from(self.ended) };
-        self.work as f64 + mean * f64::from(self.begun.saturating_sub(self.ended))
+    /// Its work so far, plus an estimate for the runs in progress.
+    fn expected_work(&self) -> f64 {
+        let mean = if self.work == 0 { ASSUMED_WORK } else { self.work as f64 / f64::from(self.ended) };
+        let in_progress = self.begun.saturating_sub(self.ended);
+        self.work as f64 + mean * f64::from(in_progress)
     }
 }
 
+/// What each share has used.
 #[derive(Debug, Default)]
-pub(super) struct Shares([Account; PARTS.len()]);
+pub(super) struct TimeShares([Account; TimeShare::ALL.len()]);
 
-impl Shares {
-    pub(super) fn begin(&mut self, tactic: Tactic) {
-        self.0[Share::of(tactic) as usize].begun += 1;
+impl TimeShares {
+    pub(super) fn begin_run(&mut self, tactic: Tactic) {
+        self.0[TimeShare::of(tactic) as usize].begun += 1;
     }
 
-    /// `work`: see [`super::proposal::Shown::work`].
-    pub(super) fn end(&mut self, tactic: Tactic, work: u64) {
-        let account = &mut self.0[Share::of(tactic) as usize];
+    pub(super) fn end_run(&mut self, tactic: Tactic, work: u64) {
+        let account = &mut self.0[TimeShare::of(tactic) as usize];
         account.ended += 1;
         account.work = account.work.saturating_add(work);
     }
 
-    /// All shares, the one that is furthest behind first. The first run is a walk, which tries most kinds of fault.
-    pub(super) fn by_need(&self) -> [Share; PARTS.len()] {
-        let used = |(share, parts): &(Share, f64)| {
-            let account = &self.0[*share as usize];
-            if *share == Share::Walk && account.begun == 0 {
-                0.0
-            } else {
-                (account.due() + HEAD_START * WORK) / parts
-            }
-        };
-        let mut shares = PARTS;
-        sort_by(&mut shares, |a, b| used(a).total_cmp(&used(b)));
-        shares.map(|(share, _)| share)
+    /// All shares, beginning with the one that is furthest behind.
+    pub(super) fn by_need(&self) -> [TimeShare; TimeShare::ALL.len()] {
+        let mut shares = TimeShare::ALL;
+        sort_by(&mut shares, |a, b| self.work_per_part(*a).total_cmp(&self.work_per_part(*b)));
+        shares
+    }
+
+    fn work_per_part(&self, share: TimeShare) -> f64 {
+        let account = &self.0[share as usize];
+        // The first run is a walk, because that tries most kinds of fault.
+        if share == TimeShare::Walk && account.begun == 0 {
+            return 0.0;
+        }
+        (account.expected_work() + INITIAL_RUNS * ASSUMED_WORK) / share.parts()
     }
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_nemesis::internal::Feature;
+
 use super::kinds::FaultKind;
 
-/// How long to wait for the others to take over from a node, unless the system promises a time, and at most.
-const PATIENCE_MS: u64 = 15_000;
-const PATIENCE_MS_MAX: u64 = 45_000;
+/// How long to wait for the system to react, unless it promises a time for a failover.
+const REACTION_TIMEOUT_MS: u64 = 15_000;
+const REACTION_TIMEOUT_MS_MAX: u64 = 45_000;
 
 /// The values that settings may take besides their defaults, by name.
 pub type Choices = BTreeMap<String, Vec<String>>;
@@ -54,7 +56,7 @@ pub struct Space {
 pub struct Role {
     /// `None` in a system without roles.
     pub name: Option<String>,
-    /// At least one.
+    /// Its nodes, of which there is at least one.
     pub nodes: Vec<usize>,
     /// Whether it needs a majority of them to work. Otherwise, one is enough.
     pub needs_majority: bool,
@@ -70,6 +72,7 @@ impl Role {
 }
 
 impl Space {
+    /// Its roles. A system without roles has one for all nodes.
     pub(super) fn all_roles(&self) -> Vec<Role> {
         if self.roles.is_empty() {
             vec![Role { name: None, nodes: (0..self.nodes.max(1)).collect(), needs_majority: true }]
@@ -79,12 +82,26 @@ impl Space {
     }
 
     /// How long to wait for the system to react.
-    pub(super) fn patience_ms(&self) -> u64 {
-        self.failover_ms.unwrap_or(PATIENCE_MS).min(PATIENCE_MS_MAX)
+    pub(super) fn reaction_timeout_ms(&self) -> u64 {
+        self.failover_ms.unwrap_or(REACTION_TIMEOUT_MS).min(REACTION_TIMEOUT_MS_MAX)
     }
 
-    /// The first kind that is such.
-    pub(super) fn kind(&self, is_such: impl Fn(&FaultKind) -> bool) -> Option<&FaultKind> {
-        self.kinds.iter().find(|kind| is_such(kind))
+    /// The first kind that meets the condition.
+    pub(super) fn kind(&self, condition: impl Fn(&FaultKind) -> bool) -> Option<&FaultKind> {
+        self.kinds.iter().find(|kind| condition(kind))
+    }
+
+    pub(super) fn kind_named(&self, name: &str) -> Option<&FaultKind> {
+        self.kind(|kind| kind.name == name)
+    }
+
+    /// The first kind with this feature whose nodes and arguments the search may choose.
+    pub(super) fn free_kind(&self, feature: Feature) -> Option<&FaultKind> {
+        self.kind(|kind| kind.is_free && kind.is(feature))
+    }
+
+    /// The kind that runs this action of an operator.
+    pub(super) fn action(&self, name: &str) -> Option<&FaultKind> {
+        self.kind(|kind| kind.action.as_deref() == Some(name))
     }
 }

@@ -137,9 +137,9 @@ fn walks_steer_away_from_a_known_failure() {
             of_tactic(search_failing(&mut explorer(), 300, &|step| step.fault == fatal), Tactic::Walk);
         walks[10..].iter().filter(|run| run.proposal.kinds().contains(&"pause".to_owned())).count()
     };
-    let usual = with_pause("");
+    let baseline = with_pause("");
     let steered = with_pause("pause");
-    assert!(steered > 0 && 3 * steered < usual, "{steered} of {usual}");
+    assert!(steered > 0 && 3 * steered < baseline, "{steered} of {baseline}");
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn the_lessons_continue_a_search() {
     for seed in 31..55 {
         assert_eq!(plan(&first.propose(seed)), plan(&resumed.propose(seed)));
     }
-    assert_eq!(first.swept(), resumed.swept());
+    assert_eq!(first.sweep_progress(), resumed.sweep_progress());
 }
 
 #[test]
@@ -180,9 +180,13 @@ fn failures_do_not_change_the_independent_runs() {
     let random = |fatal: &'static str| {
         of_tactic(search_failing(&mut explorer(), 200, &|step| step.fault == fatal), Tactic::Random)
     };
-    let usual = random("");
+    let baseline = random("");
     let with_failures = random("clock-step");
-    let of_seed = |run: &Run| usual.iter().find(|it| it.proposal.seed == run.proposal.seed);
+    let of_seed = |run: &Run| baseline.iter().find(|it| it.proposal.seed == run.proposal.seed);
     let pairs = Vec::from_iter(with_failures.iter().skip(3).filter_map(|run| Some((run, of_seed(run)?))));
-    assert!(pairs.len() > 5 && pairs.iter().all(|(run, usual)| run.plan == usual.plan), "{}", pairs.len());
+    assert!(
+        pairs.len() > 5 && pairs.iter().all(|(run, baseline)| run.plan == baseline.plan),
+        "{}",
+        pairs.len()
+    );
 }

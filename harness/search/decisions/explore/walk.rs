@@ -10,13 +10,14 @@ use ordeal_core::{Condition, Effect, Rng};
 
 use super::experience::Experience;
 use super::kinds::{FaultKind, draw, pick};
-use super::layout::{BURST, Id, Layout, On};
-use super::proposal::Tactic;
+use super::layout::{BURST, Layout, On, StepId};
 use super::system::Role;
+use super::tactic::Tactic;
 
 const MOVES: usize = 20;
-/// The most kinds that take nodes away, and that have not taken effect yet.
+/// The most kinds that are drawn to take nodes away.
 const AWAY_MAX: u64 = 2;
+/// The most kinds that a walk gets because they have not taken effect yet.
 const UNTRIED_MAX: usize = 3;
 /// The probability that a walk has restarts, each action, damage to files, and one further kind.
 const WITH_RESTARTS: f64 = 0.8;
@@ -27,9 +28,12 @@ const WITH_OTHER: f64 = 0.3;
 const WITH_BURST: f64 = 0.75;
 /// The probability that nodes stay away for a while, in which timeouts can expire, and for how long.
 const WITH_PAUSE: f64 = 0.2;
-const PAUSE_MS: (u64, u64) = (1_000, 10_000);
+const PAUSE_MS_MIN: u64 = 1_000;
+const PAUSE_MS_MAX: u64 = 10_000;
 /// The probability that a restart directly follows a write, if no node is away.
 const AT_A_WRITE: f64 = 0.5;
+/// The probability that a restart hits all nodes that are not away.
+const OF_ALL_NODES: f64 = 0.5;
 /// The longest duration of damage to files.
 const DAMAGE_MS_MAX: u64 = 1_000;
 
@@ -37,15 +41,21 @@ const DAMAGE_MS_MAX: u64 = 1_000;
 enum Move {
     TakeAway,
     BringBack,
+    /// One node is taken away, and then another is brought back.
     Swap,
     Restart,
+    /// An action of an operator runs on a node.
     Act,
+    /// Files are damaged.
     Damage,
     /// Any other kind, with the nodes that it was drawn with.
     Disturb,
 }
 
 impl Move {
+    const ALL: [Move; 7] =
+        [Move::TakeAway, Move::BringBack, Move::Swap, Move::Restart, Move::Act, Move::Damage, Move::Disturb];
+
     fn can_use(self, kind: &FaultKind) -> bool {
         let is_damage = kind.has(Effect::DataDamaged);
         match self {
@@ -61,46 +71,51 @@ impl Move {
 
 /// Draws the kinds of a walk. Those that have not taken effect yet come first.
 pub(super) fn kinds(all: &[&FaultKind], experience: &Experience, rng: &mut Rng) -> Vec<FaultKind> {
-    let possible = Vec::from_iter(all.iter().copied().filter(|kind| kind.can_repeat()));
-    let some = |step: Move, count: usize, rng: &mut Rng| {
-        let such = Vec::from_iter(possible.iter().copied().filter(|kind| step.can_use(kind)));
-        draw(&such, all, count, rng, |kind| experience.steering(kind.label()))
+    let repeatable: Vec<&FaultKind> = all.iter().copied().filter(|kind| kind.can_repeat()).collect();
+    let draw_for = |purpose: Move, count: usize, rng: &mut Rng| {
+        let candidates = repeatable.iter().copied().filter(|kind| purpose.can_use(kind));
+        draw(candidates, all, count, rng, |kind| experience.steering(Tactic::Walk, kind.label()))
     };
-    let mut kinds = some(Move::TakeAway, rng.between(1, AWAY_MAX) as usize, rng);
-    for (step, chance) in
+    let mut drawn = draw_for(Move::TakeAway, rng.between(1, AWAY_MAX) as usize, rng);
+    for (purpose, probability) in
         [(Move::Restart, WITH_RESTARTS), (Move::Damage, WITH_DAMAGE), (Move::Disturb, WITH_OTHER)]
     {
-        if rng.chance(chance) || kinds.is_empty() {
-            kinds.extend(some(step, 1, rng));
+        if rng.chance(probability) || drawn.is_empty() {
+            drawn.extend(draw_for(purpose, 1, rng));
         }
     }
-    for action in possible.iter().filter(|kind| kind.acts_on_a_node()) {
-        if rng.chance(WITH_ACTION) || kinds.is_empty() {
-            kinds.push((*action).clone());
+    for &action in repeatable.iter().filter(|kind| kind.acts_on_a_node()) {
+        if rng.chance(WITH_ACTION) || drawn.is_empty() {
+            drawn.push(action.clone());
         }
     }
-    let mut untried = Vec::from_iter(possible.iter().filter(|it| !experience.has_taken_effect(it.label())));
+
+    let mut untried = repeatable;
+    untried.retain(|kind| !experience.has_taken_effect(kind.label()));
     rng.shuffle(&mut untried);
-    sort_by_key(&mut untried, |kind| (experience.tries(Tactic::Walk, kind.label()), kinds.contains(kind)));
-    let mut chosen = Vec::from_iter(untried.into_iter().take(UNTRIED_MAX).map(|kind| (*kind).clone()));
-    for kind in kinds {
-        chosen.extend((!chosen.contains(&kind)).then_some(kind));
+    sort_by_key(&mut untried, |kind| (experience.tries(Tactic::Walk, kind.label()), drawn.contains(kind)));
+    let mut kinds: Vec<FaultKind> = untried.into_iter().take(UNTRIED_MAX).cloned().collect();
+    for kind in drawn {
+        if !kinds.contains(&kind) {
+            kinds.push(kind);
+        }
     }
-    chosen
+    kinds
 }
 
-/// Lays out a walk. It begins with each of the kinds `first` by itself.
+/// Lays out a walk. It begins with each of the `untried` kinds by itself, to see whether that takes effect.
 pub(super) fn lay_out(
     layout: &mut Layout<'_>,
     kinds: &[FaultKind],
-    first: &[String],
+    untried: &[String],
     roles: &[Role],
 ) -> Option<()> {
     let mut walk = Walk { layout, kinds, roles, away: BTreeMap::new() };
     walk.layout.next_scenario();
-    for kind in kinds.iter().filter(|kind| first.iter().any(|label| label == kind.label())) {
+    for kind in kinds.iter().filter(|kind| untried.iter().any(|label| label == kind.label())) {
         let moves = [Move::TakeAway, Move::Act, Move::Damage, Move::Disturb];
-        walk.make(moves.into_iter().find(|step| step.can_use(kind))?, kind)?;
+        let first = moves.into_iter().find(|candidate| candidate.can_use(kind))?;
+        walk.make(first, kind)?;
         if !walk.away.is_empty() {
             walk.wait();
             walk.bring_back();
@@ -108,8 +123,8 @@ pub(super) fn lay_out(
         walk.layout.next_scenario();
     }
     for _ in 0..MOVES {
-        let (step, kind) = walk.choose()?;
-        walk.make(step, kind)?;
+        let (next, kind) = walk.choose()?;
+        walk.make(next, kind)?;
         walk.wait();
     }
     while !walk.away.is_empty() {
@@ -123,7 +138,7 @@ struct Walk<'a, 'b> {
     kinds: &'a [FaultKind],
     roles: &'a [Role],
     /// The step that keeps each of these nodes away.
-    away: BTreeMap<usize, Id>,
+    away: BTreeMap<usize, StepId>,
 }
 
 impl<'a> Walk<'a, '_> {
@@ -140,11 +155,11 @@ impl<'a> Walk<'a, '_> {
         self.roles.iter().all(|role| role.can_spare(away(role)))
     }
 
-    /// Keeps the system mostly just able to work.
-    fn weight(&self, step: Move) -> f64 {
+    /// How likely a move is now. The weights mostly keep the system just able to work.
+    fn weight(&self, next: Move) -> f64 {
         let is_whole = self.away.is_empty();
         let has_nodes = !self.present().is_empty();
-        match step {
+        match next {
             Move::TakeAway if is_whole => 4.0,
             Move::TakeAway if self.can_write() => 1.5,
             Move::TakeAway if has_nodes => 0.5,
@@ -159,26 +174,26 @@ impl<'a> Walk<'a, '_> {
     }
 
     fn choose(&mut self) -> Option<(Move, &'a FaultKind)> {
-        use Move::{Act, BringBack, Damage, Disturb, Restart, Swap, TakeAway};
-        let kinds = self.kinds;
-        let possible =
-            [TakeAway, BringBack, Swap, Restart, Act, Damage, Disturb].into_iter().filter_map(|step| {
-                let kinds = Vec::from_iter(kinds.iter().filter(|kind| step.can_use(kind)));
-                (!kinds.is_empty() && self.weight(step) > 0.0).then(|| (step, self.weight(step), kinds))
-            });
-        let possible = Vec::from_iter(possible);
-        let (step, _, kinds) = pick(&possible, &mut self.layout.rng, |(_, weight, _)| *weight)?;
-        Some((*step, *self.layout.rng.pick(kinds)))
+        let mut possible: Vec<(Move, f64, Vec<&FaultKind>)> = Vec::new();
+        for candidate in Move::ALL {
+            let weight = self.weight(candidate);
+            let kinds: Vec<&FaultKind> = self.kinds.iter().filter(|kind| candidate.can_use(kind)).collect();
+            if weight > 0.0 && !kinds.is_empty() {
+                possible.push((candidate, weight, kinds));
+            }
+        }
+        let (next, _, kinds) = pick(&possible, &mut self.layout.rng, |(_, weight, _)| *weight)?;
+        Some((*next, *self.layout.rng.pick(kinds)))
     }
 
-    fn make(&mut self, step: Move, kind: &FaultKind) -> Option<()> {
+    fn make(&mut self, next: Move, kind: &FaultKind) -> Option<()> {
         let present = self.present();
-        match step {
+        match next {
             Move::BringBack => self.bring_back(),
             Move::TakeAway | Move::Swap => {
                 let node = *self.layout.rng.pick(&present);
                 let id = self.layout.begin(kind, On::These(vec![node]))?;
-                if step == Move::Swap {
+                if next == Move::Swap {
                     self.bring_back();
                 }
                 self.away.insert(node, id);
@@ -191,17 +206,17 @@ impl<'a> Walk<'a, '_> {
             }
             Move::Damage => {
                 // All drawn steps damage the same minority.
-                let mut damage = self.layout.example(kind)?;
+                let mut damage = self.layout.drawn_step(kind)?;
                 damage.for_ms = damage.for_ms.min(DAMAGE_MS_MAX);
                 let nodes = self.layout.nodes_of(&damage, self.nodes().count());
-                if self.away.is_empty()
-                    || !nodes.is_empty() && nodes.iter().all(|node| present.contains(node))
-                {
+                let spares_absent_nodes =
+                    !nodes.is_empty() && nodes.iter().all(|node| present.contains(node));
+                if self.away.is_empty() || spares_absent_nodes {
                     self.layout.add_drawn(damage);
                 }
             }
             Move::Disturb => {
-                let drawn = self.layout.example(kind)?;
+                let drawn = self.layout.drawn_step(kind)?;
                 self.layout.add_drawn(drawn);
             }
         }
@@ -209,15 +224,17 @@ impl<'a> Walk<'a, '_> {
     }
 
     fn bring_back(&mut self) {
-        let node = *self.layout.rng.pick(&Vec::from_iter(self.away.keys().copied()));
-        self.away.remove(&node).into_iter().for_each(|id| self.layout.end(id));
+        let away: Vec<usize> = self.away.keys().copied().collect();
+        if let Some(absence) = self.away.remove(self.layout.rng.pick(&away)) {
+            self.layout.end(absence);
+        }
     }
 
     /// Restarts one of the nodes, or all of them.
     fn restart(&mut self, kind: &FaultKind, present: Vec<usize>) -> Option<()> {
         let rng = &mut self.layout.rng;
         let is_triggered = self.away.is_empty() && rng.chance(AT_A_WRITE);
-        let on = if rng.chance(0.5) {
+        let on = if rng.chance(OF_ALL_NODES) {
             On::These(present)
         } else if is_triggered {
             On::ThatNode
@@ -235,17 +252,20 @@ impl<'a> Walk<'a, '_> {
     /// Lets clients work before the next move. Without a quorum, their writes are left half done.
     fn wait(&mut self) {
         if !self.away.is_empty() && self.layout.rng.chance(WITH_PAUSE) {
-            let ms = log_between(&mut self.layout.rng, PAUSE_MS.0, PAUSE_MS.1);
+            let ms = log_between(&mut self.layout.rng, PAUSE_MS_MIN, PAUSE_MS_MAX);
             self.layout.pause(ms);
         }
         if !self.can_write() {
             self.layout.try_writes();
-        } else if !self.layout.rng.chance(WITH_BURST) {
-            // The next move meets the recovery from this one.
-        } else if self.away.is_empty() {
-            self.layout.next_scenario();
-        } else {
-            self.layout.wait_for(Condition::Writes, BURST);
+            return;
+        }
+        // Without a burst, the next move meets the recovery from this one.
+        if self.layout.rng.chance(WITH_BURST) {
+            if self.away.is_empty() {
+                self.layout.next_scenario();
+            } else {
+                self.layout.wait_for(Condition::Writes, BURST);
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_campaign::explore::Space;
-use ordeal_campaign::internal::{Swept, SweptPhase};
+use ordeal_campaign::internal::{PhaseProgress, SweepProgress};
 use ordeal_planner::Resolved;
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};
@@ -48,23 +48,23 @@ impl ManifestGaps {
 }
 
 /// How far the sweep has got; `None` if the search has no sweep.
-pub(crate) fn sweep_text(sweep: &Swept) -> Option<String> {
-    let Swept { recipes, recorded, phases, trials, hits } = sweep;
+pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
+    let SweepProgress { recipes, recorded, phases, trials, hits } = sweep;
     if *recipes == 0 {
         return None;
     }
-    let sum = |part: fn(&SweptPhase) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
+    let sum = |part: fn(&PhaseProgress) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
     let mut text = format!("Recorded {recorded} of {} of a node's life.", count(*recipes as u64, "phase"));
     if !phases.is_empty() {
         text += &format!(
             " Of {} aimed at their file calls and log lines, {hits} hit. That covers {} of {}:",
             count(*trials, "fault"),
-            sum(|phase| phase.struck),
+            sum(|phase| phase.hit),
             count(sum(|phase| phase.points) as u64, "such moment"),
         );
     }
-    for SweptPhase { name, points, struck, missed } in phases {
-        text += &format!("\n   {name}: {struck} of {}", count(*points as u64, "moment"));
+    for PhaseProgress { name, points, hit, missed } in phases {
+        text += &format!("\n   {name}: {hit} of {}", count(*points as u64, "moment"));
         if *missed > 0 {
             text += &format!(", {missed} more not reached");
         }

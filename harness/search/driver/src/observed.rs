@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Event, log_template};
-use ordeal_campaign::internal::{Impact, Shown, TrialOutcome};
+use ordeal_campaign::internal::{Impact, RunFeedback, TrialOutcome};
 use ordeal_core::internal::{FileCalls, Marks, Reach, TrialPart};
 use ordeal_core::{EventKind, HarnessEvent, Injection, InjectionId, Phase, RunEvent, Timeline};
 use ordeal_engine::stored::saved;
@@ -30,7 +30,7 @@ pub(crate) struct Observed {
     /// What they did, each with its start.
     pub(super) impacts: Vec<(u64, Impact)>,
     /// What the explorer learns from, without what the verdict says.
-    pub(crate) shown: Shown,
+    pub(crate) shown: RunFeedback,
     /// The length of its history, and of the phase `settle`.
     pub(super) run_ns: u64,
     pub(super) settle_ns: u64,
@@ -117,7 +117,7 @@ impl Observed {
         let label = args["action"].as_str().unwrap_or(fault);
         *self.shown.effects.entry(label.to_owned()).or_default() |= has_effect;
         if let Some(mark) = Marks::of(args).scenario.filter(|mark| mark.part == Some(TrialPart::Strike)) {
-            let outcome = if has_effect { TrialOutcome::Struck } else { TrialOutcome::Missed };
+            let outcome = if has_effect { TrialOutcome::Hit } else { TrialOutcome::Missed };
             self.shown.trials.insert(mark.number, outcome);
         }
     }
@@ -156,7 +156,7 @@ impl Observed {
     }
 }
 
-/// See [`Shown::work`]. It cannot be measured: the time of a killed node is added to no parent.
+/// See [`RunFeedback::work`]. It cannot be measured: the time of a killed node is added to no parent.
 fn work(history: &[ordeal_core::Event], operations: u64, seconds: u64) -> u64 {
     let is_start = |event: &&_| matches!(HarnessEvent::of(event), Some(HarnessEvent::NodeStarted { .. }));
     let of_load = (operations / OPERATIONS_PER_START).min(STARTS_PER_SECOND_MAX * seconds);

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Lesson, Proposal, Tactic};
-use ordeal_campaign::internal::Shown;
+use ordeal_campaign::internal::RunFeedback;
 use ordeal_campaign::{Shard, end_load_at};
 use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{Effect, FaultStep, Plan};
@@ -169,14 +169,14 @@ impl Plans {
     }
 
     /// Tells the explorer what a run has shown. Returns what a later explorer needs to learn the same.
-    pub(crate) fn learn(&mut self, run: &PlannedRun, shown: &Shown) -> Option<Lesson> {
+    pub(crate) fn learn(&mut self, run: &PlannedRun, shown: &RunFeedback) -> Option<Lesson> {
         let proposal = run.proposal.as_ref()?;
         Some(self.explorer.learn(proposal, shown))
     }
 
     /// Tells the explorer that a run has shown nothing, so that its trials are proposed again.
     pub(crate) fn release(&mut self, run: &PlannedRun) {
-        self.learn(run, &Shown::default());
+        self.learn(run, &RunFeedback::default());
     }
 
     /// Whether a plan starts only the programs that the plans of this search start.
@@ -297,13 +297,13 @@ mod tests {
                 assert!(plans.has_programs_of(plan), "{plan:?}");
                 std::fs::write(&file, plan.to_json()).unwrap();
                 ordeal_planner::resolve(&stored).map(drop).unwrap();
-                let mut shown = Shown { work: 10, ..Shown::default() };
+                let mut shown = RunFeedback { work: 10, ..RunFeedback::default() };
                 for mark in plan.faults.iter().filter_map(|step| Marks::of(&step.args).scenario) {
                     let name = format!("{seed}-{}", mark.number);
                     let events = vec![(Event::Log(name.clone()), 1), (Event::File("rename".into(), name), 1)];
                     shown.trials.extend(match mark.part {
                         Some(TrialPart::Recording) => Some((mark.number, TrialOutcome::Recorded(events))),
-                        Some(TrialPart::Strike) => Some((mark.number, TrialOutcome::Struck)),
+                        Some(TrialPart::Strike) => Some((mark.number, TrialOutcome::Hit)),
                         _ => None,
                     });
                 }

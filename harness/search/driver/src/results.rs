@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, Swept, Variant, Variants};
+use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, SweepProgress, Variant, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
 use ordeal_crash_test::Found as CrashResults;
@@ -49,7 +49,7 @@ pub(crate) struct Exploration {
     pub(crate) events: (usize, usize),
     #[serde(skip_serializing_if = "Scenarios::is_empty")]
     pub(crate) scenarios: Scenarios,
-    pub(crate) sweep: Swept,
+    pub(crate) sweep: SweepProgress,
     #[serde(rename = "lacking")]
     pub(crate) manifest_gaps: ManifestGaps,
     /// The largest budget that it has used up, as far as further runs fit into it.

@@ -124,7 +124,7 @@ impl<'a> Search<'a> {
         let explored = &mut self.campaign.results.explored;
         explored.due = due;
         explored.events = self.plans.explorer.events();
-        explored.sweep = self.plans.explorer.swept();
+        explored.sweep = self.plans.explorer.sweep_progress();
         explored.manifest_gaps = self.plans.manifest_gaps;
         self.campaign.save()
     }

@@ -6,18 +6,17 @@ use ordeal_core::Effect;
 use ordeal_nemesis::internal::Feature;
 use serde::{Deserialize, Serialize};
 
-use super::point::Point;
-use crate::explore::events::Event;
 use crate::explore::kinds::FaultKind;
 use crate::explore::system::{Role, Space};
 
 /// A node in a situation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::search::explore) struct Phase {
+pub(super) struct Phase {
     pub(super) subject: Subject,
     pub(super) recipe: Recipe,
 }
 
+/// The node that is recorded, and that gets the fault.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Subject {
@@ -26,16 +25,19 @@ pub(super) enum Subject {
     Member(Option<String>),
 }
 
+/// What happens to the node. `steps.rs` has the steps of each recipe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Recipe {
+    /// It only serves the load.
     Load,
+    /// This action of an operator runs on it.
     Action(String),
     /// It returns after an absence.
     Return(Absence, Meanwhile),
     /// The primary is lost.
     Failover,
-    /// It returns just as the primary is lost. After the strike, the third node is lost, and the primary returns.
+    /// It returns just as the primary is lost. After the injection, the third node is lost, and the primary returns.
     Relay,
     /// A new member joins.
     Join,
@@ -45,6 +47,7 @@ pub(super) enum Recipe {
     StaleQuorum(String),
 }
 
+/// The way in which a node is away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Absence {
@@ -63,118 +66,91 @@ pub(super) enum Meanwhile {
     Action(String),
 }
 
-/// What happens at a point.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Injection {
-    Kill,
-    Error,
-    PowerLoss,
-    /// After the phase, a fault of this kind damages the file that the call has written.
-    Damage(String),
-}
-
-/// One trial.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::search::explore) struct Case {
-    pub(super) phase: Phase,
-    /// `None`: the phase is recorded.
-    pub(super) fault: Option<(Point, Injection)>,
-}
-
 impl Absence {
+    /// The kind of fault that causes it, if the search has one.
     pub(super) fn kind(self, space: &Space) -> Option<&FaultKind> {
         match self {
             Absence::Stopped => space.kind(|kind| kind.stops_a_node() && kind.is(Feature::FailsOver)),
             Absence::Isolated => space.kind(FaultKind::isolates_a_node),
-            Absence::Wiped => space.kind(|kind| kind.is_free && kind.is(Feature::EmptiesDisk)),
+            Absence::Wiped => space.free_kind(Feature::EmptiesDisk),
         }
     }
-}
 
-impl Injection {
-    /// The kind of fault that does this at an event, if the search has one.
-    pub(super) fn kind<'a>(&self, event: &Event, space: &'a Space) -> Option<&'a FaultKind> {
-        let with = |feature| space.kind(|kind| kind.is_free && kind.is(feature));
-        match (self, event) {
-            (Injection::Kill, Event::File(..)) => with(Feature::TrapsCalls),
-            (Injection::Error, Event::File(..)) => with(Feature::FailsCalls),
-            (Injection::PowerLoss, Event::File(..)) => {
-                with(Feature::TrapsCalls).filter(|_| !space.keeps_power)
-            }
-            (Injection::Damage(name), Event::File(..)) => space.kind(|kind| kind.name == *name),
-            (Injection::Kill, _) => Absence::Stopped.kind(space),
-            _ => None,
-        }
+    fn is_possible(self, space: &Space) -> bool {
+        self.kind(space).is_some()
     }
 }
 
-impl Case {
-    /// Whether its strike damages a file.
-    pub(super) fn damages_a_file(&self) -> bool {
-        matches!(self.fault, Some((_, Injection::Damage(_))))
-    }
-
-    /// The kind of fault that restarts its node in the end. What survives one power loss must survive the next.
-    pub(super) fn last_restart<'a>(&self, space: &'a Space) -> Option<&'a FaultKind> {
-        let has_lost_power = matches!(self.fault, Some((_, Injection::PowerLoss)));
-        let power_loss =
-            space.kind(|kind| has_lost_power && kind.stops_a_node() && kind.is(Feature::NeedsData));
-        power_loss.or_else(|| Absence::Stopped.kind(space))
-    }
-}
-
-/// The kind of fault that a recording stands for. If it is a fault of disks, the nodes get disks that count calls.
-pub(super) fn recorder(space: &Space) -> Option<&FaultKind> {
-    let call = Event::File(String::new(), String::new());
-    let at_calls =
-        [Injection::Kill, Injection::Error].into_iter().find_map(|strike| strike.kind(&call, space));
-    at_calls.or_else(|| Absence::Stopped.kind(space))
+/// The kind of fault whose step stands for a recording. If it is a fault of disks, the nodes get disks that count calls.
+pub(super) fn recording_kind(space: &Space) -> Option<&FaultKind> {
+    space
+        .free_kind(Feature::TrapsCalls)
+        .or_else(|| space.free_kind(Feature::FailsCalls))
+        .or_else(|| Absence::Stopped.kind(space))
 }
 
 /// The kinds of fault that damage a file of the sweep's choice.
-pub(super) fn file_damage(space: &Space) -> impl Iterator<Item = &FaultKind> {
+pub(super) fn damaging_kinds(space: &Space) -> impl Iterator<Item = &FaultKind> {
     space.kinds.iter().filter(|kind| kind.is_free && kind.is(Feature::DamagesFile))
 }
 
-pub(super) fn joiner(space: &Space) -> Option<&FaultKind> {
+/// The kind of fault that adds a member.
+pub(super) fn joining_kind(space: &Space) -> Option<&FaultKind> {
     space.kind(|kind| kind.has(Effect::Joins))
 }
 
+impl Subject {
+    fn member_of(role: &Role) -> Self {
+        Subject::Member(role.name.clone())
+    }
+}
+
+impl Recipe {
+    /// Whether the primary goes through it too, and not only another node.
+    fn suits_the_primary(&self) -> bool {
+        matches!(
+            self,
+            Recipe::Load
+                | Recipe::Action(_)
+                | Recipe::Join
+                | Recipe::Return(Absence::Stopped | Absence::Isolated, Meanwhile::Writes)
+        )
+    }
+}
+
 impl Phase {
-    /// All that the faults of a search can bring about, the ordinary ones first.
+    /// All phases that the faults of a search can bring about, the ordinary ones first.
     pub(super) fn all(space: &Space) -> Vec<Phase> {
-        if space.is_fixed || recorder(space).is_none() {
+        if space.is_fixed || recording_kind(space).is_none() {
             return Vec::new();
         }
-        let mut all = Vec::new();
         let roles = space.all_roles();
+        let mut phases = Vec::new();
         for role in &roles {
-            let subject = Subject::Member(role.name.clone());
-            all.extend(
-                recipes(space, role).into_iter().map(|recipe| Phase { subject: subject.clone(), recipe }),
-            );
+            for recipe in recipes(space, role) {
+                phases.push(Phase { subject: Subject::member_of(role), recipe });
+            }
         }
-        if let Some(role) = roles.iter().find(|role| space.has_primary && role.can_spare(1)) {
-            let is_for_primary = |recipe: &Recipe| match recipe {
-                Recipe::Return(absence, meanwhile) => {
-                    *absence != Absence::Wiped && *meanwhile == Meanwhile::Writes
-                }
-                recipe => matches!(recipe, Recipe::Load | Recipe::Action(_) | Recipe::Join),
-            };
-            let recipes = recipes(space, role).into_iter().filter(is_for_primary);
-            all.extend(recipes.map(|recipe| Phase { subject: Subject::Primary, recipe }));
-        }
-        if let Some(role) =
-            roles.first().filter(|_| space.nodes > 1 && Absence::Stopped.kind(space).is_some())
+        if space.has_primary
+            && let Some(role) = roles.iter().find(|role| role.can_spare(1))
         {
-            all.push(Phase { subject: Subject::Member(role.name.clone()), recipe: Recipe::Outage });
+            for recipe in recipes(space, role).into_iter().filter(Recipe::suits_the_primary) {
+                phases.push(Phase { subject: Subject::Primary, recipe });
+            }
         }
-        all
+        if space.nodes > 1 && Absence::Stopped.is_possible(space) {
+            phases.push(Phase { subject: Subject::member_of(&roles[0]), recipe: Recipe::Outage });
+        }
+        phases
     }
 
-    /// Whether it shares no cluster with other phases: it leaves that different from a fresh one, or what it loses is
-    /// lost for all nodes, and may only show in the final reads.
+    /// The role of its node. The primary has none.
+    pub(super) fn role(&self, space: &Space) -> Option<Role> {
+        space.all_roles().into_iter().find(|role| self.subject == Subject::member_of(role))
+    }
+
+    /// Whether it shares no cluster with other phases. Such a phase either leaves the cluster different from a fresh one,
+    /// or can lose data on all nodes, which may only show in the final reads.
     pub(super) fn needs_own_cluster(&self) -> bool {
         matches!(
             self.recipe,
@@ -184,9 +160,8 @@ impl Phase {
 
     /// Whether the files that it writes can be damaged afterwards, on a node that the others can repair.
     pub(super) fn allows_damage(&self, space: &Space) -> bool {
-        let is_its_role = |role: &Role| self.subject == Subject::Member(role.name.clone());
         matches!(self.recipe, Recipe::Load | Recipe::Action(_))
-            && space.all_roles().iter().any(|role| is_its_role(role) && role.nodes.len() > 2)
+            && self.role(space).is_some_and(|role| role.nodes.len() > 2)
     }
 
     /// Whether its node returns without having stopped.
@@ -194,6 +169,7 @@ impl Phase {
         matches!(self.recipe, Recipe::Return(Absence::Isolated, _))
     }
 
+    /// The action of an operator that it runs, on its node or on the others.
     pub(super) fn action(&self) -> Option<&str> {
         match &self.recipe {
             Recipe::Action(action) | Recipe::Return(_, Meanwhile::Action(action)) => Some(action),
@@ -202,31 +178,47 @@ impl Phase {
     }
 }
 
+/// The recipes that the faults of a search allow for a node of this role, the ordinary ones first.
 fn recipes(space: &Space, role: &Role) -> Vec<Recipe> {
-    let actions =
-        || space.kinds.iter().filter(|kind| kind.acts_on_a_node()).map(|kind| kind.label().to_owned());
-    let can_stop = Absence::Stopped.kind(space).is_some();
+    let actions = space.kinds.iter().filter(|kind| kind.acts_on_a_node()).map(|kind| kind.label().to_owned());
+    let can_stop = Absence::Stopped.is_possible(space);
+    let has_three_nodes = role.nodes.len() == 3;
+
     let mut recipes = vec![Recipe::Load];
-    recipes.extend(actions().map(Recipe::Action));
+    recipes.extend(actions.clone().map(Recipe::Action));
     if !role.can_spare(1) {
-        recipes.extend(can_stop.then_some(Recipe::Return(Absence::Stopped, Meanwhile::Nothing)));
+        if can_stop {
+            recipes.push(Recipe::Return(Absence::Stopped, Meanwhile::Nothing));
+        }
         return recipes;
     }
-    recipes.extend(can_stop.then_some(Recipe::Return(Absence::Stopped, Meanwhile::Writes)));
-    if Absence::Isolated.kind(space).is_some() {
-        let meanwhile = [Meanwhile::Writes].into_iter().chain(can_stop.then_some(Meanwhile::Restart));
-        let meanwhile = meanwhile.chain(actions().map(Meanwhile::Action));
-        recipes.extend(meanwhile.map(|meanwhile| Recipe::Return(Absence::Isolated, meanwhile)));
-        recipes.extend((can_stop && space.has_primary && role.nodes.len() == 3).then_some(Recipe::Relay));
+    if can_stop {
+        recipes.push(Recipe::Return(Absence::Stopped, Meanwhile::Writes));
     }
-    recipes.extend((can_stop && space.has_primary).then_some(Recipe::Failover));
-    let can_wipe = role.nodes.len() > 2 && Absence::Wiped.kind(space).is_some();
-    recipes.extend(can_wipe.then_some(Recipe::Return(Absence::Wiped, Meanwhile::Writes)));
-    if can_stop && role.nodes.len() == 3 {
-        let damage = Absence::Wiped.kind(space).into_iter().chain(file_damage(space));
-        recipes.extend(damage.map(|kind| Recipe::StaleQuorum(kind.name.clone())));
+    if Absence::Isolated.is_possible(space) {
+        recipes.push(Recipe::Return(Absence::Isolated, Meanwhile::Writes));
+        if can_stop {
+            recipes.push(Recipe::Return(Absence::Isolated, Meanwhile::Restart));
+        }
+        recipes.extend(actions.map(|action| Recipe::Return(Absence::Isolated, Meanwhile::Action(action))));
+        if can_stop && space.has_primary && has_three_nodes {
+            recipes.push(Recipe::Relay);
+        }
     }
-    recipes.extend(joiner(space).map(|_| Recipe::Join));
+    if can_stop && space.has_primary {
+        recipes.push(Recipe::Failover);
+    }
+    if role.nodes.len() > 2 && Absence::Wiped.is_possible(space) {
+        recipes.push(Recipe::Return(Absence::Wiped, Meanwhile::Writes));
+    }
+    if can_stop && has_three_nodes {
+        for damage in Absence::Wiped.kind(space).into_iter().chain(damaging_kinds(space)) {
+            recipes.push(Recipe::StaleQuorum(damage.name.clone()));
+        }
+    }
+    if joining_kind(space).is_some() {
+        recipes.push(Recipe::Join);
+    }
     recipes
 }
 

@@ -33,13 +33,6 @@ impl Point {
             Point::Call(point) => Event::File(point.call.to_string(), point.pattern.clone()),
         }
     }
-
-    pub(super) fn nth(&self) -> u64 {
-        match self {
-            Point::LogLine(_) => 1,
-            Point::Call(point) => point.nth,
-        }
-    }
 }
 
 /// A point in a journal. This form also decides the order of the trials and their shard, so it must not change.
@@ -51,7 +44,11 @@ struct StoredPoint {
 
 impl From<Point> for StoredPoint {
     fn from(point: Point) -> Self {
-        StoredPoint { event: point.event(), nth: point.nth() }
+        let nth = match &point {
+            Point::LogLine(_) => 1,
+            Point::Call(point) => point.nth,
+        };
+        StoredPoint { event: point.event(), nth }
     }
 }
 

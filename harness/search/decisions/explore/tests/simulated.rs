@@ -4,8 +4,8 @@ use ordeal_core::internal::{Marks, ScenarioMark, TrialPart};
 use ordeal_core::{FaultStep, Plan};
 use serde_json::json;
 
-use crate::explore::proposal::Shown;
-use crate::explore::sweep::Outcome;
+use crate::explore::lesson::RunFeedback;
+use crate::explore::sweep::TrialOutcome;
 use crate::explore::{Event, Explorer, FaultKind, Lesson, Proposal, Space};
 
 /// `failover` is an action that never works.
@@ -97,7 +97,9 @@ fn events(scenario: &[&FaultStep], is_recording: bool) -> Vec<(Event, u64)> {
     match (phase.next().map(|step| label(step)), phase.next()) {
         (Some("compact"), _) => {
             events.extend([file("rename", "*.tmp", 1), (Event::Log("compacting".to_owned()), 1)]);
-            events.extend(is_recording.then(|| file("unlink", "flaky", 1)));
+            if is_recording {
+                events.push(file("unlink", "flaky", 1));
+            }
         }
         (Some("partition"), Some(kill)) if kill.fault == "kill" && kill.args["nodes"].is_array() => {
             events.push(file("create", "*.snap", 2));
@@ -108,8 +110,8 @@ fn events(scenario: &[&FaultStep], is_recording: bool) -> Vec<(Event, u64)> {
 }
 
 /// What a run shows. It fails at the first step that is `fatal`.
-fn shown(plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> Shown {
-    let mut shown = Shown { work: 10, ..Shown::default() };
+fn feedback(plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> RunFeedback {
+    let mut feedback = RunFeedback { work: 10, ..RunFeedback::default() };
     for step in &plan.faults {
         let ScenarioMark { number, part, .. } = mark(step);
         let scenario = Vec::from_iter(plan.faults.iter().filter(|other| mark(other).number == number));
@@ -117,20 +119,20 @@ fn shown(plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> Shown {
             Event::File(_, path) => step.args["path"] == **path,
             _ => step.trigger.is_some(),
         };
-        shown.trials.extend(match part {
-            Some(TrialPart::Recording) => Some((number, Outcome::Recorded(events(&scenario, true)))),
+        feedback.trials.extend(match part {
+            Some(TrialPart::Recording) => Some((number, TrialOutcome::Recorded(events(&scenario, true)))),
             Some(TrialPart::Strike) if events(&scenario, false).iter().any(is_its_point) => {
-                Some((number, Outcome::Struck))
+                Some((number, TrialOutcome::Hit))
             }
-            Some(TrialPart::Strike) => Some((number, Outcome::Missed)),
+            Some(TrialPart::Strike) => Some((number, TrialOutcome::Missed)),
             _ => None,
         });
-        shown.effects.insert(label(step).to_owned(), label(step) != "failover");
+        feedback.effects.insert(label(step).to_owned(), label(step) != "failover");
         if fatal(step) {
-            return Shown { has_failed: true, new_failure_in: Some(number), ..shown };
+            return RunFeedback { has_failed: true, new_failure_in: Some(number), ..feedback };
         }
     }
-    shown
+    feedback
 }
 
 pub(super) struct Run {
@@ -147,7 +149,7 @@ pub(super) fn search_failing(
     let run = |seed| {
         let proposal = explorer.propose(seed);
         let plan = plan(&proposal);
-        Run { lesson: explorer.learn(&proposal, &shown(&plan, fatal)), proposal, plan }
+        Run { lesson: explorer.learn(&proposal, &feedback(&plan, fatal)), proposal, plan }
     };
     (1..=runs).map(run).collect()
 }

@@ -6,48 +6,45 @@ use serde_json::json;
 
 use super::simulated::{Run, explorer, label, mark, search, search_failing, space, steps};
 use crate::Shard;
-use crate::explore::sweep::SweptPhase;
+use crate::explore::sweep::PhaseProgress;
 use crate::explore::{Explorer, Tactic};
 
-fn strikes(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
+fn injections(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
     steps(runs).filter(|step| mark(step).part == Some(TrialPart::Strike))
 }
 
 #[test]
-fn it_keeps_the_phases_with_something_new_strikes_each_point_in_each_way_and_ends() {
+fn it_keeps_the_phases_with_something_new_tries_each_point_in_each_way_and_ends() {
     let mut explorer = explorer();
     let runs = search(&mut explorer, 160);
-    let phase = |name: &str, points, struck| SweptPhase {
-        name: name.to_owned(),
-        points,
-        struck,
-        missed: points - struck,
-    };
-    let swept = explorer.swept();
+    let phase =
+        |name: &str, points, hit| PhaseProgress { name: name.to_owned(), points, hit, missed: points - hit };
+    let progress = explorer.sweep_progress();
     let expected = [
         phase("a node under load", 9, 9),
         phase("a node during `compact`", 12, 11),
         phase("a node rejoins after the others restarted", 11, 11),
         phase("a node rejoins as the primary is lost", 9, 9),
     ];
-    assert_eq!(swept.phases, expected);
-    // Three strikes at each call, one at the line, and the damage to the log.
-    assert_eq!(swept.hits, 3 * 39 + 2);
-    let at_snapshot = strikes(&runs).filter(|step| step.args["path"] == "*.snap");
+    assert_eq!(progress.phases, expected);
+    // Three injections at each call, one at the line, and the damage to the log.
+    assert_eq!(progress.hits, 3 * 39 + 2);
+    let at_snapshot = injections(&runs).filter(|step| step.args["path"] == "*.snap");
     let ways = at_snapshot.map(|step| (&*step.fault, step.args["power"] == true, step.args["nth"].as_u64()));
     assert_eq!(BTreeSet::from_iter(ways).len(), 3 * 2);
     assert!(runs[140..].iter().all(|run| run.proposal.tactic != Tactic::Sweep));
 }
 
 #[test]
-fn rare_calls_are_struck_first() {
+fn rare_calls_are_tried_first() {
     let runs = search(&mut explorer(), 30);
-    let first = BTreeSet::from_iter(strikes(&runs).take(5).map(|step| step.args["path"].as_str().unwrap()));
+    let first =
+        BTreeSet::from_iter(injections(&runs).take(5).map(|step| step.args["path"].as_str().unwrap()));
     assert!(first.contains("*.snap") && first.contains("*.tmp"), "{first:?}");
 }
 
 #[test]
-fn a_strike_is_armed_before_its_cause_and_followed_by_an_epilogue() {
+fn an_injection_is_armed_before_its_cause_and_followed_by_an_epilogue() {
     let runs = search(&mut explorer(), 30);
     let is_it = |step: &&FaultStep| step.args["path"] == "*.tmp";
     let plan = &runs.iter().find(|run| run.plan.faults.iter().any(|step| is_it(&step))).unwrap().plan;
@@ -69,21 +66,23 @@ fn the_trial_before_a_new_violation_is_repeated_alone_and_the_later_ones_are_not
     };
     let runs = search_failing(&mut explorer, 160, &is_fatal);
     let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
-    let trials = Vec::from_iter(failing.iter().map(|run| run.proposal.batch.cases.len()));
+    let trials = Vec::from_iter(failing.iter().map(|run| run.proposal.batch.trials.len()));
     assert!(matches!(trials[..], [first, 1] if first > 1), "{trials:?}");
-    assert_eq!(explorer.swept().hits, 3 * 39 + 3);
+    assert_eq!(explorer.sweep_progress().hits, 3 * 39 + 3);
 }
 
 #[test]
 fn parts_share_out_the_points() {
     let mut parts = [1, 2].map(|part| Explorer::new(space(true, 3), Some(Shard { part, parts: 2 })));
-    parts.iter_mut().for_each(|part| drop(search(part, 120)));
-    let [mut all, other] = parts.each_ref().map(Explorer::swept);
+    for part in &mut parts {
+        search(part, 120);
+    }
+    let [mut all, other] = parts.each_ref().map(Explorer::sweep_progress);
     assert!(all.hits > 0 && other.hits > 0);
     all.merge(other);
     let mut whole = explorer();
     search(&mut whole, 160);
-    assert_eq!(all, whole.swept());
+    assert_eq!(all, whole.sweep_progress());
 }
 
 #[test]
@@ -91,13 +90,13 @@ fn no_node_loses_power_unless_the_system_claims_to_survive_that() {
     let mut space = space(true, 3);
     space.keeps_power = true;
     let runs = search(&mut Explorer::new(space, None), 90);
-    assert!(strikes(&runs).count() > 50 && strikes(&runs).all(|step| step.args["power"] != true));
+    assert!(injections(&runs).count() > 50 && injections(&runs).all(|step| step.args["power"] != true));
 }
 
 #[test]
 fn each_written_file_is_damaged_once_on_the_same_node() {
     let runs = search(&mut explorer(), 160);
-    let damage = Vec::from_iter(strikes(&runs).filter(|step| step.fault == "bit-rot"));
+    let damage = Vec::from_iter(injections(&runs).filter(|step| step.fault == "bit-rot"));
     let [step] = damage[..] else { panic!("{damage:?}") };
     assert_eq!((&step.args["path"], &step.args["nodes"]), (&json!("log"), &json!([2])));
 }

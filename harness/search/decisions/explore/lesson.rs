@@ -1,0 +1,53 @@
+//! What an explorer learns from a run. The journal of a search stores it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::events::Sighting;
+use super::sweep::{Trial, TrialOutcome};
+use super::tactic::Tactic;
+
+/// What an explorer learns from a run. A new explorer that recalls the same lessons continues the search.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Lesson {
+    pub(super) tactic: Tactic,
+    pub(super) kinds: Vec<String>,
+    #[serde(default)]
+    pub(super) settings: Vec<String>,
+    pub(super) events: BTreeSet<Sighting>,
+    /// Whether each kind that was tried has taken effect.
+    #[serde(default)]
+    pub(super) effects: BTreeMap<String, bool>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) trials: Vec<(Trial, TrialOutcome)>,
+    /// If the run had several trials and a new violation, this is the last trial before that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) suspected_trial: Option<Trial>,
+    /// If the run has failed, these kinds and settings may be the reason.
+    #[serde(default)]
+    pub(super) suspects: BTreeSet<String>,
+    /// See [`RunFeedback::overhead_ms`].
+    #[serde(default)]
+    pub(super) overhead_ms: Option<u64>,
+    /// See [`RunFeedback::work`].
+    #[serde(default)]
+    pub(super) work: u64,
+}
+
+/// What the driver reports about a run that has ended.
+#[derive(Debug, Default)]
+pub struct RunFeedback {
+    /// Whether each kind of fault or action that the run got to has taken effect.
+    pub effects: BTreeMap<String, bool>,
+    /// The trials that it got to, by the number of their scenario.
+    pub trials: BTreeMap<u32, TrialOutcome>,
+    /// Whether it has a violation.
+    pub has_failed: bool,
+    /// The last scenario before a violation that no earlier run has.
+    pub new_failure_in: Option<u32>,
+    /// Its time besides the load, if it reached its end.
+    pub overhead_ms: Option<u64>,
+    /// An estimate of its CPU time, in starts of a node.
+    pub work: u64,
+}
