@@ -3,8 +3,9 @@
 
     .ci/circles.py [FOLDER...]      default: the whole repository
 
-A file imports another if it names an item that the other defines, by `use` or by a path. Re-exports are followed to
-the definition and are no imports themselves; neither is `mod`. Test modules are left out.
+A file imports another if it names an item that the other defines, by `use` or by a path. If it names the item through a
+re-export, it imports both the file of the definition and that of the module in the path, unless it is inside that
+module. A re-export is no import itself; neither is `mod`. Test modules are left out.
 """
 
 import os
@@ -115,13 +116,29 @@ def look_up(module: Module, path: Segments, seen: frozenset[tuple[Module, str]] 
     return next(filter(None, found), None)
 
 
+def module_in_path(module: Module, path: Segments) -> Module | None:
+    """The last module that a path names on the way to its item."""
+    prefixes = (look_up(module, path[:length]) for length in range(len(path) - 1, 0, -1))
+    return next((found[0] for found in prefixes if found and not found[1]), None)
+
+
+def is_inside(module: Module | None, other: Module) -> bool:
+    return module is not None and (module is other or is_inside(module.parent, other))
+
+
 def add_imports(module: Module, imports: Imports) -> None:
     through_globs = [[word] for word in module.words] if any(name == "*" for name, _ in module.uses) else []
     imports[module.file] = {}
     for path in module.paths + [path for path in through_globs if path[0][0].isupper()]:
         found = look_up(module, path)
-        if found and found[1] and found[0] is not module:
-            imports[module.file].setdefault(found[0].file, set()).add(found[1])
+        if not found or not found[1]:
+            continue
+        definition, item = found
+        if definition is not module:
+            imports[module.file].setdefault(definition.file, set()).add(item)
+        named = module_in_path(module, path)
+        if named and not is_inside(module, named):
+            imports[module.file].setdefault(named.file, set()).add(item)
     for child in module.children.values():
         add_imports(child, imports)
 
