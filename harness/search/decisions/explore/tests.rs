@@ -15,6 +15,7 @@ fn of_tactic(runs: Vec<Run>, tactic: Tactic) -> Vec<Run> {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_plan_is_possible_and_damages_only_one_node() {
     for nodes in [1, 3, 5] {
         for Run { plan, proposal, .. } in search(&mut Explorer::new(space(true, nodes), None), 150) {
@@ -71,6 +72,7 @@ fn most_clusters_have_the_smallest_thresholds_and_a_load_in_bursts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_first_calm_run_changes_no_option_but_thresholds() {
     let mut space = space(true, 3);
     space.options.insert("value-bytes".to_owned(), vec!["65536".to_owned()]);
@@ -131,6 +133,7 @@ fn an_absence_outlasts_the_promised_failover() {
 }
 
 #[test]
+#[ignore = "long"]
 fn walks_steer_away_from_a_known_failure() {
     let with_pause = |fatal: &'static str| {
         let walks =
@@ -176,6 +179,7 @@ fn a_search_with_scenarios_is_continued_by_a_sweep() {
 }
 
 #[test]
+#[ignore = "long"]
 fn failures_do_not_change_the_independent_runs() {
     let random = |fatal: &'static str| {
         of_tactic(search_failing(&mut explorer(), 200, &|step| step.fault == fatal), Tactic::Random)

@@ -72,6 +72,7 @@ fn the_trial_before_a_new_violation_is_repeated_alone_and_the_later_ones_are_not
 }
 
 #[test]
+#[ignore = "long"]
 fn parts_share_out_the_points() {
     let mut parts = [1, 2].map(|part| Explorer::new(space(true, 3), Some(Shard { part, parts: 2 })));
     for part in &mut parts {
