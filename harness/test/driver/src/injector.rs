@@ -1,4 +1,4 @@
-//! Injects and heals the faults of one repetition, one at a time. Requests wait while it does so.
+//! Injects and heals the faults of one repetition, one at a time. The suite's requests wait while it does so.
 
 use std::sync::{Arc, Mutex};
 
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 /// The faults of a cluster. Its futures are never cancelled.
 pub(crate) trait Injector: Send + Sync {
-    /// Returns what it has done; `None` if the fault did not take effect.
+    /// Injects a fault. Returns `None` if it did not take effect.
     fn inject(&self, step: FaultStep) -> BoxFuture<'_, Option<Injection>>;
 
-    /// Records that the switch has struck a call between these nodes.
+    /// Records that the switch has injected a fault at a call between these nodes.
     fn record(&self, step: FaultStep, link: (usize, usize)) -> BoxFuture<'_, Option<Injection>>;
 
     /// Delivers the call or answer that the switch holds.
@@ -25,170 +25,200 @@ pub(crate) trait Injector: Send + Sync {
 
 /// What the faults of a repetition have done.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Log {
-    pub(crate) struck: Vec<PlacedFault>,
+pub(crate) struct InjectionLog {
+    /// The faults that took effect. The id of a fault is its index here and in `injections`.
+    pub(crate) faults: Vec<PlacedFault>,
     pub(crate) injections: Vec<Injection>,
-    /// How many injections have begun.
-    begun: usize,
-    pub(crate) first: Option<Instant>,
-    pub(crate) healed: Option<Instant>,
-    /// For how long they have been active or healing.
-    pub(crate) held_ms: u64,
+    /// How many injections have begun, with or without an effect.
+    attempts: usize,
+    pub(crate) first_injected_at: Option<Instant>,
+    last_healed_at: Option<Instant>,
+    /// For how long the faults have been active or healing.
+    pub(crate) active_ms: u64,
+}
+
+impl InjectionLog {
+    fn note_healing(&mut self, injected_at: Instant) {
+        self.active_ms += injected_at.elapsed().as_millis() as u64;
+        self.last_healed_at = Some(Instant::now());
+    }
 }
 
 /// The active fault, as a request meets it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Met {
+pub(crate) struct ActiveFault {
     pub(crate) id: usize,
-    pub(crate) hold_ms: u64,
+    /// The fault is healed if the request has no answer after this time.
+    pub(crate) timeout_ms: u64,
     /// Whether no further request is to meet it.
-    pub(crate) is_last: bool,
+    pub(crate) is_last_request: bool,
 }
 
-enum State {
+#[derive(Clone, Copy)]
+enum FaultState {
     Idle,
-    /// The last fault of the log, and how many more requests are to meet it.
+    /// The last fault of the log is active, and `requests_left` more requests are to meet it.
     Active {
         id: usize,
         since: Instant,
-        left: u32,
+        requests_left: u32,
     },
+    /// The repetition has ended.
     Closed,
 }
 
-pub(crate) struct Striker {
+/// Decides whether a fault may begin, and keeps the log.
+pub(crate) struct FaultController {
     injector: Arc<dyn Injector>,
+    /// No further fault begins once faults have been active for this long.
     budget_ms: u64,
-    state: tokio::sync::Mutex<State>,
-    log: Mutex<Log>,
+    /// It is locked during an injection or a healing, which is what makes requests wait.
+    state: tokio::sync::Mutex<FaultState>,
+    log: Mutex<InjectionLog>,
 }
 
-impl Striker {
+impl FaultController {
     pub(crate) fn new(injector: Arc<dyn Injector>, budget_ms: u64) -> Self {
-        Striker { injector, budget_ms, state: State::Idle.into(), log: Mutex::default() }
+        FaultController { injector, budget_ms, state: FaultState::Idle.into(), log: Mutex::default() }
     }
 
-    /// Injects the fault, unless one is active or the budget is used up. Returns its id.
-    pub(crate) async fn begin(&self, strike: &PlacedFault) -> Option<usize> {
-        self.inject(&mut *self.state.lock().await, strike).await
-    }
-
-    /// The same, but a fault that stops a node is healed before anything can meet it.
-    pub(crate) async fn begin_or_restart(&self, strike: &PlacedFault) -> Option<usize> {
+    /// Injects the fault and returns its id, unless one is active or the budget is used up.
+    pub(crate) async fn inject(&self, fault: &PlacedFault) -> Option<usize> {
         let mut state = self.state.lock().await;
-        let id = self.inject(&mut state, strike).await?;
-        if lock(&self.log).injections[id].stops {
-            self.heal(&mut state, None).await;
+        self.inject_locked(&mut state, fault).await
+    }
+
+    /// Like [`Self::inject`], but a fault that stops a node is healed before anything can meet it.
+    pub(crate) async fn inject_or_restart(&self, fault: &PlacedFault) -> Option<usize> {
+        let mut state = self.state.lock().await;
+        let id = self.inject_locked(&mut state, fault).await?;
+        let stops_node = lock(&self.log).injections[id].stops;
+        if stops_node {
+            self.heal_locked(&mut state).await;
         }
         Some(id)
     }
 
-    /// Completes a fault that the switch has begun at a call on this link, and heals it once `lasted` returns. Requests
-    /// only wait for a restart.
-    pub(crate) async fn at_call(
+    /// Injects the fault and heals it at once. Returns its id if it took effect.
+    pub(crate) async fn inject_and_heal(&self, fault: &PlacedFault) -> Option<usize> {
+        let id = self.inject(fault).await?;
+        self.heal(id).await;
+        Some(id)
+    }
+
+    /// Completes a fault that the switch has begun at a call on this link, and heals it once `duration` is over.
+    /// Requests wait only if the caller is restarted.
+    pub(crate) async fn complete_at_call(
         &self,
-        strike: &PlacedFault,
+        fault: &PlacedFault,
         link: (usize, usize),
         since: Instant,
-        lasted: impl Future<Output = ()>,
+        duration: impl Future<Output = ()>,
     ) {
-        let mut step = strike.step.clone();
-        let mut state = None;
-        let injection = if matches!(strike.placement, Placement::AtCall { fault: CallFault::KillCaller, .. })
-        {
-            state = Some(self.state.lock().await);
+        let mut step = fault.step.clone();
+        let kills_caller = matches!(fault.placement, Placement::AtCall { fault: CallFault::KillCaller, .. });
+        let requests_blocked = if kills_caller { Some(self.state.lock().await) } else { None };
+        let injection = if kills_caller {
             // Any replica may have made the call.
             step.args["nodes"] = serde_json::json!([link.0]);
             self.injector.inject(step).await
         } else {
             self.injector.record(step, link).await
         };
-        lasted.await;
+        duration.await;
         self.injector.release();
         self.injector.heal().await;
-        drop(state);
+        drop(requests_blocked);
+
         let mut log = lock(&self.log);
-        log.struck.extend(injection.is_some().then(|| strike.clone()));
-        log.injections.extend(injection);
-        log.first = Some(since);
-        log.held_ms += since.elapsed().as_millis() as u64;
-        log.healed = Some(Instant::now());
+        if let Some(injection) = injection {
+            log.faults.push(fault.clone());
+            log.injections.push(injection);
+        }
+        log.first_injected_at = Some(since);
+        log.note_healing(since);
     }
 
     /// Waits until no fault is being injected or healed.
-    pub(crate) async fn settled(&self) {
+    pub(crate) async fn until_settled(&self) {
         drop(self.state.lock().await);
     }
 
-    /// How many injections have begun.
-    pub(crate) fn begun(&self) -> usize {
-        lock(&self.log).begun
-    }
-
-    async fn inject(&self, state: &mut State, strike: &PlacedFault) -> Option<usize> {
-        if !matches!(*state, State::Idle) || lock(&self.log).held_ms >= self.budget_ms {
-            return None;
-        }
-        let since = Instant::now();
-        lock(&self.log).begun += 1;
-        let injection = self.injector.inject(strike.step.clone()).await?;
-        let (mut strike, mut log) = (strike.clone(), lock(&self.log));
-        let left = match &mut strike.placement {
-            Placement::During { requests, .. } => std::mem::take(requests),
-            _ => 0,
-        };
-        let id = log.struck.len();
-        *state = State::Active { id, since, left };
-        log.first.get_or_insert(since);
-        log.struck.push(strike);
-        log.injections.push(injection);
-        Some(id)
-    }
-
-    /// Injects the fault and heals it at once. Returns whether it has struck.
-    pub(crate) async fn come_and_go(&self, strike: &PlacedFault) -> bool {
-        let Some(id) = self.begin(strike).await else { return false };
-        self.end(Some(id)).await;
-        true
-    }
-
-    /// Waits until no fault is being injected or healed, and counts a request that meets the active one.
-    pub(crate) async fn meet(&self) -> Option<Met> {
-        let State::Active { id, left, .. } = &mut *self.state.lock().await else { return None };
-        let PlacedFault { step, placement } = &mut lock(&self.log).struck[*id];
-        if let (Placement::During { requests, .. }, 1..) = (placement, *left) {
+    /// Like [`Self::until_settled`], and counts a request that meets the active fault.
+    pub(crate) async fn admit_request(&self) -> Option<ActiveFault> {
+        let mut state = self.state.lock().await;
+        let FaultState::Active { id, requests_left, .. } = &mut *state else { return None };
+        let mut log = lock(&self.log);
+        let fault = &mut log.faults[*id];
+        if let Placement::During { requests, .. } = &mut fault.placement
+            && *requests_left > 0
+        {
             *requests += 1;
-            *left -= 1;
+            *requests_left -= 1;
         }
-        Some(Met { id: *id, hold_ms: step.for_ms, is_last: *left == 0 })
+        Some(ActiveFault { id: *id, timeout_ms: fault.step.for_ms, is_last_request: *requests_left == 0 })
     }
 
-    /// Heals this fault, if it is still active; without an id, any.
-    pub(crate) async fn end(&self, id: Option<usize>) {
-        self.heal(&mut *self.state.lock().await, id).await;
+    /// Heals this fault, if it is still active.
+    pub(crate) async fn heal(&self, id: usize) {
+        let mut state = self.state.lock().await;
+        if matches!(*state, FaultState::Active { id: active, .. } if active == id) {
+            self.heal_locked(&mut state).await;
+        }
+    }
+
+    /// Heals whichever fault is active.
+    pub(crate) async fn heal_any(&self) {
+        let mut state = self.state.lock().await;
+        self.heal_locked(&mut state).await;
     }
 
     /// Heals the active fault, and refuses further ones.
-    pub(crate) async fn close(&self) -> Log {
+    pub(crate) async fn close(&self) -> InjectionLog {
         let mut state = self.state.lock().await;
-        self.heal(&mut state, None).await;
-        *state = State::Closed;
+        self.heal_locked(&mut state).await;
+        *state = FaultState::Closed;
         lock(&self.log).clone()
     }
 
-    /// When the last fault was healed.
-    pub(crate) fn healed(&self) -> Option<Instant> {
-        lock(&self.log).healed
+    /// How many injections have begun.
+    pub(crate) fn attempts(&self) -> usize {
+        lock(&self.log).attempts
     }
 
-    async fn heal(&self, state: &mut State, wanted: Option<usize>) {
-        let State::Active { id, since, .. } = *state else { return };
-        if wanted.is_none_or(|wanted| wanted == id) {
-            self.injector.heal().await;
-            *state = State::Idle;
-            let mut log = lock(&self.log);
-            log.held_ms += since.elapsed().as_millis() as u64;
-            log.healed = Some(Instant::now());
+    pub(crate) fn last_healed_at(&self) -> Option<Instant> {
+        lock(&self.log).last_healed_at
+    }
+
+    async fn inject_locked(&self, state: &mut FaultState, fault: &PlacedFault) -> Option<usize> {
+        let is_idle = matches!(state, FaultState::Idle);
+        let has_budget = lock(&self.log).active_ms < self.budget_ms;
+        if !is_idle || !has_budget {
+            return None;
         }
+        let since = Instant::now();
+        lock(&self.log).attempts += 1;
+        let injection = self.injector.inject(fault.step.clone()).await?;
+
+        // The log counts the requests that really meet the fault, so that a repetition of it is exact.
+        let mut logged = fault.clone();
+        let requests_left = match &mut logged.placement {
+            Placement::During { requests, .. } => std::mem::take(requests),
+            _ => 0,
+        };
+        let mut log = lock(&self.log);
+        let id = log.faults.len();
+        log.first_injected_at.get_or_insert(since);
+        log.faults.push(logged);
+        log.injections.push(injection);
+        *state = FaultState::Active { id, since, requests_left };
+        Some(id)
+    }
+
+    async fn heal_locked(&self, state: &mut FaultState) {
+        let FaultState::Active { since, .. } = *state else { return };
+        self.injector.heal().await;
+        *state = FaultState::Idle;
+        lock(&self.log).note_healing(since);
     }
 }

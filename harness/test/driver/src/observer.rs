@@ -1,15 +1,21 @@
-//! Follows a script at the proxy: notes the suite's requests and connections, and lets faults strike at them.
+//! Follows the script of a repetition: records the suite's traffic and the calls between services, and injects the
+//! script's faults at them.
+//!
+//! | traffic | seen by | handled in |
+//! |---|---|---|
+//! | an HTTP request of the suite | the proxy | `request` |
+//! | any other connection of the suite | the proxy | `opaque` |
+//! | a call between services | the switch | `tracer`, then `call_fault` |
 
 mod call_fault;
+mod call_log;
 mod meter;
-mod passage;
-mod shared;
-mod trace;
+mod opaque;
+mod request;
+mod state;
 mod tracer;
-mod turns;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ordeal_core::BoxFuture;
@@ -20,16 +26,16 @@ use ordeal_test_decisions::{Baseline, Ran, Script, is_read_method};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::meter::Reading;
-use self::passage::{Passage, RETRY_PAUSE_MAX};
-pub(crate) use self::shared::Sensors;
-use self::shared::{Seen, Shared};
+use self::opaque::OpaqueConnection;
+use self::request::{ProxiedRequest, RETRY_DELAY_MAX};
+pub(crate) use self::state::Sensors;
+use self::state::{Observations, RepetitionState};
 pub(crate) use self::tracer::Tracer;
-use self::turns::Turns;
-use crate::injector::{Injector, Striker};
+use crate::injector::{FaultController, Injector};
 use crate::reply::Refusal;
 
 /// How long the proxy gets to notice that the suite has closed its connections.
-const CLOSE_PAUSE: Duration = Duration::from_millis(10);
+const CLOSE_DELAY: Duration = Duration::from_millis(10);
 
 /// The handler of the proxy. Between repetitions, it only passes requests on.
 pub(crate) struct Observer {
@@ -39,22 +45,22 @@ pub(crate) struct Observer {
 }
 
 /// A repetition in progress.
-pub(crate) struct Observed(Arc<Shared>);
+pub(crate) struct RunningRepetition(Arc<RepetitionState>);
 
-impl Observed {
+impl RunningRepetition {
     /// Whether a service has called another.
     pub(crate) fn has_calls(&self) -> bool {
-        !lock(&self.0.seen).trace.calls.is_empty()
+        !self.0.observations().call_log.calls.is_empty()
     }
 
-    /// Waits no longer for the stack.
+    /// Ends every wait for the stack.
     pub(crate) fn stop_waiting(&self) {
-        lock(&self.0.seen).is_done_waiting = true;
+        self.0.observations().is_done_waiting = true;
     }
 }
 
 impl Observer {
-    /// `refusals`: the forms that the user has named.
+    /// `refusals` are the forms that the user has named.
     pub(crate) fn new(tracer: Tracer, sensors: Arc<dyn Sensors>, refusals: Arc<[Refusal]>) -> Self {
         Observer { tracer, sensors, refusals }
     }
@@ -63,65 +69,73 @@ impl Observer {
     pub(crate) async fn begin(
         &self,
         script: Script,
-        usual: Option<&Baseline>,
+        baseline: Option<&Baseline>,
         injector: Arc<dyn Injector>,
-    ) -> Observed {
-        let striker = Striker::new(injector, script.budget_ms);
-        for strike in script.strikes.iter().filter(|strike| strike.placement == Placement::BeforeSuite) {
-            if striker.begin(strike).await.is_some() {
-                sleep(Duration::from_millis(strike.step.for_ms)).await;
-                striker.end(None).await;
+    ) -> RunningRepetition {
+        let faults = FaultController::new(injector, script.budget_ms);
+        for fault in script.strikes.iter().filter(|fault| fault.placement == Placement::BeforeSuite) {
+            if faults.inject(fault).await.is_some() {
+                sleep(Duration::from_millis(fault.step.for_ms)).await;
+                faults.heal_any().await;
             }
         }
-        let mut seen = Seen { calls: usual.map(Baseline::calls).unwrap_or_default(), ..Seen::default() };
-        seen.trace.points = usual.map(Baseline::points).unwrap_or_default();
-        let shared = Arc::new(Shared {
+        let mut observations = Observations::default();
+        if let Some(baseline) = baseline {
+            observations.namer = baseline.calls();
+            observations.call_log.points = baseline.points();
+        }
+        let state = Arc::new(RepetitionState {
             script,
-            usual: usual.cloned(),
+            baseline: baseline.cloned(),
             began: Instant::now(),
-            striker,
-            seen: seen.into(),
+            faults,
+            observations: observations.into(),
             sensors: Arc::clone(&self.sensors),
             refusals: Arc::clone(&self.refusals),
-            probed: None.into(),
-            progress: Default::default(),
-            waiting: Default::default(),
+            probe_result: None.into(),
+            call_fault: Default::default(),
+            suite_gate: Default::default(),
         });
-        tokio::spawn(call_fault::follow(Arc::clone(&shared)));
-        *lock(&self.tracer.current) = Some(Arc::clone(&shared));
-        Observed(shared)
+        tokio::spawn(call_fault::follow(Arc::clone(&state)));
+        self.tracer.set_repetition(Some(Arc::clone(&state)));
+        RunningRepetition(state)
     }
 
-    /// Ends it, and heals its faults. What the suite's process did is left for the caller to fill in.
-    pub(crate) async fn end(&self, Observed(shared): Observed) -> Ran {
-        let took_ms = shared.now_ms();
-        let probed = *shared.probed.lock().await;
-        shared.end_call_fault().await;
-        drop(shared.waiting.lock().await);
-        let log = shared.striker.close().await;
-        let is_pending =
-            lock(&shared.seen).requests.iter().any(|it| it.status.is_none() && it.ended_ms.is_none());
-        sleep(CLOSE_PAUSE + if is_pending { RETRY_PAUSE_MAX } else { Duration::ZERO }).await;
-        *lock(&self.tracer.current) = None;
-        let Seen { mut requests, connections, left_out, mut meter, trace, aftermath, .. } =
-            std::mem::replace(&mut *lock(&shared.seen), Seen { is_done_waiting: true, ..Seen::default() });
-        if let Some(now) = shared.reading() {
-            meter.close(&now, &mut requests);
+    /// Ends a repetition, and heals its faults. The caller fills in what the suite's process did.
+    pub(crate) async fn end(&self, RunningRepetition(state): RunningRepetition) -> Ran {
+        let took_ms = state.now_ms();
+        // A probe and a wait for the stack may both outlast the suite.
+        let probed = *state.probe_result.lock().await;
+        state.end_call_fault().await;
+        state.pass_gate().await;
+        let log = state.faults.close().await;
+
+        let mut delay = CLOSE_DELAY;
+        if state.observations().requests.iter().any(meter::is_pending) {
+            // A request notices only between its retries that the suite has left.
+            delay += RETRY_DELAY_MAX;
         }
+        sleep(delay).await;
+        self.tracer.set_repetition(None);
+
+        let closed = Observations { is_done_waiting: true, ..Observations::default() };
+        let mut observations = std::mem::replace(&mut *lock(&state.observations), closed);
+        if let Some(reading) = state.reading() {
+            observations.meter.close(&reading, &mut observations.requests);
+        }
+        let first_injected_at = log.first_injected_at.unwrap_or(state.began);
         Ran {
             took_ms,
-            requests,
-            requests_left_out: left_out,
-            struck: log.struck,
+            requests: observations.requests,
+            requests_left_out: observations.left_out,
+            struck: log.faults,
             injections: log.injections,
-            connections,
+            connections: observations.connections,
             probed,
-            calls: trace.calls,
-            aftermath,
-            struck_ms: log
-                .first
-                .map_or(0, |first| first.saturating_duration_since(shared.began).as_millis() as u64),
-            held_ms: log.held_ms,
+            calls: observations.call_log.calls,
+            aftermath: observations.aftermath,
+            struck_ms: first_injected_at.saturating_duration_since(state.began).as_millis() as u64,
+            held_ms: log.active_ms,
             ..Ran::default()
         }
     }
@@ -129,28 +143,31 @@ impl Observer {
 
 impl Handler for Observer {
     fn admit(&self) -> BoxFuture<'_, Duration> {
-        let current = lock(&self.tracer.current).clone();
+        let repetition = self.tracer.repetition();
         Box::pin(async move {
             let began = Instant::now();
-            if let Some(shared) = current {
-                shared.striker.settled().await;
+            if let Some(state) = repetition {
+                state.faults.until_settled().await;
             }
             began.elapsed()
         })
     }
 
     fn request<'a>(&'a self, exchange: &'a mut Exchange) -> BoxFuture<'a, Option<Answer>> {
-        self.tracer
-            .writes
-            .fetch_add((!is_read_method(exchange.request().method())).into(), Ordering::Relaxed);
-        match lock(&self.tracer.current).clone() {
-            Some(shared) => Box::pin(async move { Passage::of(shared, exchange).await.execute().await }),
-            None => Box::pin(async move { exchange.send().await.ok() }),
+        if !is_read_method(exchange.request().method()) {
+            self.tracer.count_suite_write();
         }
+        let repetition = self.tracer.repetition();
+        Box::pin(async move {
+            match repetition {
+                Some(state) => ProxiedRequest::record(state, exchange).await.execute().await,
+                None => exchange.send().await.ok(),
+            }
+        })
     }
 
     fn connection(&self, route: &Route, caller: Caller) -> Option<Box<dyn Tap>> {
-        let shared = lock(&self.tracer.current).clone()?;
-        Some(Box::new(Turns::of(shared, route, caller)))
+        let state = self.tracer.repetition()?;
+        Some(Box::new(OpaqueConnection::record(state, route, caller)))
     }
 }

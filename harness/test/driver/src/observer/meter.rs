@@ -1,11 +1,11 @@
-//! Measures which nodes work for a request, by what they send until its answer, and until the next request.
+//! Measures which nodes work for a request: by what they send until its answer, and until the next request.
 
 use std::collections::BTreeMap;
 
 use ordeal_test_decisions::{Request, Work};
 use tokio::time::Instant;
 
-/// How many segments with data each node had sent at some time.
+/// How many TCP segments with data each node had sent at some time.
 #[derive(Clone)]
 pub(crate) struct Reading {
     at: Instant,
@@ -13,45 +13,57 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// With the present counters.
+    /// Takes the present counters of the nodes.
     pub(crate) fn new(segments: Vec<u64>) -> Self {
         Reading { at: Instant::now(), segments }
     }
 
-    /// The nodes that have sent something since an earlier one.
+    /// The nodes that have sent something since an earlier reading.
     pub(crate) fn since(&self, earlier: &Reading) -> Vec<Work> {
         let within_us = self.at.saturating_duration_since(earlier.at).as_micros() as u64;
-        let sent = self.segments.iter().zip(&earlier.segments).map(|(now, then)| now.saturating_sub(*then));
-        sent.enumerate()
-            .filter(|(_, segments)| *segments > 0)
-            .map(|(node, segments)| Work { node, segments, within_us })
-            .collect()
+        let mut active = Vec::new();
+        for (node, (now, then)) in self.segments.iter().zip(&earlier.segments).enumerate() {
+            if now > then {
+                active.push(Work { node, segments: now - then, within_us });
+            }
+        }
+        active
     }
 }
 
-/// The readings at the start of the requests that are still measured, by their places.
+/// Whether a request has neither got an answer nor ended without one.
+pub(super) fn is_pending(request: &Request) -> bool {
+    request.status.is_none() && request.ended_ms.is_none()
+}
+
 #[derive(Default)]
-pub(super) struct Meter(BTreeMap<usize, Reading>);
+pub(super) struct ActivityMeter {
+    /// The reading at the start of each request that is still measured, by its index.
+    starts: BTreeMap<usize, Reading>,
+}
 
-impl Meter {
-    pub(super) fn begin(&mut self, place: usize, now: Reading, requests: &mut [Request]) {
+impl ActivityMeter {
+    /// Begins to measure a request, which ends the measurement of those that have their answers.
+    pub(super) fn begin(&mut self, index: usize, now: Reading, requests: &mut [Request]) {
         self.close(&now, requests);
-        self.0.insert(place, now);
+        self.starts.insert(index, now);
     }
 
-    pub(super) fn answered(&self, now: &Reading, request: &mut Request) {
-        request.work.extend(self.0.get(&request.place).into_iter().flat_map(|start| now.since(start)));
+    pub(super) fn note_answer(&self, now: &Reading, request: &mut Request) {
+        if let Some(start) = self.starts.get(&request.place) {
+            request.work.extend(now.since(start));
+        }
     }
 
-    /// Ends the measurement of the requests that have an answer.
+    /// Ends the measurement of the requests that are no longer pending.
     pub(super) fn close(&mut self, now: &Reading, requests: &mut [Request]) {
-        self.0.retain(|place, start| {
-            let Some(request) = requests.get_mut(*place) else { return false };
-            let is_open = request.status.is_none() && request.ended_ms.is_none();
-            if !is_open {
-                request.work.extend(now.since(start));
+        for (index, start) in std::mem::take(&mut self.starts) {
+            let Some(request) = requests.get_mut(index) else { continue };
+            if is_pending(request) {
+                self.starts.insert(index, start);
+            } else {
+                request.work.extend(now.since(&start));
             }
-            is_open
-        });
+        }
     }
 }

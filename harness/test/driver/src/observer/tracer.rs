@@ -1,6 +1,6 @@
-//! Notes the calls between services as the switch passes them on, and strikes the one that the script names.
+//! Records the calls between services as the switch passes them on, and injects the script's fault at its call.
 //!
-//! Services are not instrumented, so a call belongs to the latest one that its caller has not answered yet.
+//! Services are not instrumented, so the parent of a call is the latest call that its caller has not answered yet.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,8 +12,8 @@ use ordeal_os::mutex::lock;
 use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall};
 use tokio::time::Instant;
 
-use super::shared::{Seen, Shared};
-use super::trace::Hit;
+use super::call_log::{CallHit, FailingCall};
+use super::state::{Observations, RepetitionState};
 use crate::protocol::Decoder;
 
 /// The most calls of a repetition that are kept.
@@ -26,14 +26,31 @@ const FAILED_RETRIES: u32 = 3;
 pub(crate) struct Tracer {
     /// The service of each node.
     services: Arc<[Arc<str>]>,
-    pub(super) current: Arc<Mutex<Option<Arc<Shared>>>>,
+    repetition: Arc<Mutex<Option<Arc<RepetitionState>>>>,
     /// How many writes the suite has sent in all repetitions.
-    pub(super) writes: Arc<AtomicU64>,
+    suite_writes: Arc<AtomicU64>,
 }
 
 impl Tracer {
     pub(crate) fn new(services: Arc<[Arc<str>]>) -> Self {
-        Tracer { services, current: Arc::default(), writes: Arc::default() }
+        Tracer { services, repetition: Arc::default(), suite_writes: Arc::default() }
+    }
+
+    /// The repetition in progress, if there is one.
+    pub(super) fn repetition(&self) -> Option<Arc<RepetitionState>> {
+        lock(&self.repetition).clone()
+    }
+
+    pub(super) fn set_repetition(&self, state: Option<Arc<RepetitionState>>) {
+        *lock(&self.repetition) = state;
+    }
+
+    pub(super) fn count_suite_write(&self) {
+        self.suite_writes.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn suite_writes(&self) -> u64 {
+        self.suite_writes.load(Ordering::Relaxed)
     }
 }
 
@@ -45,53 +62,56 @@ impl fmt::Debug for Tracer {
 
 impl Wiretap for Tracer {
     fn opened(&self, caller: usize, callee: usize) -> Box<dyn StreamTap> {
-        Box::new(Stream {
+        Box::new(TracedConnection {
             tracer: self.clone(),
-            link: (caller, callee),
+            caller,
+            callee,
             decoder: Decoder::default(),
-            writes: self.writes.load(Ordering::Relaxed),
-            unanswered: None,
-            noted: None,
+            suite_writes_seen: self.suite_writes(),
+            unanswered_label: None,
+            pending: None,
         })
     }
 }
 
-/// One connection.
-struct Stream {
+/// A connection between two services. It may outlast many repetitions.
+struct TracedConnection {
     tracer: Tracer,
-    link: (usize, usize),
+    caller: usize,
+    callee: usize,
     decoder: Decoder,
-    /// The tracer's count when it last carried something.
-    writes: u64,
-    /// The last call, until it has an answer. It may be older than the repetition.
-    unanswered: Option<Label>,
-    noted: Option<Noted>,
+    /// The tracer's count when the connection last carried something.
+    suite_writes_seen: u64,
+    /// The label of the last call, until that has an answer. It may be older than the repetition.
+    unanswered_label: Option<Label>,
+    pending: Option<PendingCall>,
 }
 
-/// Where that call was noted.
-struct Noted {
-    shared: Weak<Shared>,
-    place: usize,
-    /// What strikes its answer.
-    fault: Option<CallFault>,
+/// A recorded call that waits for its answer.
+struct PendingCall {
+    repetition: Weak<RepetitionState>,
+    index: usize,
+    /// The fault that is injected when the answer comes.
+    fault_at_answer: Option<CallFault>,
 }
 
-impl fmt::Debug for Stream {
+impl fmt::Debug for TracedConnection {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.link.fmt(out)
+        (self.caller, self.callee).fmt(out)
     }
 }
 
-impl StreamTap for Stream {
+impl StreamTap for TracedConnection {
     fn sent(&mut self, by: Party, bytes: &[u8]) -> Handling {
-        let writes = self.tracer.writes.load(Ordering::Relaxed);
-        let follows_write = std::mem::replace(&mut self.writes, writes) != writes;
+        let suite_writes = self.tracer.suite_writes();
+        let follows_write = suite_writes != self.suite_writes_seen;
+        self.suite_writes_seen = suite_writes;
         let fault = match by {
             Party::Caller => {
-                self.decoder.caller_sent(bytes, follows_write).and_then(|label| self.called(label))
+                self.decoder.caller_sent(bytes, follows_write).and_then(|label| self.on_call(label))
             }
             Party::Callee => {
-                self.decoder.callee_sent(bytes).and_then(|answer| self.answered(answer, follows_write))
+                self.decoder.callee_sent(bytes).and_then(|answer| self.on_answer(answer, follows_write))
             }
         };
         match fault {
@@ -102,149 +122,187 @@ impl StreamTap for Stream {
     }
 
     fn abandoned(&mut self) {
-        if let Some(shared) = self.current() {
-            lock(&shared.seen).aftermath.has_caller_left = true;
+        if let Some(state) = self.tracer.repetition() {
+            state.observations().aftermath.has_caller_left = true;
         }
     }
 }
 
-impl Drop for Stream {
+impl Drop for TracedConnection {
     fn drop(&mut self) {
-        self.close();
+        self.take_pending();
     }
 }
 
-impl Stream {
-    fn current(&self) -> Option<Arc<Shared>> {
-        lock(&self.tracer.current).clone()
+impl TracedConnection {
+    /// Stops waiting for an answer to the last call. Returns that call, if it belongs to this repetition.
+    fn take_pending(&mut self) -> Option<PendingCall> {
+        let pending = self.pending.take()?;
+        let state = self.tracer.repetition()?;
+        if Arc::as_ptr(&state) != pending.repetition.as_ptr() {
+            return None;
+        }
+        state.observations().call_log.unanswered.remove(&pending.index)?;
+        Some(pending)
     }
 
-    /// Stops waiting for an answer to the last call. Returns that, if it belongs to this repetition.
-    fn close(&mut self) -> Option<Noted> {
-        let noted = self.noted.take()?;
-        let shared = self.current().filter(|current| Arc::as_ptr(current) == noted.shared.as_ptr())?;
-        lock(&shared.seen).trace.open.remove(&noted.place).map(|_| noted)
-    }
-
-    /// Returns the fault that strikes now.
-    fn called(&mut self, label: Label) -> Option<CallFault> {
-        self.unanswered = Some(label.clone());
-        let earlier = self.close();
-        let shared = self.current()?;
-        let seen = &mut *lock(&shared.seen);
-        let place = self.note(&shared, seen, label, None)?;
-        let fault = if is_failing_retry(seen, place) {
+    /// Records a call, and returns the fault that the switch is to inject now.
+    fn on_call(&mut self, label: Label) -> Option<CallFault> {
+        self.unanswered_label = Some(label.clone());
+        let earlier = self.take_pending();
+        let state = self.tracer.repetition()?;
+        let observations = &mut *state.observations();
+        let index = self.record(&state, observations, label, None)?;
+        let fault = if count_failing_retry(observations, index) {
             Some(CallFault::Fail)
         } else {
-            aimed_at(&shared, seen, place)
+            match_script(&state, observations, index)
         };
-        let later = fault.filter(|fault| matches!(fault, CallFault::LoseResponse | CallFault::KillCaller));
-        // In a pipeline, the next answer is that of an earlier call.
-        let noted = earlier.filter(|earlier| earlier.fault.is_some());
-        let noted = noted.unwrap_or(Noted { shared: Arc::downgrade(&shared), place, fault: later });
-        seen.trace.open.insert(noted.place, self.link.1);
-        self.noted = Some(noted);
-        self.strike(&shared, seen, place, fault.filter(|_| later.is_none())?)
+        let (fault_now, fault_at_answer) = match fault {
+            Some(CallFault::LoseResponse | CallFault::KillCaller) => (None, fault),
+            _ => (fault, None),
+        };
+        let pending = match earlier {
+            // In a pipeline, the next answer is that of an earlier call.
+            Some(earlier) if earlier.fault_at_answer.is_some() => earlier,
+            _ => PendingCall { repetition: Arc::downgrade(&state), index, fault_at_answer },
+        };
+        observations.call_log.unanswered.insert(pending.index, self.callee);
+        self.pending = Some(pending);
+        self.inject(&state, observations, index, fault_now?)
     }
 
-    /// The same. What a worker gets after it has waited for a write of the suite is a delivery.
-    fn answered(&mut self, answer: CallAnswer, follows_write: bool) -> Option<CallFault> {
-        let label = self.unanswered.take();
-        let noted = self.close();
-        let shared = self.current()?;
-        let seen = &mut *lock(&shared.seen);
+    /// Records an answer, and returns the fault that the switch is to inject now.
+    ///
+    /// What a worker gets after it has waited for a write of the suite is a delivery, which is a call of its own.
+    fn on_answer(&mut self, answer: CallAnswer, follows_write: bool) -> Option<CallFault> {
+        let label = self.unanswered_label.take();
+        let pending = self.take_pending();
+        let state = self.tracer.repetition()?;
+        let observations = &mut *state.observations();
         let mut is_delivery = follows_write && answer.size > 0;
-        if let Some(Noted { place, fault, .. }) = noted {
-            let call = seen.trace.calls.get_mut(place)?;
-            is_delivery &= !call.is_awaited && call.parent.is_none();
+        if let Some(PendingCall { index, fault_at_answer, .. }) = pending {
+            let call = observations.call_log.calls.get_mut(index)?;
+            if call.is_awaited || call.parent.is_some() {
+                is_delivery = false;
+            }
+            // The content belongs to the delivery, and not to the call that has waited for it.
             call.answer = Some(if is_delivery { CallAnswer { size: 0, ..answer } } else { answer });
             // Only its answer shows whether a poll has found work.
-            let is_poll = seen.trace.points.is_polling(call);
-            if let Some(fault) = if is_poll { aimed_at(&shared, seen, place) } else { fault } {
-                return self.strike(&shared, seen, place, fault);
+            let is_poll = observations.call_log.points.is_polling(call);
+            let fault = if is_poll { match_script(&state, observations, index) } else { fault_at_answer };
+            if let Some(fault) = fault {
+                return self.inject(&state, observations, index, fault);
             }
         }
         if !is_delivery {
             return None;
         }
-        let label = label.unwrap_or_else(|| Label::new("subscription".to_owned(), Access::Delivery, ()));
-        let place = self.note(&shared, seen, Label { access: Access::Delivery, ..label }, Some(answer))?;
-        let fault = aimed_at(&shared, seen, place)?;
-        self.strike(&shared, seen, place, fault)
+        let label = match label {
+            Some(label) => Label { access: Access::Delivery, ..label },
+            None => Label::new("subscription".to_owned(), Access::Delivery, ()),
+        };
+        let index = self.record(&state, observations, label, Some(answer))?;
+        let fault = match_script(&state, observations, index)?;
+        self.inject(&state, observations, index, fault)
     }
 
-    /// Adds a call, and returns its place.
-    fn note(
+    /// Adds a call to the log, and returns its index. Returns `None` if the log is full, or a party is no service.
+    fn record(
         &self,
-        shared: &Shared,
-        seen: &mut Seen,
+        state: &RepetitionState,
+        observations: &mut Observations,
         label: Label,
         answer: Option<CallAnswer>,
     ) -> Option<usize> {
+        let Observations { call_log, requests, open_requests, .. } = observations;
+        let index = call_log.calls.len();
+        if index >= CALLS_MAX {
+            return None;
+        }
         let services = &self.tracer.services;
-        let caller = Arc::clone(services.get(self.link.0)?);
-        let callee = Arc::clone(services.get(self.link.1)?);
-        let parent = seen.trace.open.iter().rfind(|(_, node)| **node == self.link.0).map(|(place, _)| *place);
+        let caller = Arc::clone(services.get(self.caller)?);
+        let callee = Arc::clone(services.get(self.callee)?);
+        let owed_by_caller = call_log.unanswered.iter().rfind(|(_, node)| **node == self.caller);
+        let parent = owed_by_caller.map(|(parent, _)| *parent);
         let is_awaited = match parent {
-            Some(parent) => seen.trace.calls[parent].is_awaited,
-            None => seen.open.iter().any(|place| services.get(seen.requests[*place].node) == Some(&caller)),
+            Some(parent) => call_log.calls[parent].is_awaited,
+            None => open_requests.iter().any(|open| services.get(requests[*open].node) == Some(&caller)),
         };
-        let request = seen.open.last().copied().or(seen.requests.len().checked_sub(1));
-        let place = Some(seen.trace.calls.len()).filter(|place| *place < CALLS_MAX)?;
-        let began_ms = shared.now_ms();
-        seen.trace.calls.push(ServiceCall {
+        let latest_request = requests.len().checked_sub(1);
+        call_log.calls.push(ServiceCall {
             caller,
             callee,
             label,
-            began_ms,
-            request,
+            began_ms: state.now_ms(),
+            request: open_requests.last().copied().or(latest_request),
             parent,
             is_awaited,
             answer,
             fault: None,
         });
-        Some(place)
+        Some(index)
     }
 
-    fn strike(&self, shared: &Shared, seen: &mut Seen, place: usize, fault: CallFault) -> Option<CallFault> {
-        let progress = *shared.progress.borrow();
-        if progress.is_called_off {
+    /// Records that this fault hits a call, and returns it for the switch, unless it was cancelled.
+    fn inject(
+        &self,
+        state: &RepetitionState,
+        observations: &mut Observations,
+        index: usize,
+        fault: CallFault,
+    ) -> Option<CallFault> {
+        let progress = state.call_fault_progress();
+        if progress.is_cancelled {
             return None;
         }
-        let call = &mut seen.trace.calls[place];
+        let Observations { call_log, requests, open_requests, .. } = observations;
+        let call = &mut call_log.calls[index];
         call.fault = Some(fault);
+        // The retries of a failed call belong to the same hit.
         if progress.hit.is_none() {
-            let hit =
-                Hit { at: Instant::now(), link: self.link, is_awaited: !seen.trace.points.is_in_job(call) };
-            seen.open.iter().for_each(|place| seen.requests[*place].is_struck = true);
-            seen.trace.failing = (fault == CallFault::Fail).then_some((place, FAILED_RETRIES));
-            shared.progress.send_modify(|progress| progress.hit = Some(hit));
+            let is_awaited = !call_log.points.is_in_job(call);
+            let hit = CallHit { at: Instant::now(), link: (self.caller, self.callee), is_awaited };
+            for open in open_requests.iter() {
+                requests[*open].is_struck = true;
+            }
+            if fault == CallFault::Fail {
+                call_log.failing = Some(FailingCall { index, retries_left: FAILED_RETRIES });
+            }
+            state.call_fault.send_modify(|progress| progress.hit = Some(hit));
         }
         Some(fault)
     }
 }
 
-/// Names a call, and returns the fault that the script has for it.
-fn aimed_at(shared: &Shared, seen: &mut Seen, place: usize) -> Option<CallFault> {
-    let (wanted, fault) = shared.script.at_call()?;
-    let call = &seen.trace.calls[place];
-    let point = seen.trace.points.next(call, &seen.names)?;
+/// Names a call, and returns the fault that the script has for it. Each call must be named only once.
+fn match_script(state: &RepetitionState, observations: &mut Observations, index: usize) -> Option<CallFault> {
+    let (wanted, fault) = state.script.at_call()?;
+    let call_log = &mut observations.call_log;
+    let call = &call_log.calls[index];
+    let point = call_log.points.next(call, &observations.request_names)?;
     if call.label.access.may_commit() {
-        seen.trace.written = Some(Instant::now());
+        call_log.last_write_at = Some(Instant::now());
     }
     (point == *wanted).then_some(fault)
 }
 
-/// Whether it repeats a call that has just failed, in the same request. In a job, or beside other requests, it could be
-/// another's.
-fn is_failing_retry(seen: &mut Seen, place: usize) -> bool {
-    let trace = &mut seen.trace;
-    let call = &trace.calls[place];
-    let Some((failed, left @ 1..)) = trace.failing.filter(|_| !trace.points.is_in_job(call)) else {
+/// Returns whether a call retries the one that has just failed, and must fail too. Any other call ends the series.
+fn count_failing_retry(observations: &mut Observations, index: usize) -> bool {
+    let call_log = &mut observations.call_log;
+    let call = &call_log.calls[index];
+    let Some(failing) = call_log.failing else { return false };
+    // In a job, or beside other requests, a like call could be somebody else's.
+    if failing.retries_left == 0 || call_log.points.is_in_job(call) {
         return false;
-    };
-    let failed_call = &trace.calls[failed];
-    let is_retry = call.is_like(failed_call) && call.request == failed_call.request && seen.open.len() == 1;
-    trace.failing = is_retry.then_some((failed, left - 1));
-    is_retry
+    }
+    let failed = &call_log.calls[failing.index];
+    let is_same_request = call.request == failed.request && observations.open_requests.len() == 1;
+    if is_same_request && call.is_like(failed) {
+        call_log.failing = Some(FailingCall { retries_left: failing.retries_left - 1, ..failing });
+        true
+    } else {
+        call_log.failing = None;
+        false
+    }
 }
