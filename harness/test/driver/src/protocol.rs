@@ -11,65 +11,95 @@ mod sql;
 use ordeal_core::internal::suite::TURN;
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
-use self::parser::{Foreign, Input, Parser, listed};
+use self::parser::{Input, Parser, list_names};
 
 /// The most bytes that wait for the rest of their message.
 const BUFFERED_BYTES_MAX: usize = 64 << 10;
 /// A shorter message of an unknown protocol is a heartbeat.
 const HEARTBEAT_BYTES_MAX: usize = 8;
 
+/// What is known about the protocol of a connection.
+#[derive(Default)]
+enum Protocol {
+    /// Nothing was sent yet.
+    #[default]
+    Undetermined,
+    Parsed(Box<dyn Parser>),
+    /// Only turns are seen.
+    Opaque,
+}
+
+impl Protocol {
+    /// Guesses the protocol from the caller's first bytes. Its parser notices if the guess is wrong.
+    fn detect(bytes: &[u8]) -> Protocol {
+        Protocol::Parsed(match bytes.first() {
+            None => return Protocol::Opaque,
+            Some(0) => Box::<postgres::Postgres>::default(),
+            Some(b'*') => Box::<redis::Redis>::default(),
+            Some(_) if redis::InlineRedis::begins(bytes) => Box::<redis::InlineRedis>::default(),
+            Some(_) => Box::<http::Http>::default(),
+        })
+    }
+}
+
 /// Reads one connection.
 #[derive(Default)]
 pub(crate) struct Decoder {
-    has_begun: bool,
-    /// `None`: only turns are seen.
-    parser: Option<Box<dyn Parser>>,
+    protocol: Protocol,
     input: Input,
     is_callers_turn: bool,
 }
 
 impl Decoder {
-    /// The call that the callee can begin with these bytes. Commands that are sent together are one call.
-    /// `follows_pause`: whether they begin a turn even if the last one has no answer.
+    /// Returns the call that the callee can begin with these bytes. Commands that are sent together are one call.
+    ///
+    /// With `follows_pause`, the bytes begin a turn even if the last one has no answer.
     pub(crate) fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
-        let is_new_turn = !std::mem::replace(&mut self.is_callers_turn, true) || follows_pause;
-        let Some(mut labels) = self.parse(bytes) else {
-            return is_new_turn.then(|| Label::new(TURN.to_owned(), Access::Unknown, bytes.len()));
-        };
-        let access = labels.iter().map(|label| label.access).max()?;
-        labels.retain(|label| label.access == access);
-        Some(Label { text: listed(labels.iter().map(|label| &*label.text)), access, shape: labels[0].shape })
+        let is_new_turn = !self.is_callers_turn || follows_pause;
+        self.is_callers_turn = true;
+        match self.parse(bytes) {
+            Some(labels) => combine(labels),
+            None if is_new_turn => Some(Label::new(TURN.to_owned(), Access::Unknown, bytes.len())),
+            None => None,
+        }
     }
 
+    /// Returns the labels of the commands that these bytes complete, or `None` if the connection is opaque.
     fn parse(&mut self, bytes: &[u8]) -> Option<Vec<Label>> {
-        if !std::mem::replace(&mut self.has_begun, true) {
-            self.parser = match bytes.first()? {
-                0 => Some(Box::<postgres::Postgres>::default()),
-                b'*' => Some(Box::<redis::Redis>::default()),
-                _ if redis::Inline::begins(bytes) => Some(Box::<redis::Inline>::default()),
-                _ => Some(Box::<http::Http>::default()),
-            };
+        if let Protocol::Undetermined = self.protocol {
+            self.protocol = Protocol::detect(bytes);
         }
-        let parser = self.parser.as_mut()?;
+        let Protocol::Parsed(parser) = &mut self.protocol else { return None };
         let mut labels = Vec::new();
         self.input.push(bytes);
-        if parser.read(&mut self.input, &mut labels) == Err(Foreign)
-            || self.input.bytes.len() > BUFFERED_BYTES_MAX
-        {
-            self.parser = None;
+        let is_understood = parser.read(&mut self.input, &mut labels).is_ok();
+        if !is_understood || self.input.bytes.len() > BUFFERED_BYTES_MAX {
+            self.protocol = Protocol::Opaque;
             self.input = Input::default();
             return None;
         }
         Some(labels)
     }
 
-    /// What these bytes say, if they begin an answer; `None` if the real one is still to come.
+    /// Reads the first bytes of an answer. Returns `None` if the real answer is still to come.
     pub(crate) fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
-        self.has_begun = true;
         self.is_callers_turn = false;
+        if let Protocol::Parsed(parser) = &self.protocol {
+            return parser.answer(bytes);
+        }
+        // In all parsed protocols, the caller speaks first.
+        self.protocol = Protocol::Opaque;
         let size = if bytes.len() > HEARTBEAT_BYTES_MAX { bytes.len() } else { 0 };
-        self.parser.as_ref().map_or(Some(CallAnswer { size, is_error: false }), |parser| parser.answer(bytes))
+        Some(CallAnswer { size, is_error: false })
     }
+}
+
+/// Makes one label of several commands. It names those with the strongest access, such as the writes among reads.
+fn combine(mut labels: Vec<Label>) -> Option<Label> {
+    let access = labels.iter().map(|label| label.access).max()?;
+    labels.retain(|label| label.access == access);
+    let text = list_names(labels.iter().map(|label| label.text.as_str()));
+    Some(Label { text, access, shape: labels[0].shape })
 }
 
 #[cfg(test)]

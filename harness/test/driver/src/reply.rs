@@ -10,9 +10,9 @@ use serde_json::Value;
 /// The most that is decoded of a body.
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// These errors state something about the data: that it is missing, exists, has changed, or is not the client's.
-const ABOUT_DATA: [u16; 6] = [401, 403, 404, 409, 410, 412];
-/// The same for gRPC, and its success.
-const GRPC_ANSWERS: [u32; 5] = [0, 5, 6, 7, 16];
+const STATUSES_ABOUT_DATA: [u16; 6] = [401, 403, 404, 409, 410, 412];
+/// The codes of gRPC that say the same, and its success.
+const GRPC_CODES_ABOUT_DATA: [u32; 5] = [0, 5, 6, 7, 16];
 
 /// A form of refusal that the user has named: `STATUS`, `TEXT` in the body, or `STATUS:TEXT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,27 +22,26 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
-    /// Reads one.
+    /// Whatever does not begin with a status is a text.
     pub(crate) fn parse(form: &str) -> Refusal {
         let (first, rest) = form.split_once(':').unwrap_or((form, ""));
-        let status = first.parse().ok().filter(|status| (100..600).contains(status));
-        Refusal { status, text: if status.is_some() { rest.trim_start() } else { form }.to_owned() }
+        match first.parse() {
+            Ok(status @ 100..600) => Refusal { status: Some(status), text: rest.trim_start().to_owned() },
+            _ => Refusal { status: None, text: form.to_owned() },
+        }
+    }
+
+    fn matches(&self, status: u16, body: &str) -> bool {
+        self.status.is_none_or(|wanted| wanted == status) && body.contains(&self.text)
     }
 }
 
-pub(crate) fn read(answer: &Message, own: &[Refusal]) -> Reply {
-    let body = decoded(answer);
+/// `named_forms` count as refusals beside those that Ordeal knows.
+pub(crate) fn read(answer: &Message, named_forms: &[Refusal]) -> Reply {
+    let body = decode_body(answer);
     let text = body.as_deref().unwrap_or_default();
-    let status = answer.status();
-    let is_refusal = asks_to_retry(status)
-        || own.iter().any(|form| form.status.is_none_or(|it| it == status) && text.contains(&form.text))
-        || match status {
-            400.. => !ABOUT_DATA.contains(&status),
-            _ => {
-                grpc_status(answer, text).is_some_and(|code| !GRPC_ANSWERS.contains(&code))
-                    || serde_json::from_str(text).is_ok_and(|json| is_envelope(&json))
-            }
-        };
+    let has_named_form = named_forms.iter().any(|form| form.matches(answer.status(), text));
+    let is_refusal = has_named_form || is_known_refusal(answer, text);
     Reply {
         body: body.map(|text| ordeal_os::secrets::mask(&text).into()),
         digest: answer.digest(),
@@ -51,46 +50,68 @@ pub(crate) fn read(answer: &Message, own: &[Refusal]) -> Reply {
     }
 }
 
-/// `None` if its encoding is unknown.
-fn decoded(answer: &Message) -> Option<String> {
+fn is_known_refusal(answer: &Message, body: &str) -> bool {
+    let status = answer.status();
+    if asks_to_retry(status) {
+        return true;
+    }
+    if status >= 400 {
+        return !STATUSES_ABOUT_DATA.contains(&status);
+    }
+    let is_grpc_error = grpc_status(answer, body).is_some_and(|code| !GRPC_CODES_ABOUT_DATA.contains(&code));
+    is_grpc_error || serde_json::from_str(body).is_ok_and(|json| is_error_envelope(&json))
+}
+
+/// Returns `None` if the encoding is unknown, or the body is damaged.
+fn decode_body(answer: &Message) -> Option<String> {
     let content = answer.content();
-    let reader: Box<dyn Read + '_> =
-        match answer.header("content-encoding").map(str::to_ascii_lowercase).as_deref() {
-            None | Some("identity") => Box::new(content),
-            Some("gzip" | "x-gzip") => Box::new(MultiGzDecoder::new(content)),
-            Some("deflate") => Box::new(ZlibDecoder::new(content)),
-            Some(_) => return None,
-        };
+    let encoding = answer.header("content-encoding").map(str::to_ascii_lowercase);
+    let reader: Box<dyn Read + '_> = match encoding.as_deref() {
+        None | Some("identity") => Box::new(content),
+        Some("gzip" | "x-gzip") => Box::new(MultiGzDecoder::new(content)),
+        Some("deflate") => Box::new(ZlibDecoder::new(content)),
+        Some(_) => return None,
+    };
+    if content.is_empty() {
+        return Some(String::new());
+    }
     let mut bytes = Vec::new();
-    let is_read = reader.take(BODY_BYTES_MAX as u64).read_to_end(&mut bytes).is_ok();
-    (is_read || content.is_empty()).then(|| String::from_utf8_lossy(&bytes).into_owned())
+    reader.take(BODY_BYTES_MAX as u64).read_to_end(&mut bytes).ok()?;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// gRPC-Web may have its trailers at the end of the body.
 fn grpc_status(answer: &Message, body: &str) -> Option<u32> {
-    let in_body =
-        || body.rsplit_once("grpc-status:").filter(|_| answer.has("content-type", "grpc"))?.1.lines().next();
-    answer.header("grpc-status").or_else(in_body)?.trim().parse().ok()
+    let code = match answer.header("grpc-status") {
+        Some(code) => code,
+        // gRPC-Web may have its trailers at the end of the body.
+        None if answer.has("content-type", "grpc") => {
+            let (_, rest) = body.rsplit_once("grpc-status:")?;
+            rest.lines().next()?
+        }
+        None => return None,
+    };
+    code.trim().parse().ok()
 }
 
-/// The errors of GraphQL, JSON-RPC, tRPC, JSend and their like, alone or in a batch.
-fn is_envelope(json: &Value) -> bool {
-    let is_set = |value: &Value| match value {
+/// Whether this is an error of GraphQL, JSON-RPC, tRPC, JSend or their like, alone or in a batch.
+fn is_error_envelope(json: &Value) -> bool {
+    if let Value::Array(batch) = json {
+        return batch.iter().any(|item| item["error"].is_object() || is_set(&item["errors"]));
+    }
+    is_set(&json["error"])
+        || is_set(&json["errors"])
+        || json["ok"] == false
+        || json["success"] == false
+        || json["status"] == "error"
+}
+
+fn is_set(value: &Value) -> bool {
+    match value {
         Value::Null | Value::Number(_) => false,
         Value::Bool(is_set) => *is_set,
         Value::String(text) => !text.is_empty(),
         Value::Array(items) => !items.is_empty(),
         Value::Object(fields) => !fields.is_empty(),
-    };
-    match json {
-        Value::Array(batch) => batch.iter().any(|it| it["error"].is_object() || is_set(&it["errors"])),
-        _ => {
-            is_set(&json["error"])
-                || is_set(&json["errors"])
-                || json["ok"] == false
-                || json["success"] == false
-                || json["status"] == "error"
-        }
     }
 }
 

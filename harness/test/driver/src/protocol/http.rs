@@ -3,22 +3,25 @@
 use ordeal_proxy::relay::{Message, is_request};
 use ordeal_test_decisions::{Access, CallAnswer, Label, is_read_method};
 
-use super::parser::{Foreign, Input, Parser, is_word};
+use super::parser::{Input, Parser, WrongProtocol, is_word};
 
+/// The most segments of a path that a label has.
 const SEGMENTS_MAX: usize = 10;
+/// The status of an interim answer.
+const CONTINUE: u16 = 100;
 
 #[derive(Default)]
 pub(super) struct Http {
-    /// The last request.
+    /// The last request, whose body may still have to be skipped.
     request: Message,
 }
 
 impl Parser for Http {
-    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), Foreign> {
+    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), WrongProtocol> {
         loop {
             self.request.skip(&mut input.bytes);
             let request = match is_request(&input.bytes) {
-                Some(false) => return Err(Foreign),
+                Some(false) => return Err(WrongProtocol),
                 Some(true) => Message::request(&mut input.bytes),
                 None => None,
             };
@@ -32,17 +35,24 @@ impl Parser for Http {
         let Some(head) = Message::answer(&mut bytes.to_vec(), "") else {
             return Some(CallAnswer { size: bytes.len(), is_error: false });
         };
-        let length = head.header("content-length").and_then(|length| length.parse().ok());
+        if head.status() == CONTINUE {
+            return None;
+        }
         let is_error = head.status() >= 400;
-        let size = if head.is_whole() || is_error { 0 } else { length.unwrap_or(bytes.len()) };
-        (head.status() != 100).then_some(CallAnswer { size, is_error })
+        let has_no_body = head.is_whole();
+        let length = head.header("content-length").and_then(|length| length.parse().ok());
+        let size = if has_no_body || is_error { 0 } else { length.unwrap_or(bytes.len()) };
+        Some(CallAnswer { size, is_error })
     }
 }
 
 fn label(request: &Message) -> Label {
     let path = ordeal_os::secrets::mask(request.target().split('?').next().unwrap_or_default());
-    let segments =
-        path.split('/').take(SEGMENTS_MAX).map(|segment| if is_word(segment) { segment } else { "*" });
+    let segments: Vec<&str> = path
+        .split('/')
+        .take(SEGMENTS_MAX)
+        .map(|segment| if is_word(segment) { segment } else { "*" })
+        .collect();
     let access = if is_read_method(request.method()) { Access::Read } else { Access::Write };
-    Label::new(format!("{:.16} {}", request.method(), Vec::from_iter(segments).join("/")), access, ())
+    Label::new(format!("{:.16} {}", request.method(), segments.join("/")), access, ())
 }

@@ -5,45 +5,55 @@ use std::collections::VecDeque;
 
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
-use super::parser::{Foreign, Input, Parser, Transaction};
+use super::parser::{Input, Parser, Transaction, WrongProtocol};
 use super::sql::{self, Statement};
 
 /// How much is read of a message.
 const MESSAGE_BYTES_MAX: usize = 16 << 10;
-/// The most prepared statements that are kept, and the server's limit for their names.
+/// The most prepared statements that are kept.
 const PREPARED_MAX: usize = 1_024;
+/// The server's limit for the name of a prepared statement.
 const NAME_BYTES_MAX: usize = 63;
+/// The kind and the length with which each message after the startup begins.
+const HEADER_BYTES: usize = 5;
+
+/// The major versions in a startup message, and in a request for encryption.
+const PROTOCOL_VERSION: u16 = 3;
+const ENCRYPTION_REQUEST: u16 = 1234;
+
+/// The kinds of the client's messages.
+const QUERY: u8 = b'Q';
+const PARSE: u8 = b'P';
+const BIND: u8 = b'B';
+const EXECUTE: u8 = b'E';
+/// The kinds of the server's messages.
+const ERROR_RESPONSE: u8 = b'E';
+const DATA_ROW: u8 = b'D';
+const NOTIFICATION: u8 = b'A';
 
 #[derive(Default)]
 pub(super) struct Postgres {
     has_started: bool,
-    /// By name, the newest first.
+    /// The prepared statements by name, the newest first. `None` stands for one that uses no data.
     prepared: VecDeque<(Vec<u8>, Option<Statement>)>,
+    /// The statement that the next `Execute` runs.
     bound: Option<Statement>,
     transaction: Transaction,
 }
 
 impl Parser for Postgres {
-    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), Foreign> {
+    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), WrongProtocol> {
         while !self.has_started {
-            let Some(&[0, 0, high, low, major_high, major_low]) = input.bytes.get(..6) else {
-                return if input.bytes.len() < 6 { Ok(()) } else { Err(Foreign) };
-            };
-            let length = u16::from_be_bytes([high, low]);
-            match u16::from_be_bytes([major_high, major_low]) {
-                3 if length >= 8 => self.has_started = true,
-                // It asks for encryption, which the server may decline.
-                1234 if length == 8 => {}
-                _ => return Err(Foreign),
-            }
-            input.skip(length.into());
+            let Some(&beginning) = input.bytes.first_chunk() else { return Ok(()) };
+            let length = self.read_startup(beginning)?;
+            input.skip(length);
         }
         while let Some((kind, length)) = header(&input.bytes) {
-            if !kind.is_ascii_alphabetic() || length < 5 {
-                return Err(Foreign);
+            if !kind.is_ascii_alphabetic() || length < HEADER_BYTES {
+                return Err(WrongProtocol);
             }
-            let Some(body) = input.bytes.get(5..length.min(MESSAGE_BYTES_MAX)) else { break };
-            self.message(kind, body, labels);
+            let Some(body) = input.bytes.get(HEADER_BYTES..length.min(MESSAGE_BYTES_MAX)) else { break };
+            self.read_message(kind, body, labels);
             input.skip(length);
         }
         Ok(())
@@ -52,9 +62,11 @@ impl Parser for Postgres {
     fn answer(&self, mut bytes: &[u8]) -> Option<CallAnswer> {
         let mut answer = CallAnswer::default();
         while let Some((kind, length)) = header(bytes) {
-            answer.is_error |= kind == b'E';
-            // Rows and notifications.
-            answer.size += if matches!(kind, b'D' | b'A') { length } else { 0 };
+            match kind {
+                ERROR_RESPONSE => answer.is_error = true,
+                DATA_ROW | NOTIFICATION => answer.size += length,
+                _ => {}
+            }
             bytes = bytes.get(length..).unwrap_or_default();
         }
         Some(answer)
@@ -62,43 +74,80 @@ impl Parser for Postgres {
 }
 
 impl Postgres {
-    fn message(&mut self, kind: u8, body: &[u8], labels: &mut Vec<Label>) {
+    /// Reads the length and the major version with which a connection begins, and returns that length.
+    fn read_startup(&mut self, beginning: [u8; 6]) -> Result<usize, WrongProtocol> {
+        let [0, 0, length_high, length_low, major_high, major_low] = beginning else {
+            return Err(WrongProtocol);
+        };
+        let length = u16::from_be_bytes([length_high, length_low]);
+        match u16::from_be_bytes([major_high, major_low]) {
+            PROTOCOL_VERSION if length >= 8 => self.has_started = true,
+            // The server may decline, and then the real startup follows.
+            ENCRYPTION_REQUEST if length == 8 => {}
+            _ => return Err(WrongProtocol),
+        }
+        Ok(length.into())
+    }
+
+    fn read_message(&mut self, kind: u8, body: &[u8], labels: &mut Vec<Label>) {
         let mut strings = body.split(|byte| *byte == 0);
         let first = strings.next().unwrap_or_default();
         let second = strings.next().unwrap_or_default();
-        let name = |text: &[u8]| text[..text.len().min(NAME_BYTES_MAX)].to_vec();
         match kind {
-            b'Q' => labels.extend(sql::statements(first).into_iter().filter_map(|it| self.execute(it))),
-            b'P' => {
-                let name = name(first);
-                self.prepared.retain(|(known, _)| *known != name);
-                self.prepared.push_front((name, sql::statements(second).pop()));
-                self.prepared.truncate(PREPARED_MAX);
+            QUERY => {
+                for statement in sql::statements(first) {
+                    labels.extend(self.execute(statement));
+                }
             }
-            b'B' => {
-                let name = name(second);
-                let forgotten = || Some(Statement::query("EXECUTE", "", Access::Unknown, ()));
-                let known = self.prepared.iter().find(|(known, _)| *known == name);
-                self.bound = known.map_or_else(forgotten, |(_, statement)| statement.clone());
+            PARSE => self.prepare(statement_name(first), second),
+            BIND => self.bind(statement_name(second)),
+            EXECUTE => {
+                if let Some(statement) = self.bound.take() {
+                    labels.extend(self.execute(statement));
+                }
             }
-            b'E' => labels.extend(self.bound.take().and_then(|it| self.execute(it))),
             _ => {}
         }
     }
 
+    fn prepare(&mut self, name: &[u8], text: &[u8]) {
+        self.prepared.retain(|(known, _)| known != name);
+        self.prepared.push_front((name.to_vec(), sql::statements(text).pop()));
+        self.prepared.truncate(PREPARED_MAX);
+    }
+
+    fn bind(&mut self, name: &[u8]) {
+        self.bound = match self.prepared.iter().find(|(known, _)| known == name) {
+            Some((_, statement)) => statement.clone(),
+            // The statement is no longer kept, so it may do anything.
+            None => Some(Statement::query("EXECUTE", "", Access::Unknown, ())),
+        };
+    }
+
+    /// Returns the label of a statement, unless it only delimits a transaction and commits nothing.
     fn execute(&mut self, statement: Statement) -> Option<Label> {
         match statement {
-            Statement::Begin => self.transaction.begin(),
-            Statement::Rollback => _ = self.transaction.end("ROLLBACK"),
-            Statement::Commit => return self.transaction.end("COMMIT"),
-            Statement::Query { label, object } => return Some(self.transaction.include(label, &object)),
+            Statement::Begin => {
+                self.transaction.begin();
+                None
+            }
+            Statement::Rollback => {
+                self.transaction.roll_back();
+                None
+            }
+            Statement::Commit => self.transaction.commit("COMMIT"),
+            Statement::Query { label, object } => Some(self.transaction.include(label, &object)),
         }
-        None
     }
+}
+
+/// The part of a name that the server compares.
+fn statement_name(text: &[u8]) -> &[u8] {
+    &text[..text.len().min(NAME_BYTES_MAX)]
 }
 
 /// The kind of the first message, and its whole length.
 fn header(bytes: &[u8]) -> Option<(u8, usize)> {
-    let &[kind, a, b, c, d] = bytes.first_chunk()?;
-    Some((kind, 1 + u32::from_be_bytes([a, b, c, d]) as usize))
+    let &[kind, length @ ..] = bytes.first_chunk::<HEADER_BYTES>()?;
+    Some((kind, 1 + u32::from_be_bytes(length) as usize))
 }

@@ -2,10 +2,11 @@
 
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
-use super::parser::{Foreign, Input, Parser, Transaction, is_word};
+use super::parser::{Input, Parser, Transaction, WrongProtocol, is_word};
 
-/// How much is read of an argument, and the longest line with a length.
+/// How much is read of an argument.
 const ARGUMENT_BYTES_MAX: usize = 128;
+/// The longest line with a length.
 const LINE_BYTES_MAX: usize = 16;
 /// Commands that only prepare or check a connection.
 const HOUSEKEEPING: &str = "AUTH CLIENT CLUSTER COMMAND CONFIG ECHO HELLO INFO PING PSUBSCRIBE PUNSUBSCRIBE QUIT READONLY \
@@ -17,75 +18,99 @@ const READS: &str = "BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZPOPMAX BZPOPMIN CARD
 const INLINE: &str = "APPEND AUTH BLPOP BRPOP DECR DECRBY DEL DISCARD EXEC EXISTS EXPIRE GET GETDEL HDEL HGET HGETALL HINCRBY \
                       HSET INCR INCRBY LLEN LPOP LPUSH LRANGE MGET MSET MULTI PING PUBLISH RPOP RPUSH SADD SELECT SET SETEX \
                       SETNX SISMEMBER SMEMBERS SREM TTL WATCH ZADD ZRANGE ZREM";
+/// The answers that carry no data: null, an empty array and zero.
 const EMPTY_ANSWERS: [&[u8]; 5] = [b"$-1\r\n", b"*-1\r\n", b"*0\r\n", b"_\r\n", b":0\r\n"];
 
+/// Reads commands that are arrays of strings, as client libraries send them.
 #[derive(Default)]
 pub(super) struct Redis {
-    /// How many parts of the command are still to come, and its first two.
-    left: usize,
+    /// How many words of the command are still to come.
+    words_left: usize,
+    /// Its first two words: its name and its key.
     words: Vec<String>,
     transaction: Transaction,
 }
 
 impl Parser for Redis {
-    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), Foreign> {
-        while let Some((line, length)) = length_line(&input.bytes, if self.left == 0 { b'*' } else { b'$' })?
-        {
-            if self.left == 0 {
-                self.left = length;
-                input.skip(line);
+    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), WrongProtocol> {
+        loop {
+            if self.words_left == 0 {
+                let Some(array) = LengthLine::read(&input.bytes, b'*')? else { return Ok(()) };
+                self.words_left = array.value;
+                input.skip(array.bytes);
                 continue;
             }
-            let Some(word) = input.bytes.get(line..line + length.min(ARGUMENT_BYTES_MAX)) else { break };
+            let Some(string) = LengthLine::read(&input.bytes, b'$')? else { return Ok(()) };
+            let end = string.bytes + string.value.min(ARGUMENT_BYTES_MAX);
+            let Some(word) = input.bytes.get(string.bytes..end) else { return Ok(()) };
             if self.words.len() < 2 {
                 self.words.push(String::from_utf8_lossy(word).into_owned());
             }
-            input.skip(line + length + "\r\n".len());
-            self.left -= 1;
-            if self.left == 0 {
-                labels.extend(self.command());
+            input.skip(string.bytes + string.value + "\r\n".len());
+            self.words_left -= 1;
+            if self.words_left == 0 {
+                let words = std::mem::take(&mut self.words);
+                labels.extend(execute(&words, &mut self.transaction));
             }
         }
-        Ok(())
     }
 
     fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
-        let size = if EMPTY_ANSWERS.contains(&bytes) { 0 } else { bytes.len() };
-        Some(CallAnswer { size, is_error: bytes.starts_with(b"-") })
+        Some(read_answer(bytes))
+    }
+}
+
+/// A line such as `$5`.
+struct LengthLine {
+    /// The length of the line itself.
+    bytes: usize,
+    value: usize,
+}
+
+impl LengthLine {
+    /// Returns `None` if the line is not complete.
+    fn read(bytes: &[u8], mark: u8) -> Result<Option<Self>, WrongProtocol> {
+        let Some(end) = bytes.iter().take(LINE_BYTES_MAX).position(|byte| *byte == b'\n') else {
+            return if bytes.len() < LINE_BYTES_MAX { Ok(None) } else { Err(WrongProtocol) };
+        };
+        let digits = bytes[..end].strip_prefix(&[mark]).ok_or(WrongProtocol)?;
+        let digits = str::from_utf8(digits).map_err(|_| WrongProtocol)?;
+        let value: u32 = digits.trim_end().parse().map_err(|_| WrongProtocol)?;
+        Ok(Some(LengthLine { bytes: end + 1, value: value as usize }))
     }
 }
 
 /// Reads commands that are lines of words, as people type them.
 #[derive(Default)]
-pub(super) struct Inline(Redis);
+pub(super) struct InlineRedis {
+    transaction: Transaction,
+}
 
-impl Inline {
+impl InlineRedis {
     /// Whether these bytes begin with a whole line that is such a command, and no request of HTTP.
     pub(super) fn begins(bytes: &[u8]) -> bool {
         inline_words(bytes).is_some_and(|(_, words)| is_inline_command(&words))
     }
 }
 
-impl Parser for Inline {
-    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), Foreign> {
-        while let Some((length, mut words)) = inline_words(&input.bytes) {
+impl Parser for InlineRedis {
+    fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), WrongProtocol> {
+        while let Some((length, words)) = inline_words(&input.bytes) {
             if !is_inline_command(&words) {
-                return Err(Foreign);
+                return Err(WrongProtocol);
             }
             input.skip(length);
-            words.truncate(2);
-            self.0.words = words;
-            labels.extend(self.0.command());
+            labels.extend(execute(&words, &mut self.transaction));
         }
         Ok(())
     }
 
     fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
-        self.0.answer(bytes)
+        Some(read_answer(bytes))
     }
 }
 
-/// The length of the first line, and its first three words; `None` if it is not complete.
+/// Returns the length of the first line and its first three words, or `None` if it is not complete.
 fn inline_words(bytes: &[u8]) -> Option<(usize, Vec<String>)> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
     let line = String::from_utf8_lossy(&bytes[..end]);
@@ -94,41 +119,49 @@ fn inline_words(bytes: &[u8]) -> Option<(usize, Vec<String>)> {
 
 fn is_inline_command(words: &[String]) -> bool {
     let is_http = words.get(2).is_some_and(|word| word.starts_with("HTTP/"));
-    !is_http && words.first().is_some_and(|name| INLINE.split(' ').any(|known| known == name))
+    !is_http && words.first().is_some_and(|name| is_listed(INLINE, name))
 }
 
-impl Redis {
-    fn command(&mut self) -> Option<Label> {
-        let mut words = std::mem::take(&mut self.words).into_iter();
-        let name = words.next().filter(|name| is_word(name))?.to_ascii_uppercase();
-        let key = ordeal_os::secrets::mask(&words.next().unwrap_or_default());
-        match &*name {
-            "MULTI" => self.transaction.begin(),
-            "DISCARD" => _ = self.transaction.end(&name),
-            "EXEC" => return self.transaction.end(&name),
-            _ if HOUSEKEEPING.split(' ').any(|known| known == name) => {}
-            _ => {
-                let is_read = name != "SETRANGE" && READS.split(' ').any(|end| name.ends_with(end));
-                let prefix = key.split_once(':').filter(|(prefix, _)| is_word(prefix));
-                let text = prefix.map_or(name.clone(), |(prefix, _)| format!("{name} {prefix}:*"));
-                // A key without an id may be one that is polled.
-                let constant = Some(&key)
-                    .filter(|key| name == "EVALSHA" || name == "EVAL" || key.split(':').all(is_word));
-                let label =
-                    Label::new(text.clone(), if is_read { Access::Read } else { Access::Write }, constant);
-                return Some(self.transaction.include(label, &text));
-            }
+fn is_listed(names: &str, name: &str) -> bool {
+    names.split(' ').any(|known| known == name)
+}
+
+/// Returns the label of a command, unless it uses no data.
+fn execute(words: &[String], transaction: &mut Transaction) -> Option<Label> {
+    let name = words.first().filter(|name| is_word(name))?.to_ascii_uppercase();
+    match name.as_str() {
+        "MULTI" => {
+            transaction.begin();
+            None
         }
-        None
+        "DISCARD" => {
+            transaction.roll_back();
+            None
+        }
+        "EXEC" => transaction.commit(&name),
+        _ if is_listed(HOUSEKEEPING, &name) => None,
+        _ => {
+            let key = ordeal_os::secrets::mask(words.get(1).map_or("", String::as_str));
+            let label = label(&name, &key);
+            let object = label.text.clone();
+            Some(transaction.include(label, &object))
+        }
     }
 }
 
-/// Reads a line such as `$5`, and returns its own length and its number; `None` if it is not complete.
-fn length_line(bytes: &[u8], mark: u8) -> Result<Option<(usize, usize)>, Foreign> {
-    let Some(end) = bytes.iter().take(LINE_BYTES_MAX).position(|byte| *byte == b'\n') else {
-        return if bytes.len() < LINE_BYTES_MAX { Ok(None) } else { Err(Foreign) };
+fn label(name: &str, key: &str) -> Label {
+    let is_read = name != "SETRANGE" && READS.split(' ').any(|ending| name.ends_with(ending));
+    let access = if is_read { Access::Read } else { Access::Write };
+    let text = match key.split_once(':') {
+        Some((prefix, _)) if is_word(prefix) => format!("{name} {prefix}:*"),
+        _ => name.to_owned(),
     };
-    let digits = bytes[..end].strip_prefix(&[mark]).and_then(|rest| str::from_utf8(rest).ok());
-    let number: u32 = digits.and_then(|digits| digits.trim_end().parse().ok()).ok_or(Foreign)?;
-    Ok(Some((end + 1, number as usize)))
+    // A script, or a key without an id, is the same each time, and may be one that is polled.
+    let is_constant = matches!(name, "EVAL" | "EVALSHA") || key.split(':').all(is_word);
+    Label::new(text, access, is_constant.then_some(key))
+}
+
+fn read_answer(bytes: &[u8]) -> CallAnswer {
+    let size = if EMPTY_ANSWERS.contains(&bytes) { 0 } else { bytes.len() };
+    CallAnswer { size, is_error: bytes.starts_with(b"-") }
 }

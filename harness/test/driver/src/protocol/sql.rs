@@ -13,6 +13,7 @@ pub(super) enum Statement {
 }
 
 impl Statement {
+    /// Statements with the same `shape` differ only in their values.
     pub(super) fn query(verb: &str, object: &str, access: Access, shape: impl Hash) -> Self {
         let text = format!("{} {object:.63}", verb.to_ascii_uppercase()).trim_end().to_owned();
         let object = text.rsplit(' ').next().unwrap_or_default().to_owned();
@@ -20,51 +21,68 @@ impl Statement {
     }
 }
 
-/// Those of a text that use data or delimit a transaction. The text may be cut off.
+/// Returns the statements of a text that use data or delimit a transaction. The text may be cut off.
 pub(super) fn statements(text: &[u8]) -> Vec<Statement> {
     let text = String::from_utf8_lossy(text).to_ascii_lowercase();
     tokens(&text).split(|token| *token == ";").filter_map(statement).collect()
 }
 
 fn statement(tokens: &[&str]) -> Option<Statement> {
-    let query = |verb, object: &str, access| Some(Statement::query(verb, object, access, tokens));
-    let after = |at: usize| name(&tokens[at + 1..]);
-    let write = (0..tokens.len()).find(|&at| {
-        matches!(tokens[at], "insert" | "update" | "delete" | "merge")
-            && (at == 0 || matches!(tokens[at - 1], "(" | ")"))
-    });
-    match (*tokens.iter().find(|token| **token != "(")?, write) {
-        ("begin" | "start", _) => Some(Statement::Begin),
-        ("commit" | "end", _) => Some(Statement::Commit),
-        ("rollback" | "abort", _) if !tokens.contains(&"to") => Some(Statement::Rollback),
-        (_, Some(at)) => query(tokens[at], after(at), Access::Write),
-        (verb @ ("truncate" | "notify" | "call" | "copy" | "execute"), _) => {
-            query(verb, after(0), Access::Write)
-        }
-        (verb @ ("create" | "alter" | "drop" | "do" | "refresh"), _) => query(verb, "", Access::Write),
-        ("select" | "with", _) => {
-            let from = outermost_from(tokens);
-            let object = after(from.unwrap_or(0));
-            if tokens.windows(2).any(|pair| pair == [object, "("]) {
-                query("select", &format!("{object}()"), Access::Unknown)
-            } else {
-                // Without a table, it only checks the connection.
-                from.and_then(|_| query("select", object, Access::Read))
-            }
-        }
+    let verb = *tokens.iter().find(|token| **token != "(")?;
+    let write = |verb: &str, object: &str| Some(Statement::query(verb, object, Access::Write, tokens));
+    match verb {
+        "begin" | "start" => return Some(Statement::Begin),
+        "commit" | "end" => return Some(Statement::Commit),
+        // A rollback to a savepoint leaves the transaction open.
+        "rollback" | "abort" if !tokens.contains(&"to") => return Some(Statement::Rollback),
+        _ => {}
+    }
+    if let Some(at) = find_write(tokens) {
+        return write(tokens[at], name(&tokens[at + 1..]));
+    }
+    match verb {
+        "truncate" | "notify" | "call" | "copy" | "execute" => write(verb, name(&tokens[1..])),
+        "create" | "alter" | "drop" | "do" | "refresh" => write(verb, ""),
+        "select" | "with" => select(tokens),
         _ => None,
     }
 }
 
-/// The place of the `from` before a name that is in the fewest parentheses.
+/// The index of a verb that changes rows: at the beginning, or in or after a common table expression.
+fn find_write(tokens: &[&str]) -> Option<usize> {
+    (0..tokens.len()).find(|&at| {
+        let begins_statement = at == 0 || matches!(tokens[at - 1], "(" | ")");
+        begins_statement && matches!(tokens[at], "insert" | "update" | "delete" | "merge")
+    })
+}
+
+fn select(tokens: &[&str]) -> Option<Statement> {
+    let from = outermost_from(tokens);
+    let object = name(&tokens[from.unwrap_or(0) + 1..]);
+    let is_function = tokens.windows(2).any(|pair| pair == [object, "("]);
+    if is_function {
+        Some(Statement::query("select", &format!("{object}()"), Access::Unknown, tokens))
+    } else if from.is_some() {
+        Some(Statement::query("select", object, Access::Read, tokens))
+    } else {
+        // Without a table, it only checks the connection.
+        None
+    }
+}
+
+/// The index of the first `from` before a name, among those that are in the fewest parentheses.
 fn outermost_from(tokens: &[&str]) -> Option<usize> {
-    let depths = tokens.iter().scan(0, |depth, token| {
-        *depth += i32::from(*token == "(") - i32::from(*token == ")");
-        Some(*depth)
-    });
-    let candidates =
-        depths.zip(0..).filter(|&(_, at)| tokens[at] == "from" && !name(&tokens[at + 1..]).is_empty());
-    candidates.min().map(|(_, at)| at)
+    let mut depth = 0;
+    let mut candidates = Vec::new();
+    for (at, token) in tokens.iter().enumerate() {
+        match *token {
+            "(" => depth += 1,
+            ")" => depth -= 1,
+            "from" if !name(&tokens[at + 1..]).is_empty() => candidates.push((depth, at)),
+            _ => {}
+        }
+    }
+    candidates.into_iter().min().map(|(_, at)| at)
 }
 
 /// The name with which these tokens begin, without its schema; empty if there is none.
@@ -80,30 +98,56 @@ fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
-/// Names, keywords and the marks `.();`.
+/// Splits a text into names, keywords and the marks `.();`.
 fn tokens(mut text: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     while let Some(first) = text.chars().next() {
-        let through =
-            |from: usize, end: &str| text[from..].find(end).map_or(text.len(), |at| from + at + end.len());
-        let name_end = |from: usize| text[from..].find(|c| !is_in_name(c)).map_or(text.len(), |at| from + at);
-        let (length, is_token) = match first {
-            '-' if text.starts_with("--") => (through(2, "\n"), false),
-            '/' if text.starts_with("/*") => (through(2, "*/"), false),
-            'e' if text.starts_with("e'") => (escaped_string_end(text), false),
-            '\'' => (through(1, "'"), false),
-            '$' if text[name_end(1)..].starts_with('$') => {
-                (through(name_end(1) + 1, &text[..=name_end(1)]), false)
+        let length = match next_lexeme(text, first) {
+            Lexeme::Token(length) => {
+                tokens.push(&text[..length]);
+                length
             }
-            '"' => (through(1, "\""), true),
-            _ if is_in_name(first) => (name_end(0), !first.is_numeric()),
-            _ => (first.len_utf8(), ".();".contains(first)),
+            Lexeme::Ignored(length) => length,
         };
-        let (token, rest) = text.split_at(length);
-        tokens.extend(is_token.then_some(token));
-        text = rest;
+        text = &text[length..];
     }
     tokens
+}
+
+/// A piece of a statement, with its length.
+enum Lexeme {
+    Token(usize),
+    /// A comment, a literal, an operator or a space.
+    Ignored(usize),
+}
+
+/// Reads the piece with which a text begins. `first` is its first character.
+fn next_lexeme(text: &str, first: char) -> Lexeme {
+    match first {
+        '-' if text.starts_with("--") => Lexeme::Ignored(end_of(text, 2, "\n")),
+        '/' if text.starts_with("/*") => Lexeme::Ignored(end_of(text, 2, "*/")),
+        'e' if text.starts_with("e'") => Lexeme::Ignored(escaped_string_end(text)),
+        '\'' => Lexeme::Ignored(end_of(text, 1, "'")),
+        '$' if text[name_end(text, 1)..].starts_with('$') => {
+            let tag = &text[..=name_end(text, 1)];
+            Lexeme::Ignored(end_of(text, tag.len(), tag))
+        }
+        '"' => Lexeme::Token(end_of(text, 1, "\"")),
+        '.' | '(' | ')' | ';' => Lexeme::Token(1),
+        _ if first.is_numeric() => Lexeme::Ignored(name_end(text, 0)),
+        _ if is_in_name(first) => Lexeme::Token(name_end(text, 0)),
+        _ => Lexeme::Ignored(first.len_utf8()),
+    }
+}
+
+/// The offset after the next `delimiter` from `start` on, or the end of the text.
+fn end_of(text: &str, start: usize, delimiter: &str) -> usize {
+    text[start..].find(delimiter).map_or(text.len(), |at| start + at + delimiter.len())
+}
+
+/// The offset after the name that begins at `start`.
+fn name_end(text: &str, start: usize) -> usize {
+    text[start..].find(|c| !is_in_name(c)).map_or(text.len(), |at| start + at)
 }
 
 /// The length of the literal `e'…'` with which a text begins.
