@@ -116,23 +116,33 @@ impl TestArgs {
         request.workload = Some(ordeal_core::internal::suite::WORKLOAD.to_owned());
         request.load = Some(match &self.command[..] {
             [line] => line.clone(),
-            words => Vec::from_iter(words.iter().map(|word| shell_word(word))).join(" "),
+            words => words.iter().map(|word| shell_word(word)).collect::<Vec<_>>().join(" "),
         });
         request.services = self.named.clone();
         request.suite_in = self.service.clone();
         request.suite_setup = self.setup.clone();
         request.suite_refusals = self.refusals.clone();
-        for (name, time) in
-            [(Settings::RECOVERY, self.recovers_within), (Settings::SUITE_COMPLETES, self.completes_within)]
-        {
-            request.promise.extend(time.map(|time| format!("{name}={}ms", time.as_millis())));
-        }
-        request.promise.extend(self.reconnects.then(|| format!("{}=true", Settings::SUITE_RECONNECTS)));
+        request.promise = self.promises();
         request.duration = self.duration;
         request.faults = self.faults.clone();
         request.ready_timeout = self.ready_timeout;
         request.seed = self.seed;
         request.options = self.options.clone();
         request
+    }
+
+    /// The flags that are promises, in the form `NAME=VALUE`.
+    fn promises(&self) -> Vec<String> {
+        let mut promises = Vec::new();
+        if let Some(time) = self.recovers_within {
+            promises.push(format!("{}={}ms", Settings::RECOVERY, time.as_millis()));
+        }
+        if let Some(time) = self.completes_within {
+            promises.push(format!("{}={}ms", Settings::SUITE_COMPLETES, time.as_millis()));
+        }
+        if self.reconnects {
+            promises.push(format!("{}=true", Settings::SUITE_RECONNECTS));
+        }
+        promises
     }
 }

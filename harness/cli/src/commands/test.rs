@@ -1,5 +1,6 @@
 //! `ordeal test`.
 
+use ordeal_engine::pool::Engine;
 use ordeal_test::stacks::{self, TestRequest};
 
 use super::campaigns::{conclude, write_summaries};
@@ -15,19 +16,29 @@ pub(crate) fn main(args: &TestArgs) -> anyhow::Result<u8> {
     if args.dry_run {
         return execute(&run, &args.options(), true, args.json, &args.summaries);
     }
-    test(args, &TestRequest { run, run_options: args.options(), options: args.campaign() })
-        .inspect_err(write_error)
+    let request = TestRequest { run, run_options: args.options(), options: args.campaign() };
+    test(args, &request).inspect_err(write_error)
 }
 
 fn test(args: &TestArgs, request: &TestRequest) -> anyhow::Result<u8> {
     let engine = engine(Some(args.jobs))?;
-    if !request.is_campaign(&engine) {
-        return Ok(stacks::single(&engine, request, &|judged| {
-            print(&summaries::after_run(judged, args.json));
-            summaries::write(&args.summaries, judged, args.expect);
-        })?);
+    if request.is_campaign(&engine) {
+        test_as_campaign(args, &engine, request)
+    } else {
+        test_one_stack(args, &engine, request)
     }
-    let conclusion = stacks::campaign(&engine, request, &|decisive| {
+}
+
+fn test_one_stack(args: &TestArgs, engine: &Engine, request: &TestRequest) -> anyhow::Result<u8> {
+    let exit_code = stacks::single(engine, request, &|judged| {
+        print(&summaries::after_run(judged, args.json));
+        summaries::write(&args.summaries, judged, args.expect);
+    })?;
+    Ok(exit_code)
+}
+
+fn test_as_campaign(args: &TestArgs, engine: &Engine, request: &TestRequest) -> anyhow::Result<u8> {
+    let conclusion = stacks::campaign(engine, request, &|decisive| {
         if args.json {
             print(&summaries::printed(decisive, true));
         }

@@ -10,9 +10,10 @@ use ordeal_runner::internal::{Entrance, SuiteHost};
 
 use crate::observer::{Reading, Sensors};
 
-/// How often the nodes' ports are listed while the suite is being learnt.
-const PORTS_POLL: Duration = Duration::from_secs(1);
+/// How often the nodes' ports are listed during the baseline.
+const PORTS_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Reads the kernel's counters and socket tables.
 pub(super) struct Kernel(pub(super) Arc<SuiteHost>);
 
 impl Sensors for Kernel {
@@ -31,9 +32,8 @@ async fn open_ports(host: &Arc<SuiteHost>, proxy: &mut Proxy) -> io::Result<()> 
     for entrance in threads::blocking(move || listing.new_entrances()).await? {
         match entrance {
             Entrance::Tcp(listener, node, to) => {
-                let host = Arc::clone(host);
-                let at_home: OpenSocket = Arc::new(move |to| host.socket_at_home(to));
-                let open = to.ip().is_loopback().then_some(at_home);
+                // A loopback address can only be reached from within the service of `--in`.
+                let open = if to.ip().is_loopback() { Some(socket_in_home(host)) } else { None };
                 proxy.add(listener, Route { port: to.port(), node, to: vec![to], open })?;
             }
             Entrance::Udp(socket, to) => proxy.add_udp(socket, to)?,
@@ -42,7 +42,12 @@ async fn open_ports(host: &Arc<SuiteHost>, proxy: &mut Proxy) -> io::Result<()> 
     Ok(())
 }
 
-/// The same again and again while the suite runs, because it may wait for a port that opens late.
+fn socket_in_home(host: &Arc<SuiteHost>) -> OpenSocket {
+    let host = Arc::clone(host);
+    Arc::new(move |to| host.socket_at_home(to))
+}
+
+/// Runs the suite, and keeps opening new ports meanwhile, because it may wait for one that opens late.
 pub(super) async fn with_new_ports<T>(
     host: &Arc<SuiteHost>,
     proxy: &mut Proxy,
@@ -51,7 +56,7 @@ pub(super) async fn with_new_ports<T>(
     tokio::pin!(suite);
     loop {
         open_ports(host, proxy).await?;
-        if let Ok(ended) = tokio::time::timeout(PORTS_POLL, &mut suite).await {
+        if let Ok(ended) = tokio::time::timeout(PORTS_POLL_INTERVAL, &mut suite).await {
             return ended;
         }
     }

@@ -2,9 +2,10 @@
 
 use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Repetition, SuiteEvent};
 
+/// Returns `None` for an event that is not worth a line.
 pub(crate) fn line(event: &SuiteEvent) -> Option<String> {
     match event {
-        SuiteEvent::Repetition(repetition) => Some(of_repetition(repetition)),
+        SuiteEvent::Repetition(repetition) => Some(repetition_line(repetition)),
         SuiteEvent::FreshStack {} => Some("starting a fresh stack".to_owned()),
         SuiteEvent::Calls { calls: calls @ 1.., trials, .. } => {
             Some(format!("calls between services: {calls}; faults to try at them: {trials}"))
@@ -21,33 +22,58 @@ fn is_confirmed(result: Examination) -> bool {
     matches!(result, WrongAnswer { .. } | NoRecovery { .. } | HalfApplied { .. } | NeverCompleted { .. })
 }
 
-fn of_repetition(repetition: &Repetition) -> String {
-    let what = match (repetition.conditions(), repetition.purpose) {
+fn repetition_line(repetition: &Repetition) -> String {
+    let line = format!(
+        "repetition {}, {}: {}{}",
+        repetition.number,
+        describe_conditions(repetition),
+        describe_result(repetition),
+        remark(repetition)
+    );
+    ordeal_report::plain(&line).into_owned()
+}
+
+fn describe_conditions(repetition: &Repetition) -> String {
+    match (repetition.conditions(), repetition.purpose) {
         (Some(faults), _) => faults,
         (None, Purpose::Setup) => "the setup".to_owned(),
         (None, Purpose::Healed) => "after the healing".to_owned(),
         (None, _) => "without faults".to_owned(),
-    };
-    let is_still_wrong = repetition.waited_ms.is_some() && repetition.difference.is_some();
-    let result = match (repetition.has_passed(), &repetition.inconclusive) {
-        (true, Some(InconclusiveReason::NoFault)) => "passed, but its fault was not reached".to_owned(),
-        (true, _) => "passed".to_owned(),
-        (false, _) if is_still_wrong => "failed".to_owned(),
-        (false, Some(doubt @ InconclusiveReason::Unanswered { .. })) if repetition.difference.is_some() => {
-            format!("failed; {doubt} after the healing")
+    }
+}
+
+fn describe_result(repetition: &Repetition) -> String {
+    if repetition.has_passed() {
+        return match repetition.inconclusive {
+            Some(InconclusiveReason::NoFault) => "passed, but its fault was not reached".to_owned(),
+            _ => "passed".to_owned(),
+        };
+    }
+    match &repetition.inconclusive {
+        None => "failed".to_owned(),
+        Some(_) if is_wrong_after_wait(repetition) => "failed".to_owned(),
+        Some(reason @ InconclusiveReason::Unanswered { .. }) if repetition.difference.is_some() => {
+            format!("failed; {reason} after the healing")
         }
-        (false, Some(doubt)) => format!("failed, but that does not count, because {doubt}"),
-        (false, None) => "failed".to_owned(),
-    };
-    let remark = match (repetition.reconnection, &repetition.difference) {
-        (Some(reconnection), _) => format!("; {reconnection}"),
-        (_, Some(difference)) if repetition.inconclusive.is_none() || is_still_wrong => {
-            format!("; {difference}")
-        }
+        Some(reason) => format!("failed, but that does not count, because {reason}"),
+    }
+}
+
+/// What follows the result; empty if there is nothing to add.
+fn remark(repetition: &Repetition) -> String {
+    if let Some(reconnection) = repetition.reconnection {
+        return format!("; {reconnection}");
+    }
+    let does_count = repetition.inconclusive.is_none() || is_wrong_after_wait(repetition);
+    match &repetition.difference {
+        Some(difference) if does_count => format!("; {difference}"),
         _ if repetition.has_passed() && repetition.met == Some(0) => {
             ", but the fault met none of its traffic".to_owned()
         }
         _ => String::new(),
-    };
-    ordeal_report::plain(&format!("repetition {}, {what}: {result}{remark}", repetition.number)).into_owned()
+    }
+}
+
+fn is_wrong_after_wait(repetition: &Repetition) -> bool {
+    repetition.waited_ms.is_some() && repetition.difference.is_some()
 }
