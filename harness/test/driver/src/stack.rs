@@ -1,6 +1,7 @@
 //! Runs a test suite on one stack.
 
 mod command;
+pub(crate) mod fault_log;
 mod faults;
 mod live;
 mod network;

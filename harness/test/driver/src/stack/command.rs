@@ -1,9 +1,11 @@
 //! Runs the suite once, and keeps its output and its requests in the run directory.
 
 use std::io;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use ordeal_core::Plan;
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
@@ -12,6 +14,8 @@ use ordeal_runner::{RunConfig, RunDir, RunError, checks};
 use ordeal_test_decisions::Ran;
 use tokio::process::{Child, Command};
 
+use super::fault_log;
+
 /// The folder in the run directory.
 const FOLDER: &str = "suite";
 /// How much of the end of the output is kept.
@@ -19,38 +23,29 @@ const OUTPUT_BYTES_MAX: usize = 1 << 20;
 /// How long output may still arrive after the suite has exited.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Returns the exit code, unless the suite had to be ended, and its output. What it leaves running is killed.
-/// `setup`: what to run in place of the suite.
+/// The exit code of the suite, unless it had to be ended, and its output.
+type SuiteExit = (Option<i32>, String);
+
+/// Runs the suite, or else the command `setup` in its place. What it leaves running is killed.
 pub(super) async fn run(
     config: &RunConfig,
     host: &SuiteHost,
     setup: Option<&str>,
     timeout: Duration,
-) -> io::Result<(Option<i32>, String)> {
+) -> io::Result<SuiteExit> {
     let RunConfig { plan, dir, interrupt, .. } = config;
-    let mut words = plan.load_command().map(|load| load.command.clone()).unwrap_or_default();
-    // The last word is the user's line. Those before run it in the user's folder.
-    let line = words.pop().ok_or_else(|| io::Error::other("the plan has no command"))?;
-    words.push(setup.map_or(line, str::to_owned));
-    let words = Vec::from_iter(words.iter().map(|word| secrets::reveal(word)));
-    let mut suite = if host.home().is_none() {
-        let mut suite = Command::from(command(&words[0]));
-        suite.args(&words[1..]);
-        suite
-    } else if let Some(suite) = host.command_at_home(&arguments(&words[words.len() - 1])) {
-        Command::from(suite)
-    } else {
+    let Some(mut suite) = suite_command(plan, host, setup)? else {
         return Ok((None, "the service of `--in` is not running".to_owned()));
     };
-    let (output, written) = io::pipe()?;
+    let (reader, writer) = io::pipe()?;
     suite.envs(checks::environment(dir, plan.all_nodes())).envs([checks::WIDE_TERMINAL]);
-    suite.stdin(Stdio::null()).stdout(written.try_clone()?).stderr(written).process_group(0);
+    suite.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).process_group(0);
     let mut child = spawn(&mut suite, host)?;
     let group = Group::of(suite.as_std(), &child);
-    // It holds the pipe open.
+    // The command holds the pipe open.
     drop(suite);
-    let output = tokio::net::unix::pipe::Receiver::from_owned_fd(output.into())?;
-    let (mut tail, mut interrupt) = (Tail::new(OUTPUT_BYTES_MAX), interrupt.clone());
+
+    let mut interrupt = interrupt.clone();
     let exit = async {
         let status = tokio::select! {
             status = tokio::time::timeout(timeout, child.wait()) => status.ok(),
@@ -59,6 +54,8 @@ pub(super) async fn run(
         drop(group);
         status.transpose()
     };
+    let output = tokio::net::unix::pipe::Receiver::from_owned_fd(reader.into())?;
+    let mut tail = Tail::new(OUTPUT_BYTES_MAX);
     let status = {
         let reading = tail.read(Some(output));
         tokio::pin!(reading, exit);
@@ -73,33 +70,56 @@ pub(super) async fn run(
     Ok((status?.map(exit_code), secrets::mask(&tail.text())))
 }
 
-/// The words of a line for the shell. A plain command needs no shell, which an image may lack, and an entrypoint may be the
-/// test runner itself.
+/// Returns `None` if the suite is to run in a service that is down.
+fn suite_command(plan: &Plan, host: &SuiteHost, setup: Option<&str>) -> io::Result<Option<Command>> {
+    // The last word is the user's line. Those before it run that line in the user's folder.
+    let Some([shell, shell_arguments @ .., line]) = plan.load_command().map(|load| &load.command[..]) else {
+        return Err(io::Error::other("the plan has no command"));
+    };
+    let line = secrets::reveal(setup.unwrap_or(line));
+    if host.home().is_some() {
+        return Ok(host.command_at_home(&arguments(&line)).map(Command::from));
+    }
+    let mut suite = Command::from(command(secrets::reveal(shell)));
+    suite.args(shell_arguments.iter().map(|word| secrets::reveal(word))).arg(line);
+    Ok(Some(suite))
+}
+
+/// Turns a line for the shell into a program and its arguments.
+///
+/// A plain command needs no shell, which an image may lack, and an entrypoint may be the test runner itself.
 fn arguments(line: &str) -> Vec<String> {
-    let in_shell = || ["/bin/sh", "-c", line].map(str::to_owned).to_vec();
+    let is_assignment = |word: &str| word.contains('=') && !word.starts_with('-');
+    match plain_words(line) {
+        Some(words) if words.first().is_some_and(|program| !is_assignment(program)) => words,
+        _ => ["/bin/sh", "-c", line].map(str::to_owned).to_vec(),
+    }
+}
+
+/// Splits a line into words. Returns `None` if it uses more of the shell than single quotes.
+fn plain_words(line: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
-    let mut word = None::<String>;
+    let mut word: Option<String> = None;
     let mut is_quoted = false;
     let mut chars = line.chars();
     while let Some(c) = chars.next() {
+        let is_plain = c.is_alphanumeric() || "-_./:,+@%=".contains(c);
         match c {
             '\'' => {
                 is_quoted = !is_quoted;
                 word.get_or_insert_default();
             }
-            _ if is_quoted || c.is_alphanumeric() || "-_./:,+@%=".contains(c) => {
-                word.get_or_insert_default().push(c);
-            }
+            _ if is_quoted || is_plain => word.get_or_insert_default().push(c),
             '\\' if chars.next() == Some('\'') => word.get_or_insert_default().push('\''),
             ' ' => words.extend(word.take()),
-            _ => return in_shell(),
+            _ => return None,
         }
     }
     words.extend(word);
-    let is_assignment = |first: &String| first.contains('=') && !first.starts_with('-');
-    if is_quoted || words.first().is_none_or(is_assignment) { in_shell() } else { words }
+    if is_quoted { None } else { Some(words) }
 }
 
+/// Starts the suite from a thread of its own, because entering the suite's namespaces changes the thread.
 fn spawn(suite: &mut Command, host: &SuiteHost) -> io::Result<Child> {
     let runtime = tokio::runtime::Handle::current();
     let spawn = || {
@@ -114,26 +134,26 @@ fn spawn(suite: &mut Command, host: &SuiteHost) -> io::Result<Child> {
 pub(super) fn save(
     dir: &RunDir,
     number: u32,
-    ended: io::Result<(Option<i32>, String)>,
+    exit: io::Result<SuiteExit>,
     ran: Ran,
 ) -> Result<Ran, RunError> {
-    let (exit_code, output) = ended.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
-    let file = format!("{FOLDER}/{number}.log");
-    let write = || {
-        let connections = ran.connections.iter().map(|it| serde_json::json!(it));
-        let lines = ran.requests.iter().map(|it| serde_json::json!(it)).chain(connections);
-        let requests: String = lines.map(|line| format!("{line}\n")).collect();
-        let (root, folder) = (dir.path(), dir.path().join(FOLDER));
-        beneath::create_dir_all(root, &folder)?;
-        beneath::replace(
-            root,
-            &folder.join(format!("{number}.requests.jsonl")),
-            secrets::mask(&requests).as_bytes(),
-        )?;
-        beneath::replace(root, &root.join(&file), output.as_bytes())
-    };
-    write().map_err(|e| RunError::Harness(format!("cannot write {file}: {e}")))?;
-    Ok(Ran { exit_code, output, file, ..ran })
+    let (exit_code, output) = exit.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
+    let ran = Ran { exit_code, output, file: format!("{FOLDER}/{number}.log"), ..ran };
+    write_files(dir.path(), number, &ran)
+        .map_err(|e| RunError::Harness(format!("cannot write {}: {e}", ran.file)))?;
+    Ok(ran)
+}
+
+fn write_files(run: &Path, number: u32, ran: &Ran) -> io::Result<()> {
+    let requests = ran.requests.iter().map(|request| serde_json::json!(request));
+    let connections = ran.connections.iter().map(|connection| serde_json::json!(connection));
+    let traffic: String = requests.chain(connections).map(|line| format!("{line}\n")).collect();
+    let folder = run.join(FOLDER);
+    beneath::create_dir_all(run, &folder)?;
+    let traffic_file = folder.join(format!("{number}.requests.jsonl"));
+    beneath::replace(run, &traffic_file, secrets::mask(&traffic).as_bytes())?;
+    fault_log::append(run, number, &ran.struck)?;
+    beneath::replace(run, &run.join(&ran.file), ran.output.as_bytes())
 }
 
 #[cfg(test)]

@@ -1,79 +1,94 @@
-//! Starts the stacks of one invocation, and follows them.
+//! Starts the stacks of one invocation, and follows their histories: it shows their progress, and saves what must outlast
+//! an eviction.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use ordeal_engine::campaign::Campaign;
 use ordeal_engine::error::{Error, Result};
-use ordeal_engine::event::Event;
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::pool::stage::{Ended, Job, Stage};
 use ordeal_engine::stored::outcome::why_not_run;
 
-use super::record::Record;
+use super::job::StackJob;
+use super::record::StackRecord;
 use super::results::Stacks;
 use crate::stack::progress;
 
-const INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// Reading the histories gets one of so many parts of the time.
-const TIME_PER_READING: u32 = 50;
+const READ_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The interval is at least this many times as long as reading the histories takes.
+const READ_INTERVAL_FACTOR: u32 = 50;
 
-pub(super) struct Round<'a> {
-    campaign: &'a mut Campaign<Stacks>,
-    waiting: VecDeque<(u32, Run)>,
-    /// The stacks that run, each with the number of its events that were seen.
-    running: BTreeMap<u32, usize>,
-    read_at: Instant,
-    /// Why a stack has no verdict. The others go on.
-    pub(super) failure: Option<Error>,
+pub(super) struct WaitingStack {
+    pub(super) number: u32,
+    pub(super) run: Run,
 }
 
-impl<'a> Round<'a> {
-    pub(super) fn new(campaign: &'a mut Campaign<Stacks>, waiting: VecDeque<(u32, Run)>) -> Self {
-        Round { campaign, waiting, running: BTreeMap::new(), read_at: Instant::now(), failure: None }
+pub(super) struct RunningStacks<'a> {
+    campaign: &'a mut Campaign<Stacks>,
+    waiting: VecDeque<WaitingStack>,
+    /// For each stack that runs, how many of its events were read.
+    events_read: BTreeMap<u32, usize>,
+    next_read_at: Instant,
+    error: Option<Error>,
+}
+
+impl<'a> RunningStacks<'a> {
+    pub(super) fn new(campaign: &'a mut Campaign<Stacks>, waiting: VecDeque<WaitingStack>) -> Self {
+        let next_read_at = campaign.budget.clock.now();
+        RunningStacks { campaign, waiting, events_read: BTreeMap::new(), next_read_at, error: None }
     }
 
-    fn follow(&mut self) -> Result<()> {
-        let began = Instant::now();
-        for (stack, seen) in &mut self.running {
-            let record = Record::read(*stack, &self.campaign.place(stack.to_string()));
-            for (place, entry) in record.entries.iter().enumerate().skip(*seen) {
+    /// Why a stack has no verdict. That does not stop the others.
+    pub(super) fn into_error(self) -> Option<Error> {
+        self.error
+    }
+
+    fn read_histories(&mut self) {
+        let clock = self.campaign.budget.clock.clone();
+        let began = clock.now();
+        for (&stack, events_read) in &mut self.events_read {
+            let record = StackRecord::read(stack, &self.campaign.place(stack.to_string()));
+            for (index, entry) in record.entries.iter().enumerate().skip(*events_read) {
                 if let Some(line) = progress::line(&entry.event) {
-                    self.campaign.events.send(Event::Note(&format!("stack {stack}: {line}")));
+                    self.campaign.events.note(&format!("stack {stack}: {line}"));
                 }
-                if record.is_lasting(place) {
+                if record.is_lasting(index) {
                     self.campaign.log(entry.clone());
                 }
             }
-            *seen = record.entries.len();
+            *events_read = record.entries.len();
+            self.campaign.results.note_unexamined(stack, &record);
         }
-        self.read_at = began + INTERVAL_MIN.max(began.elapsed() * TIME_PER_READING);
-        self.campaign.save()
+        self.next_read_at = began + READ_INTERVAL_MIN.max(clock.since(began) * READ_INTERVAL_FACTOR);
     }
 }
 
-impl Stage for Round<'_> {
+impl Stage for RunningStacks<'_> {
+    /// The number of the stack.
     type Id = u32;
 
     fn poll(&mut self) -> Result<()> {
-        if Instant::now() >= self.read_at {
-            self.follow()?;
+        if self.campaign.budget.clock.now() >= self.next_read_at {
+            self.read_histories();
+            // A disk that is full for a moment must not end the stacks. The end of each stack saves all this again.
+            let _ = self.campaign.save();
         }
         Ok(())
     }
 
     fn next(&mut self) -> Result<Option<Job<u32>>> {
-        Ok(self.waiting.pop_front().map(|(stack, run)| {
-            self.running.insert(stack, 0);
-            Job::new(stack, run, self.campaign.place(stack.to_string()))
-        }))
+        let Some(WaitingStack { number, run }) = self.waiting.pop_front() else { return Ok(None) };
+        self.events_read.insert(number, 0);
+        Ok(Some(Job::new(number, StackJob(run), self.campaign.place(number.to_string()))))
     }
 
     fn ended(&mut self, stack: u32, job: Ended<'_>) -> Result<()> {
-        self.follow()?;
-        self.running.remove(&stack);
+        self.read_histories();
+        self.campaign.save()?;
+        self.events_read.remove(&stack);
         if job.outcome.is_none() && !job.interrupted {
-            self.failure = Some(Error::Aborted(format!("stack {stack}: {}", why_not_run(job.out))));
+            self.error = Some(Error::Aborted(format!("stack {stack}: {}", why_not_run(job.out))));
         }
         Ok(())
     }

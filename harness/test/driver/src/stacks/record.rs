@@ -1,8 +1,8 @@
-//! What one stack has done.
+//! What one stack has done, as its run directory tells, and how much of that counts.
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::{Examination, Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
 use ordeal_core::{HarnessEvent, Phase};
 use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_engine::stored::saved;
@@ -14,80 +14,121 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Entry {
     pub(super) stack: u32,
-    /// How much of its time for faults it has used by then.
+    /// How much of its time for faults the stack has used by then.
     pub(super) used_ms: u64,
     pub(super) event: SuiteEvent,
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Record {
+pub(super) struct StackRecord {
     pub(super) dir: PathBuf,
+    /// `None` while the run goes on, and if it was killed.
     pub(super) outcome: Option<RunOutcome>,
     pub(super) entries: Vec<Entry>,
-    /// How many of them came before the first sign of a violation, if there is one.
-    before_trouble: Option<usize>,
+    /// How many entries came before the first sign of a violation, if there is one.
+    entries_before_violation: Option<usize>,
 }
 
-impl Record {
+/// Whether an examination has shown that its failure says nothing against the stack.
+pub(super) fn is_dismissed(result: Examination) -> bool {
+    matches!(result, Examination::NotRecurring | Examination::AlsoWithout)
+}
+
+impl StackRecord {
     /// Reads a run, which may be going on.
     pub(super) fn read(stack: u32, dir: &Path) -> Self {
-        let mut record = Record { dir: dir.to_owned(), outcome: RunOutcome::read(dir), ..Record::default() };
-        let mut began_ns = u64::MAX;
+        let mut record =
+            StackRecord { dir: dir.to_owned(), outcome: RunOutcome::read(dir), ..StackRecord::default() };
+        let mut faults_began_ns = None;
         saved::read_events(&RunDir::open(dir), |event| {
-            let of_suite = SuiteEvent::of(event);
-            match (HarnessEvent::of(event), &of_suite) {
-                (Some(HarnessEvent::Phase(Phase::Load)), _) => began_ns = began_ns.min(event.time),
-                (
-                    _,
-                    Some(SuiteEvent::Examined {
-                        result: Examination::NotRecurring | Examination::AlsoWithout,
-                        ..
-                    }),
-                ) => {}
-                (Some(HarnessEvent::NodeExited(_)), _) | (_, Some(SuiteEvent::Examined { .. })) => {
-                    record.before_trouble.get_or_insert(record.entries.len());
+            match HarnessEvent::of(event) {
+                Some(HarnessEvent::Phase(Phase::Load)) => {
+                    faults_began_ns.get_or_insert(event.time);
                 }
+                Some(HarnessEvent::NodeExited(_)) => record.note_sign_of_violation(),
                 _ => {}
             }
-            let used_ms = event.time.saturating_sub(began_ns) / 1_000_000;
-            record.entries.extend(of_suite.map(|event| Entry { stack, used_ms, event }));
+            let Some(suite_event) = SuiteEvent::of(event) else { return };
+            if let SuiteEvent::Examined { result, .. } = suite_event
+                && !is_dismissed(result)
+            {
+                record.note_sign_of_violation();
+            }
+            let used_ns = faults_began_ns.map_or(0, |began_ns| event.time.saturating_sub(began_ns));
+            record.entries.push(Entry { stack, used_ms: used_ns / 1_000_000, event: suite_event });
         });
         record
     }
 
-    /// Whether the entry at this place counts even if the run never gets a verdict. What has failed must be tried again.
-    pub(super) fn is_lasting(&self, place: usize) -> bool {
-        let is_progress = match &self.entries[place].event {
-            SuiteEvent::Repetition(it) => it.has_passed() && !it.faults.is_empty(),
-            event => matches!(event, SuiteEvent::Calls { .. } | SuiteEvent::CallTried { .. }),
-        };
-        is_progress && self.before_trouble.is_none_or(|count| place < count)
+    fn note_sign_of_violation(&mut self) {
+        self.entries_before_violation.get_or_insert(self.entries.len());
     }
 
-    /// The entries that count.
-    pub(super) fn counted(&self) -> impl Iterator<Item = &Entry> {
-        let counted = self.entries.iter().enumerate().filter(|(place, entry)| {
-            let is_saved = self.outcome.is_some()
-                && !matches!(entry.event, SuiteEvent::Repetition(_) | SuiteEvent::FreshStack {});
-            is_saved || self.is_lasting(*place)
-        });
-        counted.map(|(_, entry)| entry)
+    /// Whether the entry with this index counts even if the run never gets a verdict. What has failed must be tried again.
+    pub(super) fn is_lasting(&self, index: usize) -> bool {
+        let is_progress = match &self.entries[index].event {
+            SuiteEvent::Repetition(repetition) => repetition.has_passed() && !repetition.faults.is_empty(),
+            SuiteEvent::Calls { .. } | SuiteEvent::CallTried { .. } => true,
+            _ => false,
+        };
+        is_progress && self.entries_before_violation.is_none_or(|count| index < count)
+    }
+
+    /// The entries that count as done: the lasting ones, and all results if the run has a verdict.
+    pub(super) fn counted_entries(&self) -> impl Iterator<Item = &Entry> {
+        let is_counted = |(index, entry): &(usize, &Entry)| {
+            let is_result = !matches!(entry.event, SuiteEvent::Repetition(_) | SuiteEvent::FreshStack {});
+            self.is_lasting(*index) || (is_result && self.outcome.is_some())
+        };
+        self.entries.iter().enumerate().filter(is_counted).map(|(_, entry)| entry)
+    }
+
+    /// How much of its time for faults has gone into what counts.
+    pub(super) fn used_ms(&self) -> u64 {
+        self.counted_entries().last().map_or(0, |entry| entry.used_ms)
     }
 
     pub(super) fn calls(&self) -> CallTally {
         let mut tally = CallTally::default();
-        self.counted().for_each(|entry| tally.add(&entry.event));
+        for entry in self.counted_entries() {
+            tally.add(&entry.event);
+        }
         tally
     }
 
-    /// Whether its suite works, but its share has no fault.
-    pub(super) fn is_spare(&self) -> bool {
-        let mut events = self.entries.iter().map(|entry| &entry.event);
-        events.clone().any(|event| matches!(event, SuiteEvent::Calls { .. }))
-            && !events
-                .any(|event| matches!(event, SuiteEvent::Repetition(it) if it.purpose == Purpose::Faults))
+    /// The event that lists the calls of its share. It has one once its suite has passed without faults.
+    pub(super) fn call_list(&self) -> Option<&SuiteEvent> {
+        self.entries.iter().map(|entry| &entry.event).find(|event| matches!(event, SuiteEvent::Calls { .. }))
     }
 
+    pub(super) fn repetitions(&self) -> impl Iterator<Item = &Repetition> {
+        self.entries.iter().filter_map(|entry| match &entry.event {
+            SuiteEvent::Repetition(repetition) => Some(repetition),
+            _ => None,
+        })
+    }
+
+    pub(super) fn has_tried_faults(&self) -> bool {
+        self.repetitions().any(|repetition| repetition.purpose == Purpose::Faults)
+    }
+
+    /// Whether a fault has taken effect, and has a result that counts.
+    pub(super) fn has_fault_with_result(&self) -> bool {
+        self.counted_entries().any(|entry| match &entry.event {
+            SuiteEvent::Repetition(_) => true,
+            SuiteEvent::CallTried { result, .. } => {
+                !matches!(result, CallResult::NotReached | CallResult::NotJudged { .. })
+            }
+            _ => false,
+        })
+    }
+
+    /// Whether its suite works, but its share has no fault.
+    pub(super) fn has_empty_share(&self) -> bool {
+        self.call_list().is_some() && !self.has_tried_faults()
+    }
+
+    /// Whether it has reached its end, and has a verdict.
     pub(super) fn is_complete(&self) -> bool {
         self.outcome.as_ref().is_some_and(|outcome| outcome.cut_short.is_none())
     }

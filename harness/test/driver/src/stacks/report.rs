@@ -1,9 +1,13 @@
 //! What the runs of all stacks add up to.
+//!
+//! Without a new violation, a test passes only if each part is complete, no stack is undecided, and a fault was tried. One
+//! part of several may have no fault in its share; then `merge` decides that for the whole.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::Verdict;
+use ordeal_core::internal::rules::RuleResult;
 use ordeal_core::internal::suite::{NOTES, WORKLOAD};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_engine::campaign::kept::KeptRun;
@@ -19,123 +23,246 @@ use ordeal_report::internal::campaign::Section;
 use ordeal_report::internal::{ListedRule, left_out, own_plan, phrases};
 use ordeal_test_decisions::verdict::UNDECIDED;
 
-use super::record::Record;
+use super::record::StackRecord;
 use super::results::Stacks;
+
+/// What a stack was started for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StackRole {
+    /// It has tried its share of the faults.
+    Share,
+    /// Its share had no fault, so its own verdict says nothing.
+    EmptyShare,
+    /// It has repeated failures of earlier stacks. These may well show nothing, which is no reason to be undecided.
+    Reexamination,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coverage {
+    /// A fault was tried, or none was asked for, or it is too early to say.
+    Sufficient,
+    /// No fault applies in these parts, but one may in the others.
+    NoFaultInParts,
+    NoFaultAtAll,
+}
+
+/// Of two stacks, the greater is closer to the result of all. The first field that differs decides.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Relevance {
+    has_new_violation: bool,
+    is_undecided: bool,
+    has_violation: bool,
+    has_ended_like_campaign: bool,
+    has_tried_share: bool,
+}
 
 impl Results for Stacks {
     fn report(&self, _: &Path) -> Report {
-        let records = Vec::from_iter(self.parts().flat_map(|part| part.records.values()));
-        let mut findings = Vec::<Finding>::new();
-        for finding in records.iter().copied().flat_map(violations) {
-            match findings
-                .iter_mut()
-                .find(|known| known.signatures[0].symptom == finding.signatures[0].symptom)
-            {
-                Some(known) => {
-                    known.signatures.extend(finding.signatures);
-                    known.cases += 1;
-                }
-                None => findings.push(finding),
+        let stacks: Vec<_> = self.parts().flat_map(Stacks::with_roles).collect();
+        let findings = group_by_symptom(stacks.iter().flat_map(|(record, _)| violations(record)));
+        let mut remarks = Vec::new();
+        for &(record, role) in &stacks {
+            if let Some(why) = why_undecided(record, role) {
+                remarks.push(format!("Undecided in {}: {why}.", argument(&record.dir)));
             }
         }
-        let undecided =
-            Vec::from_iter(records.iter().filter_map(|it| {
-                Some(format!("Undecided in {}: {}.", argument(&it.dir), why_undecided(it)?))
-            }));
-        let is_untested = self.header.shard.is_none() && records.iter().all(|record| record.is_spare());
-        let is_decided = undecided.is_empty() && !is_untested && self.parts().all(Stacks::is_complete);
-        let stacks = count(records.len() as u64, "stack");
-        let tried = self.calls().summary().map_or(stacks.clone(), |calls| format!("{calls}, on {stacks}"));
+        let has_undecided_stack = !remarks.is_empty();
+        let is_complete = self.parts().all(Stacks::is_complete);
+        let coverage = if is_complete { self.coverage(&stacks) } else { Coverage::Sufficient };
+        let is_decided = is_complete && !has_undecided_stack && coverage != Coverage::NoFaultAtAll;
+
+        remarks.extend(notes(&stacks).iter().map(|note| format!("{note}.")));
+        match coverage {
+            Coverage::Sufficient => {}
+            Coverage::NoFaultInParts => remarks.push(
+                "No fault falls to this share of the test; `ordeal merge` of all parts decides whether any applies."
+                    .to_owned(),
+            ),
+            Coverage::NoFaultAtAll => {
+                remarks.push("None of the faults applies to these tests: name other --faults.".to_owned());
+            }
+        }
+        if self.parts().any(|part| !part.unexamined_failures().is_empty()) {
+            remarks.push("A failure is not examined yet; the continuation begins with that.".to_owned());
+        }
+
+        let calls = self.calls();
+        let stack_count = count(stacks.len() as u64, "stack");
+        let tried = match calls.summary() {
+            Some(calls) => format!("{calls}, on {stack_count}"),
+            None => stack_count,
+        };
         let summary = match findings.len() {
-            0 if !is_decided => "Undecided.".to_owned(),
-            0 => "Found no violation.".to_owned(),
+            0 if is_decided => "Found no violation.".to_owned(),
+            0 => "Undecided.".to_owned(),
             found => format!("Found {}.", count(found as u64, "violation")),
         };
-        let mut report = Report::new(tried, summary, if is_decided { Exit::Valid } else { Exit::Undecided });
-        let outcomes = records.iter().filter_map(|record| record.outcome.as_ref());
-        let notes = BTreeSet::from_iter(outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)));
-        let mut rules = RuleTally::default();
-        records
-            .iter()
-            .filter_map(|record| KeptRun::read(&record.dir))
-            .for_each(|run| rules.add(run.results()));
-        report.rules = Some(rules.results("stack"));
-        report.findings = findings;
-        report.remarks = undecided.into_iter().chain(notes.iter().map(|note| format!("{note}."))).collect();
-        if is_untested {
-            report.remarks.push("None of the faults applies to these tests: name other --faults.".to_owned());
+        let exit = if is_decided { Exit::Valid } else { Exit::Undecided };
+        let mut left_out = left_out_beside_calls(&stacks);
+        left_out.extend(calls.left_out());
+        Report {
+            rules: Some(rules(&stacks)),
+            findings,
+            remarks,
+            left_out,
+            ..Report::new(tried, summary, exit)
         }
-        report.left_out.extend(self.calls().left_out());
-        for record in records.iter().filter(|record| record.is_complete()) {
-            // The calls are counted over all stacks instead.
-            let of_calls = record.calls().left_out();
-            let all = record.outcome.iter().flat_map(|outcome| left_out(&outcome.judgement));
-            report.left_out.extend(all.filter(|phrase| !of_calls.contains(phrase)));
-        }
-        report
     }
 
     fn merged((_, mut first): (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self> {
-        first.others = others.into_iter().map(|(_, part)| part).collect();
+        first.other_parts = others.into_iter().map(|(_, part)| part).collect();
         Ok(first)
     }
 }
 
 impl Stacks {
     /// The stack whose verdict is closest to the result of all.
-    pub(super) fn decisive(&self) -> Option<u32> {
-        let weight = |record: &Record| {
-            let violations = violations(record);
-            let is_new = violations.iter().any(|it| it.is_new(&self.header.known));
-            (
-                is_new,
-                why_undecided(record).is_some(),
-                !violations.is_empty(),
-                record.is_complete() == self.is_complete(),
-                !record.is_spare(),
-            )
-        };
+    pub(super) fn decisive_stack(&self) -> Option<u32> {
         let judged = self.records.iter().filter(|(_, record)| record.outcome.is_some());
-        judged.max_by_key(|(_, record)| weight(record)).map(|(stack, _)| *stack)
+        judged.max_by_key(|(stack, record)| self.relevance(**stack, record)).map(|(stack, _)| *stack)
+    }
+
+    fn relevance(&self, stack: u32, record: &StackRecord) -> Relevance {
+        let role = self.role(stack, record);
+        let violations = violations(record);
+        Relevance {
+            has_new_violation: violations.iter().any(|violation| violation.is_new(&self.header.known)),
+            is_undecided: why_undecided(record, role).is_some(),
+            has_violation: !violations.is_empty(),
+            has_ended_like_campaign: record.is_complete() == self.is_complete(),
+            has_tried_share: role == StackRole::Share,
+        }
+    }
+
+    fn role(&self, stack: u32, record: &StackRecord) -> StackRole {
+        if self.is_reexamination(stack) {
+            StackRole::Reexamination
+        } else if record.has_empty_share() {
+            StackRole::EmptyShare
+        } else {
+            StackRole::Share
+        }
+    }
+
+    fn with_roles(&self) -> impl Iterator<Item = (&StackRecord, StackRole)> {
+        self.records.iter().map(|(stack, record)| (record, self.role(*stack, record)))
+    }
+
+    fn coverage(&self, stacks: &[(&StackRecord, StackRole)]) -> Coverage {
+        // A complete stack with faults in its share answers for them with its own verdict.
+        let is_evidence = |&(record, role): &(&StackRecord, StackRole)| {
+            (role == StackRole::Share && record.is_complete()) || record.has_fault_with_result()
+        };
+        if stacks.iter().any(is_evidence) {
+            Coverage::Sufficient
+        } else if self.has_all_parts() {
+            Coverage::NoFaultAtAll
+        } else {
+            Coverage::NoFaultInParts
+        }
+    }
+
+    fn has_all_parts(&self) -> bool {
+        // A merge clears the shard of the first part, but not those of the others.
+        let expected = self.parts().find_map(|part| part.header.shard).map_or(1, |shard| shard.parts);
+        self.parts().count() == expected as usize
     }
 }
 
-fn violations(Record { dir, outcome, .. }: &Record) -> Vec<Finding> {
-    let Some(outcome) = outcome else { return Vec::new() };
+/// The violations that a stack has found, one for each symptom.
+fn violations(record: &StackRecord) -> Vec<Finding> {
+    let Some(outcome) = &record.outcome else { return Vec::new() };
+    let dir = &record.dir;
     let run = KeptRun::read(dir);
-    let findings = failures(outcome, dir).into_iter().filter_map(|failure| {
-        let anomaly = outcome.violations().find(|it| it.message == failure.message)?;
-        let (_, detail) = anomaly.message.split_once(anomaly.sentence())?;
-        let mut commands =
-            Vec::from_iter(own_plan(dir, anomaly).map(|command| ("only this".to_owned(), command)));
+    let mut findings = Vec::new();
+    for failure in failures(outcome, dir) {
+        let Some(anomaly) = outcome.violations().find(|anomaly| anomaly.message == failure.message) else {
+            continue;
+        };
+        let Some((_, detail)) = anomaly.message.split_once(anomaly.sentence()) else { continue };
+        let mut commands = Vec::new();
+        if let Some(command) = own_plan(dir, anomaly) {
+            commands.push(("only this".to_owned(), command));
+        }
         commands.push(("report".to_owned(), argument(dir.join(PAGE))));
         let rule = run.as_ref().and_then(|run| run.broken_by(&failure.symptom));
-        let section = Section {
-            title: anomaly.sentence().to_owned(),
-            detail: detail.trim_start_matches('.').trim().to_owned(),
-            commands,
-            ..Section::default()
-        };
-        Some(Finding {
-            section,
+        findings.push(Finding {
+            section: Section {
+                title: anomaly.sentence().to_owned(),
+                detail: detail.trim_start_matches('.').trim().to_owned(),
+                commands,
+                ..Section::default()
+            },
             signatures: vec![Signature { symptom: failure.symptom, impacts: failure.impacts }],
             // The section is its example.
             rule: rule.map(|rule| ListedRule { examples: Vec::new(), ..rule }),
             cases: 1,
-        })
-    });
-    findings.collect()
+        });
+    }
+    findings
+}
+
+fn group_by_symptom(violations: impl Iterator<Item = Finding>) -> Vec<Finding> {
+    let mut groups: Vec<Finding> = Vec::new();
+    for violation in violations {
+        let symptom = &violation.signatures[0].symptom;
+        match groups.iter_mut().find(|group| group.signatures[0].symptom == *symptom) {
+            Some(group) => {
+                group.signatures.extend(violation.signatures);
+                group.cases += 1;
+            }
+            None => groups.push(violation),
+        }
+    }
+    groups
 }
 
 /// What keeps a stack from passing, apart from its violations and from an interruption.
-fn why_undecided(record: &Record) -> Option<&str> {
-    let mut findings = Vec::from_iter(&record.outcome.as_ref()?.judgement.findings);
-    // That about the suite explains the others.
+fn why_undecided(record: &StackRecord, role: StackRole) -> Option<&str> {
+    let must_be_valid = match role {
+        StackRole::Share => record.is_complete(),
+        StackRole::EmptyShare => false,
+        // Its verdict says why it could not repeat the failures.
+        StackRole::Reexamination => record.is_complete() && !record.has_tried_faults(),
+    };
+    let mut findings: Vec<_> = record.outcome.as_ref()?.judgement.findings.iter().collect();
+    // The finding about the suite explains the others.
     sort_by_key(&mut findings, |finding| finding.checker != WORKLOAD);
     findings.into_iter().find_map(|finding| {
-        let is_open = record.is_complete()
-            && !record.is_spare()
-            && matches!(finding.verdict, Verdict::Unknown | Verdict::Vacuous);
-        if is_open { Some(&*finding.summary) } else { finding.measurements.get(UNDECIDED)?.as_str() }
+        if must_be_valid && matches!(finding.verdict, Verdict::Unknown | Verdict::Vacuous) {
+            Some(finding.summary.as_str())
+        } else {
+            finding.measurements.get(UNDECIDED)?.as_str()
+        }
     })
+}
+
+fn notes(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<String> {
+    let outcomes = stacks.iter().filter_map(|(record, _)| record.outcome.as_ref());
+    outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)).map(Into::into).collect()
+}
+
+fn rules(stacks: &[(&StackRecord, StackRole)]) -> Vec<RuleResult> {
+    let mut tally = RuleTally::default();
+    for run in stacks.iter().filter_map(|(record, _)| KeptRun::read(&record.dir)) {
+        tally.add(run.results());
+    }
+    tally.results("stack")
+}
+
+/// What the complete stacks have left out. The calls are counted over all stacks instead.
+fn left_out_beside_calls(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<String> {
+    let mut all = BTreeSet::new();
+    for &(record, role) in stacks {
+        if let Some(outcome) = &record.outcome
+            && record.is_complete()
+            && role != StackRole::Reexamination
+        {
+            let about_calls = record.calls().left_out();
+            all.extend(
+                left_out(&outcome.judgement).into_iter().filter(|phrase| !about_calls.contains(phrase)),
+            );
+        }
+    }
+    all
 }

@@ -1,19 +1,20 @@
-//! `stacks/test.json`: which stacks there are, and where. What they have found is read from their runs.
+//! `stacks/test.json`: which stacks there are, where, and what is still due. What they have found is read from their runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use ordeal_core::internal::suite::{STACKS, STACKS_FILE, SuiteEvent};
 use ordeal_engine::campaign::journal;
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
-use ordeal_engine::error::{Context, Result};
+use ordeal_engine::error::Result;
 use ordeal_engine::stored::folder;
-use ordeal_os::beneath;
 use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
 
-use super::record::{Entry, Record};
+use super::layout;
+use super::record::{Entry, StackRecord};
+use super::unexamined::{self, UnexaminedFailure};
 
 const FORMAT: u64 = 1;
 /// The least time for a test that was interrupted.
@@ -26,31 +27,21 @@ pub struct Stacks {
     pub(super) header: Header,
     /// The last value of `--for`.
     duration_ms: u64,
-    /// The numbers of the stacks of each invocation.
+    /// The numbers of the stacks that have shared the faults in each invocation. A reexamination is a round of its own.
     rounds: Vec<Vec<u32>>,
-    /// The one whose run is the campaign's directory. It is saved before files move there, and cleared after they have left.
+    /// The stack whose run is the campaign's directory. It is saved before files move there, and cleared after they have left.
     pub(super) at_top: Option<u32>,
+    /// The stacks that only repeat the unexamined failures of all stacks before them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    reexaminations: BTreeSet<u32>,
+    /// The unexamined failures of each stack. They are saved here, because an eviction deletes the run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unexamined: BTreeMap<u32, Vec<UnexaminedFailure>>,
     #[serde(skip)]
-    pub(super) records: BTreeMap<u32, Record>,
+    pub(super) records: BTreeMap<u32, StackRecord>,
     /// The other parts, after a merge.
     #[serde(skip)]
-    pub(super) others: Vec<Stacks>,
-}
-
-fn place(dir: &Path, stack: u32) -> PathBuf {
-    Stacks::KIND.folder(dir).join(stack.to_string())
-}
-
-/// Moves the files of a run, without those of the campaign in `dir`.
-fn move_run(dir: &Path, from: &Path, to: &Path) -> Result<()> {
-    beneath::create_dir_all(dir, to).at(to)?;
-    for path in beneath::list(dir, from).at(from)? {
-        let is_kept = path == Stacks::KIND.folder(dir) || path.ends_with(folder::LOST_AND_FOUND);
-        if let Some(name) = path.file_name().filter(|_| !is_kept) {
-            beneath::rename(dir, &path, &to.join(name)).at(&path)?;
-        }
-    }
-    Ok(())
+    pub(super) other_parts: Vec<Stacks>,
 }
 
 impl Stacks {
@@ -58,83 +49,139 @@ impl Stacks {
         Stacks { format: FORMAT, header: Header { what, ..Header::default() }, ..Stacks::default() }
     }
 
-    /// Returns the numbers of its stacks.
+    fn next_number(&self) -> u32 {
+        self.rounds.iter().flatten().count() as u32 + 1
+    }
+
+    /// Adds one stack for each job, and returns their numbers.
     pub(super) fn add_round(&mut self, jobs: u16, duration_ms: u64) -> Vec<u32> {
-        let first = self.rounds.iter().flatten().count() as u32 + 1;
-        let numbers = Vec::from_iter((first..).take(jobs.into()));
+        let numbers: Vec<u32> = (self.next_number()..).take(jobs.into()).collect();
         self.duration_ms = duration_ms;
         self.rounds.push(numbers.clone());
         numbers
     }
 
+    /// Adds a stack for the [unexamined failures](Stacks::unexamined_failures), and returns its number.
+    pub(super) fn add_reexamination(&mut self) -> u32 {
+        let number = self.next_number();
+        self.rounds.push(vec![number]);
+        self.reexaminations.insert(number);
+        number
+    }
+
+    pub(super) fn is_reexamination(&self, stack: u32) -> bool {
+        self.reexaminations.contains(&stack)
+    }
+
+    /// Reads the runs of the campaign in `dir`. The journal stands in for those that are gone.
     pub(super) fn read_runs(&mut self, dir: &Path) -> Result<()> {
         let journal: Vec<Entry> = journal::read(&Stacks::KIND.folder(dir))?;
-        for &stack in self.rounds.iter().flatten() {
-            let run = if self.at_top == Some(stack) { dir.to_owned() } else { place(dir, stack) };
-            let mut record = Record::read(stack, &run);
+        for stack in self.rounds.concat() {
+            let run = if self.at_top == Some(stack) { dir.to_owned() } else { layout::stack_dir(dir, stack) };
+            let mut record = StackRecord::read(stack, &run);
+            self.note_unexamined(stack, &record);
             if record.entries.is_empty() {
-                record.entries.extend(journal.iter().filter(|entry| entry.stack == stack).cloned());
+                record.entries = journal.iter().filter(|entry| entry.stack == stack).cloned().collect();
             }
             self.records.insert(stack, record);
         }
         Ok(())
     }
 
-    /// Moves the run at the top to the others, and returns its new place.
-    pub(super) fn clear_top(&mut self, dir: &Path) -> Result<Option<PathBuf>> {
-        self.at_top
-            .take()
-            .map(|stack| place(dir, stack))
-            .map(|to| move_run(dir, dir, &to).map(|()| to))
-            .transpose()
+    /// Updates the unexamined failures of a stack from its run.
+    pub(super) fn note_unexamined(&mut self, stack: u32, record: &StackRecord) {
+        let is_run_gone = record.entries.is_empty();
+        // The failures of a reexamination are those of earlier stacks, which stay due until it is complete.
+        if is_run_gone || self.is_reexamination(stack) {
+            return;
+        }
+        let failures = unexamined::failures(record);
+        if failures.is_empty() {
+            self.unexamined.remove(&stack);
+        } else {
+            self.unexamined.insert(stack, failures);
+        }
     }
 
-    /// The reverse.
+    /// The failures that no stack has examined to the end.
+    pub(super) fn unexamined_failures(&self) -> Vec<&UnexaminedFailure> {
+        let is_complete = |stack: &&u32| self.records.get(stack).is_some_and(StackRecord::is_complete);
+        let last_reexamination = self.reexaminations.iter().rfind(is_complete).copied().unwrap_or(0);
+        self.unexamined.range(last_reexamination..).flat_map(|(_, failures)| failures).collect()
+    }
+
+    /// Moves the run at the top to the others, and returns its new directory.
+    pub(super) fn clear_top(&mut self, dir: &Path) -> Result<Option<PathBuf>> {
+        let Some(stack) = self.at_top.take() else { return Ok(None) };
+        layout::move_from_top(dir, stack)?;
+        Ok(Some(layout::stack_dir(dir, stack)))
+    }
+
+    /// Moves the run of [`Stacks::at_top`] there.
     pub(super) fn fill_top(&mut self, dir: &Path) -> Result<()> {
-        if let Some(from) = self.at_top.map(|stack| place(dir, stack)) {
-            move_run(dir, &from, dir)?;
-            beneath::remove(dir, &from).at(&from)?;
+        if let Some(stack) = self.at_top {
+            layout::move_to_top(dir, stack)?;
         }
         self.read_runs(dir)
     }
 
-    fn of_round<'a>(&'a self, round: &'a [u32]) -> impl Iterator<Item = &'a Record> {
+    fn records_of<'a>(&'a self, round: &'a [u32]) -> impl Iterator<Item = &'a StackRecord> {
         round.iter().filter_map(|stack| self.records.get(stack))
     }
 
+    fn is_last_round_complete(&self) -> bool {
+        self.rounds.last().is_some_and(|round| self.records_of(round).all(StackRecord::is_complete))
+    }
+
+    /// Whether nothing is due, unless `--for` is raised.
     pub(super) fn is_complete(&self) -> bool {
-        self.rounds.last().is_some_and(|last| self.of_round(last).all(Record::is_complete))
+        self.is_last_round_complete() && self.unexamined_failures().is_empty()
     }
 
-    /// How much is left of this time for faults; `None` if the test has ended.
+    /// How much is left of this time for faults; `None` if all of it was used.
     pub(super) fn left_ms(&self, duration_ms: u64) -> Option<u64> {
-        if self.is_complete() {
-            return duration_ms.checked_sub(self.duration_ms).filter(|ms| *ms > 0);
+        if self.is_last_round_complete() {
+            return if duration_ms > self.duration_ms { Some(duration_ms - self.duration_ms) } else { None };
         }
-        let used_ms = |record: &Record| record.counted().last().map_or(0, |entry| entry.used_ms);
-        let rounds = self.rounds.iter().filter_map(|round| self.of_round(round).map(used_ms).min());
-        Some(rounds.fold(duration_ms, u64::saturating_sub).max(LEFT_MS_MIN))
+        let mut left_ms = duration_ms;
+        for round in &self.rounds {
+            // A round has come as far as its slowest stack.
+            let used_ms = self.records_of(round).map(StackRecord::used_ms).min().unwrap_or(0);
+            left_ms = left_ms.saturating_sub(used_ms);
+        }
+        Some(left_ms.max(LEFT_MS_MIN))
     }
 
+    /// This part, and those that were merged into it.
     pub(super) fn parts(&self) -> impl Iterator<Item = &Stacks> {
-        [self].into_iter().chain(&self.others)
+        std::iter::once(self).chain(&self.other_parts)
     }
 
+    /// Counts the calls of all stacks of all parts.
     pub(super) fn calls(&self) -> CallTally {
         let mut tally = CallTally::default();
-        let is_list = |entry: &&Entry| matches!(entry.event, SuiteEvent::Calls { .. });
         for part in self.parts() {
-            // Each round lists all calls again.
-            let lists = part.rounds.iter().map(|round| {
-                let lists =
-                    Vec::from_iter(part.of_round(round).filter_map(|it| it.entries.iter().find(is_list)));
-                (lists.len() == round.len(), lists)
-            });
-            let lists = lists.max_by_key(|(is_whole, _)| *is_whole).unwrap_or_default().1;
-            let others = part.records.values().flat_map(Record::counted).filter(|entry| !is_list(entry));
-            lists.into_iter().chain(others).for_each(|entry| tally.add(&entry.event));
+            for list in part.call_lists() {
+                tally.add(list);
+            }
+            for entry in part.records.values().flat_map(StackRecord::counted_entries) {
+                if !matches!(entry.event, SuiteEvent::Calls { .. }) {
+                    tally.add(&entry.event);
+                }
+            }
         }
         tally
+    }
+
+    /// Each round lists all calls again. So only one counts: the last in which all stacks got that far, or else the last.
+    fn call_lists(&self) -> Vec<&SuiteEvent> {
+        let has_all_lists = |round: &&Vec<u32>| {
+            self.records_of(round).filter_map(StackRecord::call_list).count() == round.len()
+        };
+        let Some(round) = self.rounds.iter().rfind(has_all_lists).or(self.rounds.last()) else {
+            return Vec::new();
+        };
+        self.records_of(round).filter_map(StackRecord::call_list).collect()
     }
 }
 

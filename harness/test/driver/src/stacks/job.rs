@@ -1,0 +1,52 @@
+//! A stack as a job of the pool: a run that also tells the pool when a full disk has left it undecided.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::{Event, HarnessEvent};
+use ordeal_engine::error::Result;
+use ordeal_engine::pool::backend::{Backend, Outcome};
+use ordeal_engine::pool::run_backend::Run;
+use ordeal_engine::stored::saved;
+use ordeal_runner::RunDir;
+use ordeal_runner::internal::{FAILED_ON_FULL_DISK, names_full_disk};
+
+pub(super) struct StackJob(pub(super) Run);
+
+impl Backend for StackJob {
+    fn prepare(&self, out: &Path) -> Result<Vec<OsString>> {
+        self.0.prepare(out)
+    }
+
+    fn outcome(&self, out: &Path) -> Outcome {
+        match self.0.outcome(out) {
+            // The space may be free again by now, so only the history shows that the stack is worth another try.
+            Outcome::Undecided(_) if has_lacked_space(out) => {
+                Outcome::Undecided(FAILED_ON_FULL_DISK.to_owned())
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn stops_gracefully(&self) -> bool {
+        self.0.stops_gracefully()
+    }
+
+    fn speed(&self) -> Option<u32> {
+        self.0.speed()
+    }
+}
+
+fn has_lacked_space(run: &Path) -> bool {
+    saved::harness_events(&RunDir::open(run)).events.iter().any(shows_full_disk)
+}
+
+/// Whether a service has exited over a full disk, or the suite has failed over one that no fault explains.
+fn shows_full_disk(event: &Event) -> bool {
+    if let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) {
+        return exit.disk_full;
+    }
+    let Some(SuiteEvent::Repetition(repetition)) = SuiteEvent::of(event) else { return false };
+    repetition.faults.is_empty() && names_full_disk(&repetition.failure)
+}
