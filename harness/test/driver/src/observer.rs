@@ -29,7 +29,7 @@ pub(crate) use self::meter::Reading;
 use self::opaque::OpaqueConnection;
 use self::request::{ProxiedRequest, RETRY_DELAY_MAX};
 pub(crate) use self::state::Sensors;
-use self::state::{Observations, RepetitionState};
+use self::state::{PartialObservation, RepetitionState};
 pub(crate) use self::tracer::Tracer;
 use crate::injector::{FaultController, Injector};
 use crate::reply::Refusal;
@@ -79,7 +79,7 @@ impl Observer {
                 faults.heal_any().await;
             }
         }
-        let mut observations = Observations::default();
+        let mut observations = PartialObservation::default();
         if let Some(baseline) = baseline {
             observations.namer = baseline.calls();
             observations.call_log.points = baseline.points();
@@ -118,7 +118,7 @@ impl Observer {
         sleep(delay).await;
         self.tracer.set_repetition(None);
 
-        let closed = Observations { is_done_waiting: true, ..Observations::default() };
+        let closed = PartialObservation { is_done_waiting: true, ..PartialObservation::default() };
         let mut observations = std::mem::replace(&mut *lock(&state.observations), closed);
         if let Some(reading) = state.reading() {
             observations.meter.close(&reading, &mut observations.requests);

@@ -38,7 +38,7 @@ pub(super) struct RepetitionState {
     pub(super) faults: FaultController,
     pub(super) sensors: Arc<dyn Sensors>,
     pub(super) refusals: Arc<[Refusal]>,
-    pub(super) observations: Mutex<Observations>,
+    pub(super) observations: Mutex<PartialObservation>,
     /// It is locked while the probe goes on.
     pub(super) probe_result: tokio::sync::Mutex<Option<Probed>>,
     pub(super) call_fault: tokio::sync::watch::Sender<CallFaultProgress>,
@@ -48,7 +48,7 @@ pub(super) struct RepetitionState {
 
 /// What has happened in a repetition so far.
 #[derive(Default)]
-pub(super) struct Observations {
+pub(super) struct PartialObservation {
     /// Gives each request the name that it had in the baseline.
     pub(super) namer: Calls,
     pub(super) requests: Vec<Request>,
@@ -80,7 +80,7 @@ pub(super) struct RecordedRequest {
 }
 
 impl RepetitionState {
-    pub(super) fn observations(&self) -> MutexGuard<'_, Observations> {
+    pub(super) fn observations(&self) -> MutexGuard<'_, PartialObservation> {
         lock(&self.observations)
     }
 

@@ -13,7 +13,7 @@ use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall};
 use tokio::time::Instant;
 
 use super::call_log::{CallHit, FailingCall};
-use super::state::{Observations, RepetitionState};
+use super::state::{PartialObservation, RepetitionState};
 use crate::protocol::Decoder;
 
 /// The most calls of a repetition that are kept.
@@ -211,11 +211,11 @@ impl TracedConnection {
     fn record(
         &self,
         state: &RepetitionState,
-        observations: &mut Observations,
+        observations: &mut PartialObservation,
         label: Label,
         answer: Option<CallAnswer>,
     ) -> Option<usize> {
-        let Observations { call_log, requests, open_requests, .. } = observations;
+        let PartialObservation { call_log, requests, open_requests, .. } = observations;
         let index = call_log.calls.len();
         if index >= CALLS_MAX {
             return None;
@@ -248,7 +248,7 @@ impl TracedConnection {
     fn inject(
         &self,
         state: &RepetitionState,
-        observations: &mut Observations,
+        observations: &mut PartialObservation,
         index: usize,
         fault: CallFault,
     ) -> Option<CallFault> {
@@ -256,7 +256,7 @@ impl TracedConnection {
         if progress.is_cancelled {
             return None;
         }
-        let Observations { call_log, requests, open_requests, .. } = observations;
+        let PartialObservation { call_log, requests, open_requests, .. } = observations;
         let call = &mut call_log.calls[index];
         call.fault = Some(fault);
         // The retries of a failed call belong to the same hit.
@@ -276,7 +276,11 @@ impl TracedConnection {
 }
 
 /// Names a call, and returns the fault that the script has for it. Each call must be named only once.
-fn match_script(state: &RepetitionState, observations: &mut Observations, index: usize) -> Option<CallFault> {
+fn match_script(
+    state: &RepetitionState,
+    observations: &mut PartialObservation,
+    index: usize,
+) -> Option<CallFault> {
     let (wanted, fault) = state.script.at_call()?;
     let call_log = &mut observations.call_log;
     let call = &call_log.calls[index];
@@ -288,7 +292,7 @@ fn match_script(state: &RepetitionState, observations: &mut Observations, index:
 }
 
 /// Returns whether a call retries the one that has just failed, and must fail too. Any other call ends the series.
-fn count_failing_retry(observations: &mut Observations, index: usize) -> bool {
+fn count_failing_retry(observations: &mut PartialObservation, index: usize) -> bool {
     let call_log = &mut observations.call_log;
     let call = &call_log.calls[index];
     let Some(failing) = call_log.failing else { return false };
