@@ -1,15 +1,19 @@
 //! What a suite does without faults: its calls, where it waits, and which answers it gets.
 
-mod calls;
+mod answers;
+pub(crate) mod call_names;
+pub(crate) mod pattern;
+pub(crate) mod template;
+pub(crate) mod trace;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::connection::Habits;
-use super::pattern::Pattern;
-use super::points::Points;
-use super::ran::Ran;
-use super::request::{Calls, Form, Request, Work};
-use super::template::Template;
+use crate::baseline::call_names::Points;
+use crate::baseline::pattern::Pattern;
+use crate::baseline::template::Template;
+use crate::observation::Ran;
+use crate::observation::connection::Habits;
+use crate::observation::request::{Calls, Form, Request, Work};
 use ordeal_core::internal::suite::{Call, Difference};
 
 /// A gap between two requests is a pause of the suite if it exceeds twice the shortest gap by the first of these, and
@@ -18,56 +22,56 @@ const PAUSE_MS_MIN: u64 = 50;
 const PAUSE_MS_MAX: u64 = 200;
 
 /// Equal requests of one repetition, in order.
-pub(super) struct Series<'a> {
-    pub(super) call: Call,
-    pub(super) requests: Vec<&'a Request>,
+pub(crate) struct Series<'a> {
+    pub(crate) call: Call,
+    pub(crate) requests: Vec<&'a Request>,
     /// Whether the suite has paused since its last write.
-    pub(super) follows_pause: bool,
+    pub(crate) follows_pause: bool,
 }
 
 impl<'a> Series<'a> {
-    pub(super) fn last(&self) -> &'a Request {
+    pub(crate) fn last(&self) -> &'a Request {
         self.requests[self.requests.len() - 1]
     }
 
     /// How many of the last answers are equal.
-    pub(super) fn unchanged(&self) -> usize {
+    pub(crate) fn unchanged(&self) -> usize {
         self.requests.iter().rev().take_while(|request| request.has_same_answer(self.last())).count()
     }
 
-    pub(super) fn has_changed(&self) -> bool {
+    pub(crate) fn has_changed(&self) -> bool {
         self.unchanged() < self.requests.len()
     }
 }
 
 /// The most that a route has had in a repetition without faults.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Most {
+pub(crate) struct Most {
     /// The length of a series, and of its unchanged end.
-    pub(super) requests: usize,
-    pub(super) unchanged: usize,
+    pub(crate) requests: usize,
+    pub(crate) unchanged: usize,
 }
 
 /// A call at which a fault can strike.
 #[derive(Clone, Debug)]
-pub(super) struct Site {
-    pub(super) call: Call,
-    pub(super) request: Request,
+pub(crate) struct Site {
+    pub(crate) call: Call,
+    pub(crate) request: Request,
     /// Whether the suite polls there, or has paused before.
-    pub(super) is_awaited: bool,
+    pub(crate) is_awaited: bool,
     /// If the next call is awaited: the time from the start of this one to the end of that.
-    pub(super) work_ms: u64,
+    pub(crate) work_ms: u64,
     /// Whether it is a write that is in progress together with its neighbour, at the same path.
-    pub(super) is_contended: bool,
+    pub(crate) is_contended: bool,
     /// What the nodes did for it in each repetition without faults.
-    pub(super) work: [Vec<Work>; 2],
+    pub(crate) work: [Vec<Work>; 2],
     /// For each node whose calls are known: whether it makes or gets one for this request.
-    pub(super) uses: BTreeMap<usize, bool>,
+    pub(crate) uses: BTreeMap<usize, bool>,
 }
 
 impl Site {
     /// Whether this node was active during it.
-    pub(super) fn may_use(&self, node: usize) -> bool {
+    pub(crate) fn may_use(&self, node: usize) -> bool {
         self.request.node == node || self.work.iter().flatten().any(|work| work.node == node)
     }
 }
@@ -80,15 +84,15 @@ pub struct Baseline {
     templates: BTreeMap<Call, Template>,
     pause_ms: u64,
     /// Whether requests overlap.
-    pub(super) is_parallel: bool,
+    pub(crate) is_parallel: bool,
     /// Whether the calls always come in the order of the sites.
-    pub(super) is_ordered: bool,
+    pub(crate) is_ordered: bool,
     places: BTreeMap<Call, usize>,
-    pub(super) habits: Habits,
+    pub(crate) habits: Habits,
     /// The least number of turns of other protocols, by port and node.
-    pub(super) turns: BTreeMap<(u16, usize), u32>,
-    pub(super) sites: Vec<Site>,
-    pub(super) most: BTreeMap<String, Most>,
+    pub(crate) turns: BTreeMap<(u16, usize), u32>,
+    pub(crate) sites: Vec<Site>,
+    pub(crate) most: BTreeMap<String, Most>,
     /// How often each route gets each form that is no answer.
     errors: BTreeMap<(String, Form), usize>,
     /// One for each form that a call gets.
@@ -100,7 +104,7 @@ pub struct Baseline {
 
 impl Baseline {
     /// From two repetitions without faults.
-    pub(super) fn of(first: &Ran, second: &Ran) -> Self {
+    pub(crate) fn of(first: &Ran, second: &Ran) -> Self {
         let mut usual = Baseline::of_requests(&first.requests, &second.requests);
         let [before, after] = [first, second].map(|ran| {
             let mut turns = BTreeMap::<_, u32>::new();
@@ -169,7 +173,7 @@ impl Baseline {
     }
 
     /// Takes in another repetition that has passed.
-    pub(super) fn learn(&mut self, requests: &[Request]) {
+    pub(crate) fn learn(&mut self, requests: &[Request]) {
         let all = self.series(requests);
         self.is_ordered &= self.on_course(&all) == all.len();
         for series in all {
@@ -204,16 +208,16 @@ impl Baseline {
     }
 
     /// The index of a call's site.
-    pub(super) fn place(&self, call: Option<&Call>) -> Option<usize> {
+    pub(crate) fn place(&self, call: Option<&Call>) -> Option<usize> {
         self.places.get(call?).copied()
     }
 
-    pub(super) fn took_ms(&self, call: &Call) -> u64 {
+    pub(crate) fn took_ms(&self, call: &Call) -> u64 {
         self.place(Some(call)).map_or(0, |place| self.sites[place].request.took_ms())
     }
 
     /// How many of these calls came before the suite left one out, as it does when a test has failed.
-    pub(super) fn on_course(&self, all: &[Series<'_>]) -> usize {
+    pub(crate) fn on_course(&self, all: &[Series<'_>]) -> usize {
         let known =
             all.iter().enumerate().filter_map(|(at, series)| Some((at, self.place(Some(&series.call))?)));
         let skipped = known.zip(0..).find(|((_, place), expected)| self.is_ordered && place != expected);
@@ -221,7 +225,7 @@ impl Baseline {
     }
 
     /// What a call may get. Where its number cannot be trusted, that is what any call of its route gets.
-    pub(super) fn patterns(&self, call: &Call, is_on_course: bool) -> impl Iterator<Item = &Pattern> {
+    pub(crate) fn patterns(&self, call: &Call, is_on_course: bool) -> impl Iterator<Item = &Pattern> {
         let numbers = if self.is_ordered && is_on_course { [call.nth; 2] } else { [0, u32::MAX] };
         let [from, to] = numbers.map(|nth| Call { nth, ..call.clone() });
         self.patterns.range(from..=to).flat_map(|(_, patterns)| patterns)
@@ -251,17 +255,17 @@ impl Baseline {
     }
 
     /// How often the suite gets this error, or no answer, at a route without any fault. Its tests expect that.
-    pub(super) fn errors(&self, route: &str, form: Form) -> usize {
+    pub(crate) fn errors(&self, route: &str, form: Form) -> usize {
         self.errors.get(&(route.to_owned(), form)).copied().unwrap_or(0)
     }
 
-    pub(super) fn named<'a>(&self, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
+    pub(crate) fn named<'a>(&self, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
         let mut calls = self.calls();
         requests.iter().map(|request| (calls.next(request).0, request)).collect()
     }
 
     /// The requests of a repetition by call.
-    pub(super) fn series<'a>(&self, requests: &'a [Request]) -> Vec<Series<'a>> {
+    pub(crate) fn series<'a>(&self, requests: &'a [Request]) -> Vec<Series<'a>> {
         let (mut all, mut places) = (Vec::<Series<'a>>::new(), BTreeMap::new());
         // A pause counts up to the first write that follows a read.
         let (mut has_paused, mut has_read, mut previous) = (false, false, None::<&Request>);
@@ -284,7 +288,7 @@ impl Baseline {
 
     /// The same, where a write that is repeated at once belongs to the first. In a parallel suite, the requests of other
     /// tests come in between, so all equal requests belong together.
-    pub(super) fn repeated<'a>(&self, requests: &'a [Request]) -> Vec<Series<'a>> {
+    pub(crate) fn repeated<'a>(&self, requests: &'a [Request]) -> Vec<Series<'a>> {
         let (mut all, mut places) = (Vec::<Series<'a>>::new(), BTreeMap::<_, usize>::new());
         for series in self.series(requests) {
             let identity = series.last().identity();
@@ -299,17 +303,17 @@ impl Baseline {
         all
     }
 
-    pub(super) fn is_polled(&self, route: &str) -> bool {
+    pub(crate) fn is_polled(&self, route: &str) -> bool {
         self.polled.iter().any(|call| call.route == route)
     }
 
-    pub(super) fn pauses_before(&self, route: &str) -> bool {
+    pub(crate) fn pauses_before(&self, route: &str) -> bool {
         self.paused.iter().any(|call| call.route == route)
     }
 
     /// Whether the last answer is one with which the suite passes. After a failed test, calls have lower numbers than
     /// usual, so any awaited call of the route will do.
-    pub(super) fn has_expected_answer(&self, series: &Series<'_>) -> bool {
+    pub(crate) fn has_expected_answer(&self, series: &Series<'_>) -> bool {
         let awaited = self.polled.iter().chain(&self.paused).filter(|call| call.route == series.call.route);
         let mut patterns = awaited.chain([&series.call]).filter_map(|call| self.patterns.get(call)).flatten();
         patterns.any(|pattern| pattern.is_exact() && pattern.allows(series.last()))

@@ -7,39 +7,24 @@
 #![doc(hidden)]
 
 mod baseline;
-mod call_queue;
-mod connection;
-mod course;
-mod difference;
-mod explore;
-mod failure;
-mod faults;
-mod outcome;
-mod pattern;
-mod points;
-mod ran;
-mod reach;
-mod reconnect;
-mod request;
-mod script;
-mod sequence;
-mod service_call;
-mod template;
+mod evidence;
+mod observation;
+mod tester;
 #[cfg(test)]
 mod testing;
-mod trace;
+mod trials;
 pub mod verdict;
 
 pub use baseline::Baseline;
-pub use connection::Connection;
-pub use course::{Stack, conduct};
-pub use failure::{excerpt, names_a_test};
-pub use faults::Services;
-pub use points::{IDLE_MS, Points};
-pub use ran::{Aftermath, Injection, Probed, Ran};
-pub use reconnect::turns_at;
-pub use request::{
+pub use baseline::call_names::{IDLE_MS, Points};
+pub use evidence::reconnect::turns_at;
+pub use observation::connection::Connection;
+pub use observation::output::{excerpt, names_a_test};
+pub use observation::request::{
     Calls, Form, Moment, Reply, Request, Work, asks_to_retry, is_idempotency_key, is_read_method,
 };
-pub use script::{Echo, PlacedFault, Probe, Script, Wait};
-pub use service_call::{Access, CallAnswer, Label, ServiceCall};
+pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+pub use observation::{Aftermath, Injection, Probed, Ran};
+pub use tester::{Stack, conduct};
+pub use trials::faults::Services;
+pub use trials::script::{Echo, PlacedFault, Probe, Script, Wait};

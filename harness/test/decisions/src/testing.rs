@@ -3,11 +3,11 @@
 use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Call, CallFault, Placement};
 
-use super::connection::Connection;
-use super::ran::Ran;
-use super::request::{Moment, Reply, Request, Work};
-use super::script::PlacedFault;
-use super::service_call::{Access, CallAnswer, Label, ServiceCall};
+use crate::observation::Ran;
+use crate::observation::connection::Connection;
+use crate::observation::request::{Moment, Reply, Request, Work};
+use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+use crate::trials::script::PlacedFault;
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request.

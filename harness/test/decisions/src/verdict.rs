@@ -16,7 +16,7 @@ use ordeal_core::{Event, Finding, HarnessEvent, Plan, Verdict};
 pub use self::rules::RULES;
 use self::rules::Tested;
 pub use self::tally::CallTally;
-use super::outcome::{is_evidence, may_be_leftovers};
+use crate::evidence::repetition::{is_evidence, may_be_leftovers};
 
 /// The name of the finding.
 const NAME: &str = "suite";

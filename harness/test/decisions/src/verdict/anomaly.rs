@@ -6,8 +6,8 @@ use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Rep
 use serde_json::json;
 
 use super::{Course, headline};
-use crate::reconnect::breaks_promise;
-use crate::trace::job_of;
+use crate::baseline::trace::job_of;
+use crate::evidence::reconnect::breaks_promise;
 
 struct Account<'a> {
     name: &'static str,

@@ -3,11 +3,11 @@
 
 use ordeal_core::internal::Settings;
 
-use super::evidence::{Evidence, NotJudged, has_given_up};
 use super::{Course, Stack};
-use crate::failure::is_same_failure;
-use crate::outcome::Outcome;
-use crate::script::{Script, Wait};
+use crate::evidence::call_failure::{Evidence, NotJudged, has_given_up};
+use crate::evidence::repetition::Outcome;
+use crate::observation::output::is_same_failure;
+use crate::trials::script::{Script, Wait};
 
 /// The first wait, unless the stack is known to need longer.
 pub(super) const SHORT_WAIT_MS: u64 = 6_000;

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::internal::suite::Call;
 
 use super::Baseline;
-use crate::pattern::mentions;
-use crate::points::Points;
-use crate::ran::Ran;
-use crate::request::{Form, Reply, Request};
-use crate::service_call::ServiceCall;
-use crate::template::Template;
+use crate::baseline::call_names::Points;
+use crate::baseline::pattern::mentions;
+use crate::baseline::template::Template;
+use crate::observation::Ran;
+use crate::observation::request::{Form, Reply, Request};
+use crate::observation::service_call::ServiceCall;
 
 /// With these, an answer says that some work was given up, or is not done yet.
 const GIVEN_UP: [&str; 10] =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::FaultStep;
 
-use super::request::Request;
+use crate::observation::request::Request;
 use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
 
 /// A request that took less time is not delayed in a control.
@@ -95,7 +95,7 @@ impl Script {
 
     /// A repetition without faults, whose requests are delayed and repeated like these. A test that fails because a token
     /// has expired meanwhile, or because it cannot take the answer to a retry, fails in it too.
-    pub(super) fn control(failed: Vec<(Call, &Request)>) -> Self {
+    pub(crate) fn control(failed: Vec<(Call, &Request)>) -> Self {
         let mut script = Script::new(Purpose::Control, &[]);
         for (call, request) in failed.into_iter().filter(|(_, request)| !request.is_stream()) {
             // The time spent on a refusal that never ended is not why a test fails.

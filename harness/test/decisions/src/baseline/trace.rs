@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::{Call, Point};
 
-use super::baseline::Baseline;
-use super::ran::Ran;
-use super::service_call::{Access, ServiceCall};
+use crate::baseline::Baseline;
+use crate::observation::Ran;
+use crate::observation::service_call::{Access, ServiceCall};
 
 /// What makes calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Task {
+pub(crate) enum Task {
     /// With its place.
     Request(usize),
     /// With the place of its first call.
@@ -28,46 +28,46 @@ struct CurrentJob {
 
 /// A call that the suite has caused.
 #[derive(Clone, Debug)]
-pub(super) struct Traced {
-    pub(super) point: Point,
-    pub(super) call: ServiceCall,
-    pub(super) task: Task,
+pub(crate) struct Traced {
+    pub(crate) point: Point,
+    pub(crate) call: ServiceCall,
+    pub(crate) task: Task,
     /// The place of its request. For a job, that of the last write before it.
-    pub(super) cause: usize,
+    pub(crate) cause: usize,
     /// Whether its callee makes no calls for it.
-    pub(super) is_leaf: bool,
+    pub(crate) is_leaf: bool,
 }
 
 impl Traced {
-    pub(super) fn access(&self) -> Access {
+    pub(crate) fn access(&self) -> Access {
         self.call.label.access
     }
 
-    pub(super) fn is_in_job(&self) -> bool {
+    pub(crate) fn is_in_job(&self) -> bool {
         matches!(self.task, Task::Job(_))
     }
 
     /// Whether it is a write that has taken effect.
-    pub(super) fn has_written(&self) -> bool {
+    pub(crate) fn has_written(&self) -> bool {
         self.access().may_commit() && self.call.has_succeeded()
     }
 
     /// What it has in common with the same call in other requests.
-    pub(super) fn kind(&self) -> [&str; 3] {
+    pub(crate) fn kind(&self) -> [&str; 3] {
         [&self.point.caller, &self.point.callee, &self.point.label]
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Trace {
-    pub(super) calls: Vec<Traced>,
+pub(crate) struct Trace {
+    pub(crate) calls: Vec<Traced>,
     /// The names of the requests, by place, and when they ended.
-    pub(super) requests: Vec<Call>,
+    pub(crate) requests: Vec<Call>,
     ends_ms: Vec<u64>,
 }
 
 impl Trace {
-    pub(super) fn of(usual: &Baseline, ran: &Ran) -> Self {
+    pub(crate) fn of(usual: &Baseline, ran: &Ran) -> Self {
         let requests = Vec::from_iter(usual.named(&ran.requests).into_iter().map(|(call, _)| call));
         let mut points = usual.points();
         let mut calls = BTreeMap::<usize, Traced>::new();
@@ -108,16 +108,16 @@ impl Trace {
         }
     }
 
-    pub(super) fn struck(&self) -> Option<&Traced> {
+    pub(crate) fn struck(&self) -> Option<&Traced> {
         self.calls.iter().find(|it| it.call.fault.is_some())
     }
 
-    pub(super) fn find(&self, point: &Point) -> Option<&Traced> {
+    pub(crate) fn find(&self, point: &Point) -> Option<&Traced> {
         self.calls.iter().find(|it| it.point == *point)
     }
 
     /// What violations at this call have in common: the route of its request, or the service that does its job.
-    pub(super) fn subject(&self, call: &Traced) -> String {
+    pub(crate) fn subject(&self, call: &Traced) -> String {
         match self.calls.iter().find(|it| call.is_in_job() && it.task == call.task) {
             Some(first) => job_of(&first.point.caller),
             None => self.requests[call.cause].route.clone(),
@@ -131,7 +131,7 @@ impl Trace {
     }
 
     /// Compares the writes until the end of this request with those without faults; `None` if no call was struck.
-    pub(super) fn balance(&self, baselines: &[Trace; 2], request: Option<&Call>) -> Option<Balance> {
+    pub(crate) fn balance(&self, baselines: &[Trace; 2], request: Option<&Call>) -> Option<Balance> {
         let struck = self.struck()?;
         let [own, first, second] = [self, &baselines[0], &baselines[1]].map(|trace| {
             let mut counts = BTreeMap::<_, usize>::new();
@@ -159,7 +159,7 @@ impl Trace {
 
 /// The writes of a repetition with a fault. If none is missing, the stack has done its work, and nothing is merely late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Balance {
+pub(crate) enum Balance {
     /// One that usually follows the struck call was not made.
     Missing,
     Repeated,
@@ -168,6 +168,6 @@ pub(super) enum Balance {
     Unclear,
 }
 
-pub(super) fn job_of(service: &str) -> String {
+pub(crate) fn job_of(service: &str) -> String {
     format!("a job of {service}")
 }

@@ -6,7 +6,7 @@ use std::mem::discriminant;
 use ordeal_core::internal::suite::{Call, Difference, Quote};
 use serde_json::Value;
 
-use super::request::{Form, Request};
+use crate::observation::request::{Form, Request};
 
 /// A larger number is a time or an id.
 const COUNT_MAX: u64 = 999_999;
@@ -15,8 +15,8 @@ const ITEMS_MAX: usize = 1_000;
 const QUOTE_CHARS_MAX: usize = 80;
 
 #[derive(Clone, Debug)]
-pub(super) struct Pattern {
-    pub(super) form: Form,
+pub(crate) struct Pattern {
+    pub(crate) form: Form,
     /// The first of the answers.
     example: Request,
     shape: Shape,
@@ -36,37 +36,37 @@ enum Shape {
 }
 
 impl Pattern {
-    pub(super) fn of(request: &Request) -> Self {
+    pub(crate) fn of(request: &Request) -> Self {
         Pattern { form: request.form(), example: request.clone(), shape: Shape::of(&value(request)) }
     }
 
     /// Also allows this answer, which has the same form.
-    pub(super) fn widen(&mut self, request: &Request) {
+    pub(crate) fn widen(&mut self, request: &Request) {
         self.shape.widen("", &value(&self.example), &value(request));
     }
 
-    pub(super) fn allows(&self, request: &Request) -> bool {
+    pub(crate) fn allows(&self, request: &Request) -> bool {
         self.form == request.form() && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
     }
 
     /// Whether only ids and times vary, so that an answer that it allows is certainly like the others.
-    pub(super) fn is_exact(&self) -> bool {
+    pub(crate) fn is_exact(&self) -> bool {
         self.example.body().is_some() && self.shape.is_exact()
     }
 
     /// Whether the answer first differs in a list that is too long.
-    pub(super) fn is_exceeded_by(&self, request: &Request) -> bool {
+    pub(crate) fn is_exceeded_by(&self, request: &Request) -> bool {
         let values = [&self.example, request].map(value);
         let mismatch = self.shape.mismatch(&values[0], &values[1]).filter(|_| json(request).is_some());
         matches!(mismatch, Some((_, Value::Array(usual), Value::Array(got))) if !usual.is_empty() && got.len() > usual.len())
     }
 
     /// How many values of the answer have one of these words.
-    pub(super) fn mentions(&self, words: &[&str]) -> usize {
+    pub(crate) fn mentions(&self, words: &[&str]) -> usize {
         mentions(&self.example, words)
     }
 
-    pub(super) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
+    pub(crate) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
         let whole = |it: &Request| Quote {
             status: it.status.unwrap_or(0),
             text: quote(it.body().unwrap_or_default()),
@@ -172,7 +172,7 @@ impl Shape {
 }
 
 /// How many values of an answer have one of these words, which are in lower case.
-pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
+pub(crate) fn mentions(request: &Request, words: &[&str]) -> usize {
     fn count(value: &Value, words: &[&str]) -> usize {
         match value {
             Value::String(text) => words.iter().any(|word| text.to_lowercase().contains(word)).into(),
@@ -201,7 +201,7 @@ fn value(request: &Request) -> Value {
 }
 
 /// Whether it contains something like `2:30:5`.
-pub(super) fn has_time(text: &str) -> bool {
+pub(crate) fn has_time(text: &str) -> bool {
     text.as_bytes()
         .windows(6)
         .any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':', b'0'..=b'5']))

@@ -2,15 +2,15 @@
 
 use ordeal_core::internal::suite::{Arrow, Sequence};
 
-use super::ran::Ran;
-use super::service_call::Access;
-use super::trace::{Task, Trace, Traced};
+use crate::baseline::trace::{Task, Trace, Traced};
+use crate::observation::Ran;
+use crate::observation::service_call::Access;
 
 /// The most arrows before the struck call, and after it.
 const AROUND_MAX: usize = 20;
 
 /// `baseline`: a repetition without faults. `services`: that of each node.
-pub(super) fn of(trace: &Trace, baseline: &Trace, ran: &Ran, services: &[String]) -> Option<Sequence> {
+pub(crate) fn of(trace: &Trace, baseline: &Trace, ran: &Ran, services: &[String]) -> Option<Sequence> {
     let struck = trace.struck()?;
     let request = &ran.requests[struck.cause];
     let is_shown = |it: &&Traced| {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::request::Moment;
+use crate::observation::request::Moment;
 
 /// A wait is late if it exceeds twice the longest one without faults by this much.
 const LATE_MS: u64 = 200;
@@ -43,7 +43,7 @@ pub struct Connection {
 
 /// How connections behave without faults, by port.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Habits {
+pub(crate) struct Habits {
     waits_ms: BTreeMap<u16, u64>,
     /// The lengths of the last words of clients, which get no answer.
     farewells: BTreeSet<(u16, usize)>,
@@ -51,7 +51,7 @@ pub(super) struct Habits {
 }
 
 impl Habits {
-    pub(super) fn learn(&mut self, connection: &Connection) {
+    pub(crate) fn learn(&mut self, connection: &Connection) {
         let port = connection.port;
         let longest = self.waits_ms.entry(port).or_default();
         *longest = connection.longest_wait_ms().max(*longest);
@@ -114,7 +114,7 @@ impl Connection {
     }
 
     /// When an exchange on it first failed or was late. `since_ms`: when the first fault began.
-    pub(super) fn trouble(&self, habits: &Habits, since_ms: u64) -> Option<Moment> {
+    pub(crate) fn trouble(&self, habits: &Habits, since_ms: u64) -> Option<Moment> {
         let limit_ms = 2 * habits.waits_ms.get(&self.port).unwrap_or(&0) + LATE_MS;
         let late = self.waits.iter().find(|(at, ms)| *ms >= limit_ms && at.ms >= since_ms).map(|(at, _)| *at);
         // A client that leaves at once has expected no answer.
@@ -124,7 +124,7 @@ impl Connection {
     }
 
     /// Whether the node has ended it while it was idle, which it does not do without faults.
-    pub(super) fn is_dropped(&self, habits: &Habits) -> bool {
+    pub(crate) fn is_dropped(&self, habits: &Habits) -> bool {
         let was_idle = self.open.is_none_or(|(began, _)| Some(began.ms) > self.ended_ms);
         self.is_ended_by_node && was_idle && !habits.ended_by_node.contains(&self.port)
     }

@@ -5,15 +5,15 @@ use std::fmt;
 use ordeal_core::internal::suite::{Call, InconclusiveReason, OnError};
 
 use crate::baseline::Baseline;
-use crate::difference::Cause;
-use crate::failure::{has_failed_assertion, has_timeout, is_same_failure};
-use crate::outcome::Outcome;
-use crate::request::{Request, asks_to_retry};
-use crate::trace::{Balance, Trace};
+use crate::baseline::trace::{Balance, Trace};
+use crate::evidence::difference::Cause;
+use crate::evidence::repetition::Outcome;
+use crate::observation::output::{has_failed_assertion, has_timeout, is_same_failure};
+use crate::observation::request::{Request, asks_to_retry};
 
 /// Why a failure shows nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum NotJudged {
+pub(crate) enum NotJudged {
     Inconclusive(InconclusiveReason),
     FreshAnswer(String),
     SeveralErrors,
@@ -59,22 +59,22 @@ impl fmt::Display for NotJudged {
 
 /// Where a repetition first went wrong.
 #[derive(Clone, Debug)]
-pub(super) struct Evidence {
+pub(crate) struct Evidence {
     /// The request with its answer; `None` if the answers differ only where they vary anyway.
-    pub(super) at: Option<(Call, Request)>,
+    pub(crate) at: Option<(Call, Request)>,
     /// Whether the suite is known to have left out no request before it, and whether all other answers are usual.
-    pub(super) is_on_course: bool,
-    pub(super) is_only: bool,
+    pub(crate) is_on_course: bool,
+    pub(crate) is_only: bool,
     /// Whether the suite took that answer as final, and nothing else can have failed it.
-    pub(super) is_final: bool,
+    pub(crate) is_final: bool,
     /// Whether that request has itself waited for the struck call.
-    pub(super) is_direct: bool,
+    pub(crate) is_direct: bool,
     /// Whether the stack seems not to have done all its work.
-    pub(super) is_unfinished: bool,
+    pub(crate) is_unfinished: bool,
 }
 
 impl Evidence {
-    pub(super) fn of(usual: &Baseline, baselines: &[Trace; 2], failed: &Outcome) -> Result<Self, NotJudged> {
+    pub(crate) fn of(usual: &Baseline, baselines: &[Trace; 2], failed: &Outcome) -> Result<Self, NotJudged> {
         let Outcome { record, ran, cause } = failed;
         let trace = Trace::of(usual, ran);
         let struck = trace.struck().ok_or(NotJudged::NotReachedAgain)?;
@@ -132,7 +132,7 @@ impl Evidence {
         })
     }
 
-    pub(super) fn call(&self) -> Option<&Call> {
+    pub(crate) fn call(&self) -> Option<&Call> {
         self.at.as_ref().map(|(call, _)| call)
     }
 }
@@ -160,7 +160,7 @@ fn first_wrong(Outcome { record, ran, cause }: &Outcome) -> Result<Option<&Call>
 }
 
 /// Whether the suite may have failed only because of the wait. `hasty`: the same repetition without one.
-pub(super) fn has_given_up(patient: &Outcome, hasty: &Outcome) -> bool {
+pub(crate) fn has_given_up(patient: &Outcome, hasty: &Outcome) -> bool {
     let [patient, hasty] = [patient, hasty].map(|it| &it.ran);
     patient.aftermath.waited_ms.is_some()
         && (patient.requests.iter().any(|it| it.is_abandoned && it.status.is_none())

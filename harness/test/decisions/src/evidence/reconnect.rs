@@ -8,12 +8,12 @@ use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Purpose,
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
-use super::baseline::Baseline;
-use super::connection::Connection;
-use super::failure::{failed_tests, has_timeout};
-use super::faults::{Candidate, Impact, Services};
-use super::ran::Ran;
-use super::script::{PlacedFault, Script};
+use crate::baseline::Baseline;
+use crate::observation::Ran;
+use crate::observation::connection::Connection;
+use crate::observation::output::{failed_tests, has_timeout};
+use crate::trials::faults::{Candidate, Impact, Services};
+use crate::trials::script::{PlacedFault, Script};
 
 /// For how long a fault lasts that does not stop its node.
 const SILENCE_MS: u64 = 2_500;
@@ -30,7 +30,7 @@ pub fn turns_at(port: u16) -> String {
 
 /// Whether the suite's requests of HTTP go to the application. They do not if it mostly talks to stores, and its requests
 /// only reach services that call no others, such as a mail catcher.
-pub(super) fn sees_answers(usual: &Baseline, services: &Services) -> bool {
+pub(crate) fn sees_answers(usual: &Baseline, services: &Services) -> bool {
     let asked = BTreeSet::from_iter(usual.sites.iter().map(|site| site.request.node));
     let of_others = usual.turns.iter().filter(|((_, node), _)| !asked.contains(node));
     let turns: usize = of_others.map(|(_, turns)| *turns as usize).sum();
@@ -39,7 +39,7 @@ pub(super) fn sees_answers(usual: &Baseline, services: &Services) -> bool {
 }
 
 /// Tries the faults in turns, each time at another moment.
-pub(super) struct Rounds {
+pub(crate) struct Rounds {
     faults: Vec<(FaultStep, Candidate)>,
     /// How many at the beginning get a turn even when the time is over.
     owed: usize,
@@ -49,7 +49,7 @@ pub(super) struct Rounds {
 }
 
 impl Rounds {
-    pub(super) fn new(
+    pub(crate) fn new(
         mut faults: Vec<(FaultStep, Candidate)>,
         usual: &Baseline,
         services: &Services,
@@ -78,7 +78,7 @@ impl Rounds {
     }
 
     /// `may_repeat`: whether to begin another round.
-    pub(super) fn next(&mut self, may_repeat: bool) -> Option<Script> {
+    pub(crate) fn next(&mut self, may_repeat: bool) -> Option<Script> {
         let round = self.next.checked_div(self.faults.len()).filter(|round| may_repeat || *round == 0)?;
         let (step, fault) = self.faults[self.next % self.faults.len()].clone();
         self.next += 1;
@@ -95,11 +95,11 @@ impl Rounds {
         ))
     }
 
-    pub(super) fn next_owed(&mut self) -> Option<Script> {
+    pub(crate) fn next_owed(&mut self) -> Option<Script> {
         if self.next < self.owed { self.next(false) } else { None }
     }
 
-    pub(super) fn untried(&self) -> Vec<String> {
+    pub(crate) fn untried(&self) -> Vec<String> {
         self.faults.iter().skip(self.next).map(|(_, fault)| fault.text.clone()).collect()
     }
 }
@@ -110,27 +110,27 @@ fn draw(port: u16, turns: u32, rng: &mut Rng) -> Placement {
 }
 
 /// The fault of this repetition at another turn. One that hits a fixture fails all tests that share it, but only there.
-pub(super) fn elsewhere(usual: &Baseline, ran: &Ran, rng: &mut Rng) -> Option<PlacedFault> {
+pub(crate) fn elsewhere(usual: &Baseline, ran: &Ran, rng: &mut Rng) -> Option<PlacedFault> {
     let struck = ran.connections.iter().find(|it| it.is_struck)?;
     let placement = draw(struck.port, *usual.turns.get(&(struck.port, struck.node))?, rng);
     Some(PlacedFault { placement, ..ran.struck.first()?.clone() })
 }
 
 /// Whether the user has promised that this does not happen. Tests that fail at once are over before any time for a recovery.
-pub(super) fn breaks_promise(settings: &Settings, what: Option<Reconnection>) -> bool {
+pub(crate) fn breaks_promise(settings: &Settings, what: Option<Reconnection>) -> bool {
     settings.suite_reconnects == Some(true)
         || (settings.recovery_ms.is_some() && what == Some(Reconnection::Hung))
 }
 
 /// Whether the fault was at a node to which the suite had a connection.
-pub(super) fn has_met(ran: &Ran) -> bool {
+pub(crate) fn has_met(ran: &Ran) -> bool {
     ran.connections
         .iter()
         .any(|it| it.is_struck && ran.injections.iter().any(|fault| fault.nodes.contains(&it.node)))
 }
 
 /// What the process did whose turn was struck; `Ok(None)` if the suite passed without a need to reconnect.
-pub(super) fn judge(usual: &Baseline, ran: &Ran) -> Result<Option<Reconnection>, InconclusiveReason> {
+pub(crate) fn judge(usual: &Baseline, ran: &Ran) -> Result<Option<Reconnection>, InconclusiveReason> {
     let has_passed = ran.exit_code == Some(0);
     let unknown = |doubt| if has_passed { Ok(None) } else { Err(doubt) };
     let Some(struck) = ran.connections.iter().find(|it| it.is_struck) else {

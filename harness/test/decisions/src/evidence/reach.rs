@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use ordeal_core::internal::suite::Placement;
 
-use super::baseline::{Baseline, Site};
-use super::ran::{Injection, Ran};
-use super::request::Work;
-use super::script::PlacedFault;
+use crate::baseline::{Baseline, Site};
+use crate::observation::request::Work;
+use crate::observation::{Injection, Ran};
+use crate::trials::script::PlacedFault;
 
 /// By how much a node must exceed its idle rate.
 const BUSY_FACTOR: f64 = 2.0;
@@ -25,7 +25,7 @@ fn used(site: &Site, idle: &[Work]) -> BTreeSet<usize> {
 }
 
 /// How many faults of a repetition have met its traffic.
-pub(super) fn met(usual: &Baseline, idle: &[Work], ran: &Ran) -> u64 {
+pub(crate) fn met(usual: &Baseline, idle: &[Work], ran: &Ran) -> u64 {
     let named = usual.named(&ran.requests);
     let has_met = |(strike, injection): &(&PlacedFault, &Injection)| {
         let first = usual.place(strike.placement.call()).unwrap_or(usual.sites.len());

@@ -2,7 +2,6 @@
 //! fresh stack before it counts, and then the run goes on.
 
 mod at_call;
-mod evidence;
 mod examine;
 mod schedule;
 mod waits;
@@ -14,13 +13,13 @@ use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Point,
 use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::{FaultStep, Plan};
 
-use super::baseline::Baseline;
-use super::faults::Services;
-use super::outcome::Outcome;
-use super::ran::Ran;
-use super::script::{PlacedFault, Script};
-use super::sequence;
-use super::trace::Trace;
+use crate::baseline::Baseline;
+use crate::baseline::trace::Trace;
+use crate::evidence::repetition::Outcome;
+use crate::evidence::sequence;
+use crate::observation::Ran;
+use crate::trials::faults::Services;
+use crate::trials::script::{PlacedFault, Script};
 
 /// How often a failure must recur.
 const RECURRENCES_MIN: u32 = 3;

@@ -86,7 +86,7 @@ pub struct Work {
 }
 
 impl Work {
-    pub(super) fn rate(&self) -> f64 {
+    pub(crate) fn rate(&self) -> f64 {
         self.segments as f64 / self.within_us.max(1) as f64
     }
 }
@@ -94,8 +94,8 @@ impl Work {
 /// A time in a repetition. Within a millisecond, the order of the requests decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
-    pub(super) ms: u64,
-    pub(super) order: usize,
+    pub(crate) ms: u64,
+    pub(crate) order: usize,
 }
 
 impl Moment {
@@ -120,12 +120,12 @@ pub fn is_read_method(method: &str) -> bool {
     matches!(method, "GET" | "HEAD" | "OPTIONS" | "TRACE" | "QUERY")
 }
 
-pub(super) fn is_read_route(route: &str) -> bool {
+pub(crate) fn is_read_route(route: &str) -> bool {
     route.split(' ').take(1).all(is_read_method)
 }
 
 /// Whether a route reports on the stack itself, and so rightly changes with a fault.
-pub(super) fn is_diagnostic(route: &str) -> bool {
+pub(crate) fn is_diagnostic(route: &str) -> bool {
     const WORDS: [&str; 7] = ["health", "ready", "readiness", "live", "status", "ping", "metrics"];
     let is_known = |word: &str| {
         WORDS.contains(&word.trim_start_matches('_').trim_end_matches("check").trim_end_matches('z'))
@@ -134,7 +134,7 @@ pub(super) fn is_diagnostic(route: &str) -> bool {
 }
 
 impl Request {
-    pub(super) fn form(&self) -> Form {
+    pub(crate) fn form(&self) -> Form {
         match (self.status, &self.reply) {
             (None, _) => Form::Missing,
             (Some(status), None) => Form::Unfinished(status),
@@ -143,19 +143,19 @@ impl Request {
         }
     }
 
-    pub(super) fn is_stream(&self) -> bool {
+    pub(crate) fn is_stream(&self) -> bool {
         matches!(self.form(), Form::Unfinished(_))
     }
 
-    pub(super) fn body(&self) -> Option<&str> {
+    pub(crate) fn body(&self) -> Option<&str> {
         self.reply.as_ref()?.body.as_deref()
     }
 
-    pub(super) fn start(&self) -> Moment {
+    pub(crate) fn start(&self) -> Moment {
         Moment { ms: self.began_ms, order: 2 * self.place + 1 }
     }
 
-    pub(super) fn end(&self) -> Moment {
+    pub(crate) fn end(&self) -> Moment {
         Moment { ms: self.ended_ms.unwrap_or(u64::MAX), ..self.start() }
     }
 
@@ -169,12 +169,12 @@ impl Request {
     }
 
     /// Whether the suite got no whole answer, or a refusal.
-    pub(super) fn is_unanswered(&self) -> bool {
+    pub(crate) fn is_unanswered(&self) -> bool {
         !matches!(self.form(), Form::Answer(_))
     }
 
     /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
-    pub(super) fn is_refused_retry(&self) -> bool {
+    pub(crate) fn is_refused_retry(&self) -> bool {
         !self.is_read()
             && match self.form() {
                 Form::Answer(404 | 409 | 410 | 412) => self.attempts > 1,
@@ -183,27 +183,27 @@ impl Request {
             }
     }
 
-    pub(super) fn took_ms(&self) -> u64 {
+    pub(crate) fn took_ms(&self) -> u64 {
         self.ended_ms.map_or(0, |ended_ms| ended_ms.saturating_sub(self.began_ms))
     }
 
     /// Whether both are open at the same time.
-    pub(super) fn overlaps(&self, other: &Request) -> bool {
+    pub(crate) fn overlaps(&self, other: &Request) -> bool {
         self.place == other.place
             || (self.ended_ms > Some(other.began_ms) && other.ended_ms > Some(self.began_ms))
     }
 
     /// Whether both write to one path at the same time.
-    pub(super) fn contends_with(&self, other: &Request) -> bool {
+    pub(crate) fn contends_with(&self, other: &Request) -> bool {
         self.path == other.path && !self.is_read() && !other.is_read() && self.overlaps(other)
     }
 
     /// What equal requests have in common.
-    pub(super) fn identity(&self) -> (u16, &str, &str, u64) {
+    pub(crate) fn identity(&self) -> (u16, &str, &str, u64) {
         (self.port, &self.method, &self.path, self.digest)
     }
 
-    pub(super) fn has_same_answer(&self, other: &Request) -> bool {
+    pub(crate) fn has_same_answer(&self, other: &Request) -> bool {
         let answer = |of: &Request| (of.status, of.reply.as_ref().map(|reply| reply.digest));
         answer(self) == answer(other)
     }
@@ -221,7 +221,7 @@ pub struct Calls {
 
 impl Calls {
     /// For a suite that has sent these requests in two repetitions.
-    pub(super) fn of(first: &[Request], second: &[Request]) -> Self {
+    pub(crate) fn of(first: &[Request], second: &[Request]) -> Self {
         let words = |requests: &[Request]| -> BTreeSet<String> {
             let segments = requests.iter().flat_map(|request| request.path.split('/'));
             // A number may be a counter of the database that happens to occur in both.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::{Call, Point};
 
-use super::service_call::{Access, Origin, ServiceCall};
+use crate::observation::service_call::{Access, Origin, ServiceCall};
 
 /// For how long the stack is watched without the suite. A call that is made in both halves of this time is polling.
 pub const IDLE_MS: u64 = 3_000;
@@ -28,7 +28,7 @@ pub struct Points {
 
 impl Points {
     /// From two repetitions without faults, and the idle stack.
-    pub(super) fn of(
+    pub(crate) fn of(
         baselines: [&[ServiceCall]; 2],
         idle: &[ServiceCall],
         overlapping: BTreeSet<Call>,
@@ -70,7 +70,7 @@ impl Points {
     }
 
     /// Whether other requests are open beside this one.
-    pub(super) fn overlaps(&self, request: &Call) -> bool {
+    pub(crate) fn overlaps(&self, request: &Call) -> bool {
         self.overlapping.contains(request)
     }
 
@@ -79,7 +79,7 @@ impl Points {
     }
 
     /// Whether only its answer matters. That of a poll does if it has work.
-    pub(super) fn is_delivery(&self, call: &ServiceCall) -> bool {
+    pub(crate) fn is_delivery(&self, call: &ServiceCall) -> bool {
         call.label.access == Access::Delivery || self.is_polling(call)
     }
 

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
-use super::baseline::Site;
-use super::faults::{Candidate, Impact, Timing};
-use super::request::is_diagnostic;
-use super::script::{PlacedFault, Script};
+use crate::baseline::Site;
+use crate::observation::request::is_diagnostic;
+use crate::trials::faults::{Candidate, Impact, Timing};
+use crate::trials::script::{PlacedFault, Script};
 use ordeal_core::internal::suite::{Placement, Purpose};
 
 /// How long a request waits under a fault, in turns: beyond the short timeouts between services, and beyond the long
@@ -50,19 +50,19 @@ impl Queue {
 
 /// What a repetition with faults has shown.
 #[derive(Debug, Default)]
-pub(super) struct Feedback<'a> {
-    pub(super) struck: &'a [PlacedFault],
-    pub(super) has_passed: bool,
+pub(crate) struct Feedback<'a> {
+    pub(crate) struck: &'a [PlacedFault],
+    pub(crate) has_passed: bool,
     /// The routes on which the suite got no answer.
-    pub(super) unanswered: BTreeSet<String>,
+    pub(crate) unanswered: BTreeSet<String>,
     /// The time after which the suite has stopped waiting for an answer.
-    pub(super) timeout_ms: Option<u64>,
+    pub(crate) timeout_ms: Option<u64>,
     /// For how long faults have held it up, and all the time that it has cost.
-    pub(super) held_ms: u64,
-    pub(super) cost_ms: u64,
+    pub(crate) held_ms: u64,
+    pub(crate) cost_ms: u64,
 }
 
-pub(super) struct Explorer {
+pub(crate) struct Explorer {
     sites: Vec<Site>,
     queues: Vec<Queue>,
     rng: Rng,
@@ -73,7 +73,7 @@ pub(super) struct Explorer {
 }
 
 impl Explorer {
-    pub(super) fn new(
+    pub(crate) fn new(
         faults: Vec<(FaultStep, Candidate)>,
         sites: Vec<Site>,
         suite_ms: u64,
@@ -113,7 +113,7 @@ impl Explorer {
     }
 
     /// `None` if no fault can strike anywhere. `may_repeat`: whether to begin again once all has been tried.
-    pub(super) fn next(&mut self, may_repeat: bool) -> Option<Script> {
+    pub(crate) fn next(&mut self, may_repeat: bool) -> Option<Script> {
         if may_repeat && self.queues.iter().all(|queue| queue.pending.is_empty()) {
             let usable = self.queues.iter_mut().filter(|queue| !queue.tried.is_empty());
             usable.for_each(|queue| queue.pending = suitable(&self.sites, queue.timing, &queue.fault));
@@ -122,7 +122,7 @@ impl Explorer {
     }
 
     /// When the time is over: a kind of fault, or a fault that the user has named, that has had no turn.
-    pub(super) fn next_owed(&mut self) -> Option<Script> {
+    pub(crate) fn next_owed(&mut self) -> Option<Script> {
         let requested = |queue: &Queue| {
             if queue.fault.impact == Impact::Named {
                 queue.fault.text.clone()
@@ -195,7 +195,7 @@ impl Explorer {
     }
 
     /// Takes in what came of the last script.
-    pub(super) fn ended(&mut self, feedback: &Feedback<'_>) {
+    pub(crate) fn ended(&mut self, feedback: &Feedback<'_>) {
         let (place, chosen) = std::mem::take(&mut self.current);
         let queue = &mut self.queues[place];
         let covered = |strike: &PlacedFault| {
@@ -234,26 +234,26 @@ impl Explorer {
     }
 
     /// Tries no more a fault that causes a violation.
-    pub(super) fn retire(&mut self, step: &FaultStep) {
+    pub(crate) fn retire(&mut self, step: &FaultStep) {
         let same =
             self.queues.iter_mut().filter(|it| it.step.fault == step.fault && it.step.args == step.args);
         same.for_each(|queue| queue.pending.clear());
     }
 
     /// Keeps only the faults of this part, unless they are too few for all parts.
-    pub(super) fn keep_part(&mut self, (part, parts): (u64, u64)) {
+    pub(crate) fn keep_part(&mut self, (part, parts): (u64, u64)) {
         let all = BTreeSet::from_iter(self.queues.iter().map(|queue| queue.fault.text.clone()));
         let own = Vec::from_iter(all.iter().skip(part as usize - 1).step_by(parts as usize));
         self.queues.retain(|queue| own.is_empty() || own.contains(&&queue.fault.text));
     }
 
     /// Whether a store has not been restarted yet.
-    pub(super) fn owes_restart(&self) -> bool {
+    pub(crate) fn owes_restart(&self) -> bool {
         self.queues.iter().any(Queue::is_first)
     }
 
     /// The faults that have never struck.
-    pub(super) fn untried(&self) -> Vec<String> {
+    pub(crate) fn untried(&self) -> Vec<String> {
         let texts = |is_tried: bool| {
             let queues = self.queues.iter().filter(|queue| queue.tried.is_empty() != is_tried);
             BTreeSet::from_iter(queues.map(|queue| queue.fault.text.clone()))
@@ -262,7 +262,7 @@ impl Explorer {
     }
 
     /// How many pairs of a fault and a request were tried, and how many there are.
-    pub(super) fn progress(&self) -> (u64, u64) {
+    pub(crate) fn progress(&self) -> (u64, u64) {
         let tried = self.queues.iter().map(|queue| queue.tried.len() as u64);
         let all =
             self.queues.iter().map(|queue| suitable(&self.sites, queue.timing, &queue.fault).len() as u64);

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
 
-use super::baseline::{Baseline, Series};
-use super::failure::has_failed_assertion;
-use super::ran::Ran;
-use super::request::{Moment, Request};
+use crate::baseline::{Baseline, Series};
+use crate::observation::Ran;
+use crate::observation::output::has_failed_assertion;
+use crate::observation::request::{Moment, Request};
 
 /// A read that takes this long may use up the time for which a test polls, so that it polls only once. The second limit
 /// is for a route on which the suite was seen to poll.
@@ -22,7 +22,7 @@ const ATTEMPTS_MAX: u32 = 10;
 
 /// What a failure means.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     Excused(InconclusiveReason),
     /// A request was refused after the healing. That is excused if it ends with the recovery.
     Refused(Difference),
@@ -30,13 +30,13 @@ pub(super) enum Cause {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Suspicion {
+pub(crate) struct Suspicion {
     /// `None` if the answers differ only where they vary anyway.
-    pub(super) difference: Option<Difference>,
+    pub(crate) difference: Option<Difference>,
     /// The call after which the suite had failed, if that is known. Later faults are not needed.
-    pub(super) until: Option<Call>,
+    pub(crate) until: Option<Call>,
     /// Whether nothing but an answer can have made the suite fail.
-    pub(super) is_provable: bool,
+    pub(crate) is_provable: bool,
 }
 
 struct Excuse {
@@ -44,7 +44,7 @@ struct Excuse {
     cause: Cause,
 }
 
-pub(super) fn first_difference(usual: &Baseline, ran: &Ran) -> Cause {
+pub(crate) fn first_difference(usual: &Baseline, ran: &Ran) -> Cause {
     let all = usual.series(&ran.requests);
     let on_course = usual.on_course(&all);
     let of_requests = refusals(usual, ran).into_iter().chain(delays(usual, ran, &all)).min_by_key(|it| it.at);
@@ -104,7 +104,7 @@ fn is_hidden(ran: &Ran) -> bool {
 }
 
 /// The requests that were refused or got no answer, beyond the errors that the suite provokes itself.
-pub(super) fn unanswered<'a>(usual: &Baseline, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
+pub(crate) fn unanswered<'a>(usual: &Baseline, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
     let mut counts = BTreeMap::<_, usize>::new();
     let mut found = Vec::new();
     let all = usual.series(requests);

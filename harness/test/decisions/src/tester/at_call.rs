@@ -8,14 +8,14 @@ use std::mem::discriminant;
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination, OnError, Purpose, SuiteEvent};
 
-use super::evidence::{NotJudged, has_given_up};
 use super::examine::WRONG_FOR_MS;
 use super::waits::{Examined, MISSES_MAX, PLAIN_WAIT_MS, SHORT_WAIT_MS, Stop, Suspect};
 use super::{Course, Stack};
-use crate::call_queue::ids;
-use crate::outcome::Outcome;
-use crate::script::{Script, Wait};
-use crate::trace::{Balance, Trace};
+use crate::baseline::trace::{Balance, Trace};
+use crate::evidence::call_failure::{NotJudged, has_given_up};
+use crate::evidence::repetition::Outcome;
+use crate::trials::call_queue::ids;
+use crate::trials::script::{Script, Wait};
 
 impl<S: Stack> Course<'_, S> {
     /// Returns the first repetition.

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::internal::suite::{CallFault, Point};
 use ordeal_core::{Topology, names};
 
-use super::request::Work;
-use super::service_call::ServiceCall;
+use crate::observation::request::Work;
+use crate::observation::service_call::ServiceCall;
 
 const PARTITION: &str = "partition";
-pub(super) const LOSE_RESPONSE: &str = "lose-response";
+pub(crate) const LOSE_RESPONSE: &str = "lose-response";
 
 /// At which requests a fault strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timing {
+pub(crate) enum Timing {
     /// During writes: what is done if a part of a write fails?
     Writes,
     /// During reads: is the fallback right?
@@ -31,11 +31,11 @@ pub(super) enum Timing {
 }
 
 /// The timings of a fault, each with its share of the time.
-pub(super) type Shares = &'static [(Timing, u64)];
+pub(crate) type Shares = &'static [(Timing, u64)];
 
 /// What a fault does to the requests that meet it, which decides when it is worth trying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Impact {
+pub(crate) enum Impact {
     /// Errors come at once, so that many requests can meet the fault in a short time.
     FailsFast,
     /// Each request waits for a timeout.
@@ -67,30 +67,30 @@ impl Impact {
     }
 
     /// Whether a request that meets such a fault waits for a timeout.
-    pub(super) fn hangs(self) -> bool {
+    pub(crate) fn hangs(self) -> bool {
         matches!(self, Impact::Hangs | Impact::HangsToo)
     }
 }
 
 /// A fault to try.
 #[derive(Clone, Debug)]
-pub(super) struct Candidate {
+pub(crate) struct Candidate {
     /// In the syntax of `--faults`, unless it is a step of the plan.
-    pub(super) text: String,
-    pub(super) impact: Impact,
-    pub(super) shares: Shares,
+    pub(crate) text: String,
+    pub(crate) impact: Impact,
+    pub(crate) shares: Shares,
     /// How many like it divide those shares among them: one for each replica.
-    pub(super) alike: u64,
+    pub(crate) alike: u64,
     /// Its node, or the server of its link with the replicas of that; none if that is not known.
-    pub(super) nodes: Vec<usize>,
+    pub(crate) nodes: Vec<usize>,
     /// For a link: its client with the replicas of that.
-    pub(super) clients: Vec<usize>,
+    pub(crate) clients: Vec<usize>,
     /// Whether it restarts a node that others call, and that calls nobody.
-    pub(super) restarts_store: bool,
+    pub(crate) restarts_store: bool,
 }
 
 impl Candidate {
-    pub(super) fn new(text: String, impact: Impact) -> Self {
+    pub(crate) fn new(text: String, impact: Impact) -> Self {
         Candidate {
             text,
             impact,
@@ -125,7 +125,7 @@ pub struct Services {
 
 impl Services {
     /// The faults of these kinds. `ports`: those that the suite uses.
-    pub(super) fn faults(&self, kinds: &[String], ports: &BTreeSet<u16>) -> Vec<Candidate> {
+    pub(crate) fn faults(&self, kinds: &[String], ports: &BTreeSet<u16>) -> Vec<Candidate> {
         let links = self.links();
         let mut faults = Vec::new();
         for kind in kinds {
@@ -172,7 +172,7 @@ impl Services {
     }
 
     /// The ways in which these kinds of fault can do this to a call, in the syntax of `--faults`.
-    pub(super) fn at_call(&self, kinds: &[String], point: &Point, fault: CallFault) -> Vec<String> {
+    pub(crate) fn at_call(&self, kinds: &[String], point: &Point, fault: CallFault) -> Vec<String> {
         let caller = self.names.iter().position(|name| *name == point.caller);
         let callee = self.names.iter().rposition(|name| *name == point.callee);
         let Some((caller, callee)) = caller.zip(callee) else { return Vec::new() };
@@ -246,7 +246,7 @@ impl Services {
     }
 
     /// Pairs of client and server, by their traffic and their dependencies.
-    pub(super) fn links(&self) -> BTreeSet<(usize, usize)> {
+    pub(crate) fn links(&self) -> BTreeSet<(usize, usize)> {
         let mut links = self.connections.clone();
         for role in self.topology.roles() {
             let servers =

@@ -7,12 +7,12 @@ use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placem
 use ordeal_core::internal::{Settings, TimeLimit};
 
 use super::{Course, RECURRENCES_MIN, Stack, WRONG_IN_A_ROW};
-use crate::difference::Cause;
-use crate::failure::is_same_failure;
-use crate::outcome::{Outcome, may_be_leftovers};
-use crate::ran::Probed;
-use crate::reconnect::{breaks_promise, elsewhere};
-use crate::script::{PlacedFault, Probe, Script};
+use crate::evidence::difference::Cause;
+use crate::evidence::reconnect::{breaks_promise, elsewhere};
+use crate::evidence::repetition::{Outcome, may_be_leftovers};
+use crate::observation::Probed;
+use crate::observation::output::is_same_failure;
+use crate::trials::script::{PlacedFault, Probe, Script};
 
 /// Each sign that the suite fails by chance raises how often a failure must recur, up to this.
 const RECURRENCES_MAX: u32 = 8;

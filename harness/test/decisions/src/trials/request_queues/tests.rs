@@ -2,8 +2,8 @@ use serde_json::Value;
 
 use super::*;
 use crate::baseline::Baseline;
-use crate::faults::Shares;
 use crate::testing::ran;
+use crate::trials::faults::Shares;
 
 const WRITES: Shares = &[(Timing::Writes, 1)];
 

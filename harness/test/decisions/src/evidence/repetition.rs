@@ -2,23 +2,23 @@
 
 use ordeal_core::internal::suite::{InconclusiveReason, Purpose, Reconnection, Repetition, Struck};
 
-use super::baseline::Baseline;
-use super::difference::{Cause, first_difference, unanswered};
-use super::failure::excerpt;
-use super::ran::Ran;
-use super::request::{Work, asks_to_retry};
-use super::{reach, reconnect};
+use crate::baseline::Baseline;
+use crate::evidence::difference::{Cause, first_difference, unanswered};
+use crate::evidence::{reach, reconnect};
+use crate::observation::Ran;
+use crate::observation::output::excerpt;
+use crate::observation::request::{Work, asks_to_retry};
 
 #[derive(Clone)]
-pub(super) struct Outcome {
-    pub(super) record: Repetition,
-    pub(super) ran: Ran,
+pub(crate) struct Outcome {
+    pub(crate) record: Repetition,
+    pub(crate) ran: Ran,
     /// If it failed, and its answers were judged.
-    pub(super) cause: Option<Cause>,
+    pub(crate) cause: Option<Cause>,
 }
 
 /// Whether this failure without faults may come from what an earlier test has left behind, such as a name that is taken.
-pub(super) fn may_be_leftovers(failed: &Repetition) -> bool {
+pub(crate) fn may_be_leftovers(failed: &Repetition) -> bool {
     match failed.inconclusive {
         Some(InconclusiveReason::Unanswered { status: Some(status), .. }) => !asks_to_retry(status),
         Some(_) => false,
@@ -28,7 +28,7 @@ pub(super) fn may_be_leftovers(failed: &Repetition) -> bool {
 
 impl Outcome {
     /// One that is not compared with others yet.
-    pub(super) fn of(number: u32, purpose: Purpose, ran: Ran) -> Self {
+    pub(crate) fn of(number: u32, purpose: Purpose, ran: Ran) -> Self {
         let faults = ran.struck.iter().zip(&ran.injections);
         let record = Repetition {
             number,
@@ -53,7 +53,7 @@ impl Outcome {
         Outcome { record, ran, cause: None }
     }
 
-    pub(super) fn judge_answers(&mut self, usual: &mut Baseline, idle: &[Work]) {
+    pub(crate) fn judge_answers(&mut self, usual: &mut Baseline, idle: &[Work]) {
         let Outcome { record, ran, cause } = self;
         record.met = record.met.map(|_| reach::met(usual, idle, ran));
         if ran.exit_code == Some(0) && ran.struck.is_empty() && record.repeated == 0 {
@@ -83,7 +83,7 @@ impl Outcome {
         }
     }
 
-    pub(super) fn judge_connections(&mut self, usual: &Baseline) {
+    pub(crate) fn judge_connections(&mut self, usual: &Baseline) {
         let Outcome { record, ran, .. } = self;
         record.met = record.met.map(|_| reconnect::has_met(ran).into());
         if ran.exit_code == Some(0) && ran.connections.iter().all(|it| it.answers == 0) {
@@ -99,7 +99,7 @@ impl Outcome {
     }
 
     /// An answer that may have been late is a difference once Ordeal has waited for it.
-    pub(super) fn note_difference_after_wait(&mut self, usual: &Baseline) {
+    pub(crate) fn note_difference_after_wait(&mut self, usual: &Baseline) {
         let Outcome { record, ran, .. } = self;
         let unsettled =
             ran.aftermath.unsettled.as_ref().and_then(|(call, last)| usual.difference(call, last));
@@ -116,27 +116,27 @@ impl Outcome {
     }
 
     /// Whether it has failed over something that Ordeal cannot read.
-    pub(super) fn is_unprovable(&self) -> bool {
+    pub(crate) fn is_unprovable(&self) -> bool {
         matches!(&self.cause, Some(Cause::Suspect(it)) if !it.is_provable && it.until.is_none())
     }
 
-    pub(super) fn is_wrong(&self) -> bool {
+    pub(crate) fn is_wrong(&self) -> bool {
         !self.record.has_passed() && self.record.inconclusive.is_none()
     }
 
-    pub(super) fn is_stuck(&self) -> bool {
+    pub(crate) fn is_stuck(&self) -> bool {
         self.record.reconnection.is_some_and(|it| it != Reconnection::Reconnected)
     }
 
     /// Whether it has failed for lack of answers, and only while a fault was active.
-    pub(super) fn is_expected(&self, usual: &Baseline) -> bool {
+    pub(crate) fn is_expected(&self, usual: &Baseline) -> bool {
         matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))
             && unanswered(usual, &self.ran.requests).iter().all(|(_, it)| it.has_met_fault)
     }
 }
 
 /// Whether a repetition with faults speaks for the stack.
-pub(super) fn is_evidence(repetition: &Repetition, sees_answers: bool) -> bool {
+pub(crate) fn is_evidence(repetition: &Repetition, sees_answers: bool) -> bool {
     if sees_answers {
         repetition.has_passed() && repetition.inconclusive.is_none() && repetition.met != Some(0)
     } else {

@@ -69,10 +69,10 @@ pub struct ServiceCall {
 }
 
 /// What the calls from one place in the code share: caller, callee and shape.
-pub(super) type Origin = (Arc<str>, Arc<str>, u64);
+pub(crate) type Origin = (Arc<str>, Arc<str>, u64);
 
 impl ServiceCall {
-    pub(super) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self) -> Origin {
         (Arc::clone(&self.caller), Arc::clone(&self.callee), self.label.shape)
     }
 
@@ -81,7 +81,7 @@ impl ServiceCall {
     }
 
     /// Whether the callee got it, and has not refused it.
-    pub(super) fn has_succeeded(&self) -> bool {
+    pub(crate) fn has_succeeded(&self) -> bool {
         self.answer.map_or(self.fault.is_none(), |answer| !answer.is_error)
     }
 }

@@ -1,13 +1,18 @@
 //! What happened in a repetition.
 
+pub(crate) mod connection;
+pub(crate) mod output;
+pub(crate) mod request;
+pub(crate) mod service_call;
+
 use std::collections::BTreeSet;
 
 use ordeal_core::internal::suite::Call;
 
-use super::connection::Connection;
-use super::request::Request;
-use super::script::PlacedFault;
-use super::service_call::ServiceCall;
+use crate::observation::connection::Connection;
+use crate::observation::request::Request;
+use crate::observation::service_call::ServiceCall;
+use crate::trials::script::PlacedFault;
 
 #[derive(Clone, Debug, Default)]
 pub struct Ran {

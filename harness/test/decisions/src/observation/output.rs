@@ -47,7 +47,7 @@ pub fn names_a_test(line: &str) -> bool {
 }
 
 /// At least this many tests have failed. Runners name a test in several ways, and also name the groups that it is in.
-pub(super) fn failed_tests(output: &str) -> usize {
+pub(crate) fn failed_tests(output: &str) -> usize {
     let mut by_mark = BTreeMap::<_, BTreeSet<String>>::new();
     let mut counted = None;
     for line in lines(output) {
@@ -65,7 +65,7 @@ pub(super) fn failed_tests(output: &str) -> usize {
 }
 
 /// Whether a timeout is among the reasons.
-pub(super) fn has_timeout(output: &str) -> bool {
+pub(crate) fn has_timeout(output: &str) -> bool {
     excerpt(output)
         .iter()
         .map(|line| line.to_lowercase())
@@ -73,7 +73,7 @@ pub(super) fn has_timeout(output: &str) -> bool {
 }
 
 /// Whether a test has compared values and found them to differ, instead of meeting an error.
-pub(super) fn has_failed_assertion(output: &str) -> bool {
+pub(crate) fn has_failed_assertion(output: &str) -> bool {
     const SIGNS: [&str; 9] = [
         "assertion",
         "asserting",
@@ -118,7 +118,7 @@ pub fn excerpt(output: &str) -> Vec<String> {
 }
 
 /// Whether these outputs have a failed test in common, or one of them names none.
-pub(super) fn is_same_failure(one: &str, other: &str) -> bool {
+pub(crate) fn is_same_failure(one: &str, other: &str) -> bool {
     let name = |line: String| {
         let line = line.trim_start_matches("not ok ").replacen(
             " - ",

@@ -5,8 +5,8 @@
 
 use ordeal_core::internal::suite::Call;
 
-use super::pattern::has_time;
-use super::request::{Reply, Request};
+use crate::baseline::pattern::has_time;
+use crate::observation::request::{Reply, Request};
 
 /// The most requests in which a value is looked for.
 const SOURCES_MAX: usize = 30;
@@ -22,14 +22,14 @@ enum Part {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Template {
+pub(crate) struct Template {
     example: Request,
     parts: Vec<Part>,
 }
 
 impl Template {
     /// From two repetitions without faults.
-    pub(super) fn of(first: &Context<'_>, second: &Context<'_>) -> Option<Self> {
+    pub(crate) fn of(first: &Context<'_>, second: &Context<'_>) -> Option<Self> {
         let ((_, example), earlier) = first.split_last()?;
         example.reply.as_ref()?.head.as_ref()?;
         let earlier = earlier.iter().rev().take(SOURCES_MAX).map(|(call, _)| Some(call.clone()));
@@ -49,7 +49,7 @@ impl Template {
     }
 
     /// The status and the reply for the last of these requests.
-    pub(super) fn answer(&self, context: &Context<'_>) -> Option<(u16, Reply)> {
+    pub(crate) fn answer(&self, context: &Context<'_>) -> Option<(u16, Reply)> {
         let parts = self.parts.iter().map(|part| match part {
             Part::Text(text) => Some(&**text),
             Part::Copy(source, index) => known(context, source.as_ref()).nth(*index),
@@ -59,7 +59,7 @@ impl Template {
     }
 
     /// Whether the last of these requests has really got that answer. Two counters may be equal only for a while.
-    pub(super) fn predicts(&self, context: &Context<'_>) -> bool {
+    pub(crate) fn predicts(&self, context: &Context<'_>) -> bool {
         let (Some((status, reply)), Some((_, real))) = (self.answer(context), context.last()) else {
             return false;
         };
@@ -69,7 +69,7 @@ impl Template {
     }
 
     /// Whether both give the same answer to the same request.
-    pub(super) fn is_like(&self, other: &Template) -> bool {
+    pub(crate) fn is_like(&self, other: &Template) -> bool {
         self.example.status == other.example.status && self.parts == other.parts
     }
 }

@@ -11,11 +11,11 @@ use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
-use super::baseline::Baseline;
-use super::request::{is_diagnostic, is_read_route};
-use super::script::PlacedFault;
-use super::service_call::Access;
-use super::trace::{Task, Trace, Traced};
+use crate::baseline::Baseline;
+use crate::baseline::trace::{Task, Trace, Traced};
+use crate::observation::request::{is_diagnostic, is_read_route};
+use crate::observation::service_call::Access;
+use crate::trials::script::PlacedFault;
 
 /// For how long a call is held: beyond common timeouts and leases, and then beyond the longest common timeout.
 const HOLD_MS: u64 = 6_000;
@@ -33,7 +33,7 @@ struct Trial {
 }
 
 #[derive(Default)]
-pub(super) struct CallQueue(VecDeque<Trial>);
+pub(crate) struct CallQueue(VecDeque<Trial>);
 
 /// The id of a call, or of a fault at it. It is exact in JSON.
 fn id(parts: impl serde::Serialize) -> u64 {
@@ -41,13 +41,13 @@ fn id(parts: impl serde::Serialize) -> u64 {
 }
 
 /// Those of a strike's call, and of the strike.
-pub(super) fn ids(strike: &PlacedFault) -> (u64, u64) {
+pub(crate) fn ids(strike: &PlacedFault) -> (u64, u64) {
     (id(strike.placement.at_call().map(|(point, _)| point)), id((&strike.placement, &strike.step.fault)))
 }
 
 impl CallQueue {
     /// Also returns what it has. `steps`: the ways in which this run may inject a fault at a call.
-    pub(super) fn new(
+    pub(crate) fn new(
         usual: &Baseline,
         [first, trace]: &[Trace; 2],
         share: &FaultShare,
@@ -84,13 +84,13 @@ impl CallQueue {
     }
 
     /// The next that is not far longer than the time that is left.
-    pub(super) fn next(&mut self, left_ms: u64) -> Option<PlacedFault> {
+    pub(crate) fn next(&mut self, left_ms: u64) -> Option<PlacedFault> {
         let place = self.0.iter().position(|it| it.strike.step.for_ms <= left_ms.max(HOLD_MS))?;
         self.0.remove(place).map(|trial| trial.strike)
     }
 
     /// Puts off the other faults in a request or job that is known to fail, or whose tests cannot be read.
-    pub(super) fn postpone(&mut self, subject: &str) {
+    pub(crate) fn postpone(&mut self, subject: &str) {
         sort_by_key(self.0.make_contiguous(), |trial| trial.subject == subject);
     }
 }

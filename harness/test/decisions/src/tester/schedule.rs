@@ -8,16 +8,16 @@ use ordeal_core::{FaultStep, Plan};
 
 use super::{Course, Stack, steps};
 use crate::baseline::Baseline;
-use crate::call_queue::CallQueue;
-use crate::difference::unanswered;
-use crate::explore::{Explorer, Feedback};
-use crate::faults::{Candidate, Impact, LOSE_RESPONSE};
-use crate::outcome::{Outcome, is_evidence};
-use crate::ran::Ran;
-use crate::reconnect::{Rounds, sees_answers};
-use crate::request::Request;
-use crate::script::{PlacedFault, Script};
-use crate::trace::Trace;
+use crate::baseline::trace::Trace;
+use crate::evidence::difference::unanswered;
+use crate::evidence::reconnect::{Rounds, sees_answers};
+use crate::evidence::repetition::{Outcome, is_evidence};
+use crate::observation::Ran;
+use crate::observation::request::Request;
+use crate::trials::call_queue::CallQueue;
+use crate::trials::faults::{Candidate, Impact, LOSE_RESPONSE};
+use crate::trials::request_queues::{Explorer, Feedback};
+use crate::trials::script::{PlacedFault, Script};
 
 /// The most repetitions with faults in a row after which the suite has not passed again.
 const UNCHECKED_MAX: usize = 4;
