@@ -40,6 +40,7 @@ pub mod internal {
     pub use crate::disk::named_disk;
     pub use crate::faults::survives_kill;
     pub use crate::moved::manifest_of;
+    pub use crate::on_request::requested_step;
     pub use crate::resolved::{has_named_keys, stack};
     pub use crate::stack::Stack;
     pub use crate::systems::version_option_of;

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::internal::Settings;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Workload};
-use ordeal_nemesis::{Asked, FaultContext, Group, Kind, When};
+use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Words, Workload};
+use ordeal_nemesis::{Asked, Clause, FaultContext, Group, Kind, When};
 
 use crate::RunRequest;
 use crate::checks::idle_load;
@@ -121,7 +121,7 @@ impl FaultParser {
         let clauses = parse(text)
             .or_else(|why| parse(&format!("{text} at 1s")).map_err(|_| PlanError::Invalid(why)))?;
         let clause = match &clauses[..] {
-            [clause] if clause.by_name && clause.when == When::Drawn => &clause.on_request(),
+            [clause] if clause.by_name && clause.when == When::Drawn => clause,
             [clause] if clause.by_name => {
                 return invalid(
                     "leave out the time, duration or trigger: the fault is injected at once, and lasts until it is healed",
@@ -133,6 +133,11 @@ impl FaultParser {
                 );
             }
         };
+        self.step_of(clause)
+    }
+
+    fn step_of(&self, clause: &Clause) -> Result<FaultStep, PlanError> {
+        let clause = &clause.on_request();
         let fault = self.kinds[clause.kind.name].clone().map_err(PlanError::Invalid)?;
         let (asked, setting) = (Asked { clause, fault: &*fault }, setting(&self.plan, &*self.target));
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
@@ -150,6 +155,17 @@ impl FaultParser {
         )?;
         Ok(step)
     }
+}
+
+/// Builds the step of a built-in kind of fault for a running cluster. What its arguments leave open is drawn from the seed.
+///
+/// # Errors
+/// Why this cluster cannot have this fault.
+pub fn requested_step(faults: &FaultParser, kind: &str, arguments: Words) -> Result<FaultStep, PlanError> {
+    let Some(kind) = ordeal_nemesis::find(kind) else {
+        return invalid(format!("there is no fault `{kind}`"));
+    };
+    faults.step_of(&Clause { kind, words: arguments, when: When::Drawn, trigger: None, by_name: true })
 }
 
 /// The plan that repeats the faults of a session, under the load of its workload.
