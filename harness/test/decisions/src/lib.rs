@@ -1,12 +1,22 @@
-//! The decisions of `ordeal test`. Nothing here does I/O or reads a clock.
+//! The decisions of `ordeal test`, which runs a suite on a stack. Nothing here does I/O or reads a clock.
+//!
+//! | module | what it holds |
+//! |---|---|
+//! | `observation` | what one repetition of the suite has shown |
+//! | `baseline` | what the suite and the stack do without faults |
+//! | `trials` | which faults to try, where, and in which order |
+//! | `evidence` | what one repetition says about the stack |
+//! | `tester` | the loop that tries the faults, and the further repetitions that confirm a failure |
+//! | [`verdict`] | the verdict and its messages, from the history alone |
 //!
 //! Source: Meiklejohn et al., Service-Level Fault Injection Testing (SoCC 2021). As there, a passing run shows the calls
-//! at which faults can strike, and calls are named so that another run finds them again. Here the services are not
+//! at which faults can be injected, and calls are named so that another run finds them again. Here the services are not
 //! instrumented, so their calls are read from the network, and the tests need not allow for faults.
 
 #![doc(hidden)]
 
 mod baseline;
+mod counter;
 mod evidence;
 mod observation;
 mod tester;
@@ -17,14 +27,16 @@ pub mod verdict;
 
 pub use baseline::Baseline;
 pub use baseline::call_names::{IDLE_MS, Points};
-pub use evidence::reconnect::turns_at;
-pub use observation::connection::Connection;
+pub use baseline::request_names::Calls;
+pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};
 pub use observation::request::{
-    Calls, Form, Moment, Reply, Request, Work, asks_to_retry, is_idempotency_key, is_read_method,
+    Form, Moment, Reply, Request, Work, asks_to_retry, is_idempotency_key, is_read_method,
 };
 pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+pub use observation::services::Services;
 pub use observation::{Aftermath, Injection, Probed, Ran};
-pub use tester::{Stack, conduct};
-pub use trials::faults::Services;
+pub use tester::conduct;
+pub use tester::stack::Stack;
+pub use trials::fault_spec::{FaultSpec, UnavailableFault};
 pub use trials::script::{Echo, PlacedFault, Probe, Script, Wait};

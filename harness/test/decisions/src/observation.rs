@@ -1,19 +1,21 @@
-//! What happened in a repetition.
+//! What the driver has observed in one repetition of the suite, before anything is judged.
 
 pub(crate) mod connection;
 pub(crate) mod output;
 pub(crate) mod request;
 pub(crate) mod service_call;
+pub(crate) mod services;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::Call;
 
-use crate::observation::connection::Connection;
-use crate::observation::request::Request;
-use crate::observation::service_call::ServiceCall;
+use self::connection::Connection;
+use self::request::Request;
+use self::service_call::ServiceCall;
 use crate::trials::script::PlacedFault;
 
+/// All that happened in one repetition.
 #[derive(Clone, Debug, Default)]
 pub struct Ran {
     pub began_ns: u64,
@@ -24,23 +26,42 @@ pub struct Ran {
     pub has_lost_service: bool,
     /// Whether any service has exited by itself and stayed down, which is a violation of its own.
     pub has_crash: bool,
-    /// The end of its output, and the file that has it.
+    /// The end of its output.
     pub output: String,
+    /// The file with that output, relative to the run directory.
     pub file: String,
     pub requests: Vec<Request>,
     pub connections: Vec<Connection>,
     /// How many further requests and connections were not kept.
     pub requests_left_out: u64,
-    /// The strikes as far as they were carried out, and what each has done.
+    /// The script's faults, as far as they were injected.
     pub struck: Vec<PlacedFault>,
+    /// What each of them has done.
     pub injections: Vec<Injection>,
-    /// When the first began, and for how long all have held up the suite.
+    /// When the first of them began.
     pub struck_ms: u64,
+    /// For how long they have held up the suite.
     pub held_ms: u64,
     /// What came of the script's probe, if its request was refused.
     pub probed: Option<Probed>,
     pub calls: Vec<ServiceCall>,
     pub aftermath: Aftermath,
+}
+
+impl Ran {
+    /// The connection at one of whose turns a fault was placed.
+    pub(crate) fn hit_connection(&self) -> Option<&Connection> {
+        self.connections.iter().find(|connection| connection.is_struck)
+    }
+
+    /// The number of turns of its connections, by port and node.
+    pub(crate) fn turns_by_server(&self) -> BTreeMap<(u16, usize), u32> {
+        let mut turns = BTreeMap::new();
+        for connection in &self.connections {
+            *turns.entry((connection.port, connection.node)).or_default() += connection.turns;
+        }
+        turns
+    }
 }
 
 /// What followed a fault at a call.
@@ -50,20 +71,29 @@ pub struct Aftermath {
     pub errors: Vec<Call>,
     /// Whether the caller has closed the connection of a held call.
     pub has_caller_left: bool,
-    /// Until how long after the fault the suite has waited, and whether that is all of the script's time.
+    /// Until how long after the fault the suite has waited.
     pub waited_ms: Option<u64>,
+    /// Whether that is all of the script's time.
     pub is_waited_out: bool,
     /// Whether no service has written anything during the wait.
     pub was_quiet: bool,
-    /// The request that was repeated until then, with its last answer, and whether that differs as the first did.
+    /// The request that was repeated until then, with its last answer.
     pub unsettled: Option<(Call, Request)>,
+    /// Whether that answer differs from the baseline as the first one did.
     pub is_unchanged: bool,
+}
+
+impl Aftermath {
+    /// Whether the stack has had all its time, and written nothing in it.
+    pub(crate) fn was_idle_throughout(&self) -> bool {
+        self.is_waited_out && self.was_quiet
+    }
 }
 
 /// What a fault has done.
 #[derive(Clone, Debug, Default)]
 pub struct Injection {
-    /// With the names of services: `kill redis`.
+    /// Its description, with the names of services: `kill redis`.
     pub words: String,
     /// Whether it has ended the processes of its nodes.
     pub stops: bool,

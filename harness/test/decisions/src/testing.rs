@@ -1,4 +1,4 @@
-//! Repetitions for tests.
+//! Builds observations for tests from a short notation.
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Call, CallFault, Placement};
@@ -12,20 +12,20 @@ use crate::trials::script::PlacedFault;
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request.
 pub(super) fn ran(text: &str) -> Ran {
-    let mut ran = Ran { exit_code: Some(1), ..Ran::default() };
+    let mut observed = Ran { exit_code: Some(1), ..Ran::default() };
     let mut now_ms = 0;
     for line in text.split(';').filter(|line| !line.trim().is_empty()) {
         let words: Vec<&str> = line.split_whitespace().collect();
         let has = |word| words.contains(&word);
         let began_ms = if has("overlaps") { now_ms - 1 } else { now_ms + if has("sleep") { 500 } else { 2 } };
         now_ms = began_ms + if has("slow") { 2_000 } else { 5 };
-        if has("struck") && ran.struck_ms == 0 {
-            ran.struck_ms = began_ms;
+        if has("hit") && observed.struck_ms == 0 {
+            observed.struck_ms = began_ms;
         }
         if has("TCP") {
-            let [began, ended] = [began_ms, now_ms].map(|ms| Moment::after(ran.requests.len(), ms));
+            let [began, ended] = [began_ms, now_ms].map(|ms| Moment::after(observed.requests.len(), ms));
             let mut connection = Connection::new(5432, 1, Some(has("forked").into()), began, 0);
-            connection.is_struck = has("struck");
+            connection.is_struck = has("hit");
             connection.client_sent(began, 20);
             if !has("cut") {
                 connection.node_sent(ended);
@@ -34,20 +34,24 @@ pub(super) fn ran(text: &str) -> Ran {
                 connection.node_ended(ended);
             }
             connection.client_ended(ended);
-            ran.connections.push(connection);
+            observed.connections.push(connection);
             continue;
         }
         if let Some((caller, callee)) = words[0].split_once('>') {
             let access = if words[1] == "GET" { Access::Read } else { Access::Write };
-            ran.calls.push(ServiceCall {
+            observed.calls.push(ServiceCall {
                 caller: caller.into(),
                 callee: callee.into(),
                 label: Label::new(format!("{} {}", words[1], words[2]), access, ()),
                 began_ms: now_ms,
-                request: ran.requests.len().checked_sub(1),
+                request: observed.requests.len().checked_sub(1),
                 parent: None,
                 is_awaited: caller != "worker",
-                answer: (!has("fails")).then_some(CallAnswer { size: has("rows").into(), is_error: false }),
+                answer: if has("fails") {
+                    None
+                } else {
+                    Some(CallAnswer { size: has("rows").into(), is_error: false })
+                },
                 fault: has("fails").then_some(CallFault::Fail),
             });
             continue;
@@ -57,8 +61,8 @@ pub(super) fn ran(text: &str) -> Ran {
         let is_refusal = matches!(status, Some(400 | 405..=408 | 413..)) || body.contains("error");
         let digest = ordeal_core::Rng::fork(0, body).next_u64();
         let reply = Reply { body: Some(body.into()), digest, is_refusal, head: Some("".into()) };
-        ran.requests.push(Request {
-            place: ran.requests.len(),
+        observed.requests.push(Request {
+            place: observed.requests.len(),
             port: 80,
             method: words[0].to_owned(),
             path: words[1].to_owned(),
@@ -69,14 +73,18 @@ pub(super) fn ran(text: &str) -> Ran {
             ended_ms: (!has("open")).then_some(now_ms),
             attempts: if has("twice") { 2 } else { 1 },
             may_have_applied: has("twice"),
-            has_met_fault: has("struck"),
+            has_met_fault: has("hit"),
             status,
             reply: (status.is_some() && !has("cut")).then_some(reply),
-            work: Vec::from_iter((!has("alone")).then_some(Work { node: 1, segments: 1, within_us: 5_000 })),
+            work: if has("alone") {
+                Vec::new()
+            } else {
+                vec![Work { node: 1, segments: 1, within_us: 5_000 }]
+            },
             ..Request::default()
         });
     }
-    ran
+    observed
 }
 
 pub(super) fn requests(text: &str) -> Vec<Request> {
@@ -84,7 +92,7 @@ pub(super) fn requests(text: &str) -> Vec<Request> {
 }
 
 /// A kill during the first call of this route.
-pub(super) fn strike(route: &str) -> PlacedFault {
+pub(super) fn kill_during(route: &str) -> PlacedFault {
     let step = FaultStep {
         at_ms: 0,
         for_ms: 1,

@@ -1,51 +1,50 @@
-//! What the usual answers say about those after a fault at a call.
+//! What the answers of the baseline say about those after a fault at a call.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::Call;
 
 use super::Baseline;
-use crate::baseline::call_names::Points;
-use crate::baseline::pattern::mentions;
-use crate::baseline::template::Template;
+use super::call_names::Points;
+use super::pattern::mentions;
+use super::template::Template;
 use crate::observation::Ran;
 use crate::observation::request::{Form, Reply, Request};
 use crate::observation::service_call::ServiceCall;
 
-/// With these, an answer says that some work was given up, or is not done yet.
+/// With these words, an answer says that some work was given up.
 const GIVEN_UP: [&str; 10] =
     ["abort", "cancel", "compensat", "declin", "error", "fail", "refund", "reject", "revert", "rolled"];
+/// With these, it says that some work is not done yet.
 const UNDER_WAY: [&str; 8] =
     ["accepted", "pending", "processing", "progress", "queued", "retry", "running", "waiting"];
+/// The values of something that was never written.
 const EMPTY: [&str; 7] = ["", "\"\"", "[]", "{}", "null", "0", "false"];
 
 impl Baseline {
-    /// Learns how to name the calls between services.
-    pub(crate) fn learn_calls(&mut self, baselines: &[Ran; 2], idle: &[ServiceCall]) {
-        let mut overlapping = BTreeSet::new();
-        for ran in baselines {
-            let mut longest = None::<(Call, &Request)>;
-            for (call, request) in self.named(&ran.requests).into_iter().filter(|(_, it)| !it.is_stream()) {
-                if let Some((earlier, _)) = longest.as_ref().filter(|(_, it)| it.overlaps(request)) {
-                    overlapping.extend([earlier.clone(), call.clone()]);
-                }
-                longest = longest.filter(|(_, it)| it.ended_ms > request.ended_ms).or(Some((call, request)));
+    /// Learns how to name the calls between services, and how to predict the answers to writes.
+    pub(crate) fn learn_calls(&mut self, repetitions: &[Ran; 2], idle_calls: &[ServiceCall]) {
+        let [first, second] = repetitions.each_ref().map(|observed| self.named(&observed.requests));
+        let overlapping = &overlapping(&first) | &overlapping(&second);
+        let calls = repetitions.each_ref().map(|observed| &*observed.calls);
+        self.call_namer = Points::of(calls, idle_calls, overlapping);
+
+        let places_in_second =
+            BTreeMap::from_iter(second.iter().map(|(call, request)| (call, request.place)));
+        for (call, request) in &first {
+            if let Some(&place) = places_in_second.get(call)
+                && let Some(template) = Template::of(&first[..=request.place], &second[..=place])
+            {
+                self.templates.insert(call.clone(), template);
             }
         }
-        self.points = Points::of(baselines.each_ref().map(|ran| &*ran.calls), idle, overlapping);
-        let [first, second] = baselines.each_ref().map(|ran| self.named(&ran.requests));
-        let places = BTreeMap::from_iter(second.iter().map(|(call, request)| (call, request.place)));
-        let templates = first.iter().filter_map(|(call, request)| {
-            Some((call.clone(), Template::of(&first[..=request.place], &second[..=*places.get(call)?])?))
-        });
-        self.templates = templates.collect();
     }
 
-    /// Forgets those that a repetition without faults refutes.
+    /// Forgets the templates that a further repetition without faults refutes.
     pub(crate) fn check_templates(&mut self, requests: &[Request]) {
         let named = self.named(requests);
         for (call, request) in &named {
-            if self.templates.get(call).is_some_and(|it| !it.predicts(&named[..=request.place])) {
+            if self.templates.get(call).is_some_and(|template| !template.predicts(&named[..=request.place])) {
                 self.templates.remove(call);
             }
         }
@@ -53,18 +52,13 @@ impl Baseline {
 
     /// What names the calls of a new repetition.
     pub fn points(&self) -> Points {
-        self.points.clone()
-    }
-
-    /// Whether the suite waits there for work in the background.
-    pub fn is_awaited(&self, call: &Call) -> bool {
-        self.polled.contains(call) || self.paused.contains(call)
+        self.call_namer.clone()
     }
 
     /// How many reads follow a request before the next write.
     pub(crate) fn reads_after(&self, call: &Call) -> usize {
-        let later = self.place(Some(call)).map_or(&[][..], |place| &self.sites[place + 1..]);
-        later.iter().take_while(|site| site.request.is_read()).count()
+        let Some(place) = self.place(call) else { return 0 };
+        self.sites[place + 1..].iter().take_while(|site| site.request.is_read()).count()
     }
 
     /// Whether nothing is known to be wrong with this answer.
@@ -72,37 +66,41 @@ impl Baseline {
         request.is_stream() || self.difference(call, request).is_none()
     }
 
-    /// Whether this is no answer, or an error that the call does not get without faults.
+    /// Whether this is no answer, or an error that the request does not get without faults.
     pub fn is_error(&self, call: &Call, request: &Request) -> bool {
-        !matches!(request.form(), Form::Answer(..400) | Form::Unfinished(..400))
-            && !self.patterns(call, true).any(|pattern| pattern.allows(request))
+        let is_success = matches!(request.form(), Form::Answer(..400) | Form::Unfinished(..400));
+        !is_success && !self.has_seen_answer(call, request, true)
     }
 
-    /// Whether it is known what this write gets without faults.
-    pub(crate) fn has_usual_answer(&self, call: &Call) -> bool {
+    /// Whether it is known what this write would get without faults.
+    pub(crate) fn can_predict_answer(&self, call: &Call) -> bool {
         let Some(own) = self.templates.get(call) else { return false };
+        if !self.call_namer.overlaps(call) {
+            return true;
+        }
         // Among overlapping requests, its number may be another's.
-        let mut rivals = self.places.keys().filter(|it| it.route == call.route && self.points.overlaps(it));
-        !self.points.overlaps(call)
-            || rivals.all(|it| self.templates.get(it).is_some_and(|other| other.is_like(own)))
+        let mut rivals =
+            self.places.keys().filter(|other| other.route == call.route && self.call_namer.overlaps(other));
+        rivals.all(|rival| self.templates.get(rival).is_some_and(|template| template.is_like(own)))
     }
 
     /// The status and the reply that the last of these requests would get without faults.
     pub fn usual_answer(&self, requests: &[Request]) -> Option<(u16, Reply)> {
         let named = self.named(requests);
-        self.templates.get(&named.last()?.0)?.answer(&named)
+        let (call, _) = named.last()?;
+        self.templates.get(call)?.answer(&named)
     }
 
-    /// Whether the answer lists more than usual, as if something had been done twice.
+    /// Whether the answer lists more than in the baseline, as if something had been done twice.
     pub(crate) fn has_surplus(&self, call: &Call, request: &Request) -> bool {
-        self.patterns.get(call).into_iter().flatten().any(|pattern| pattern.is_exceeded_by(request))
+        self.own_patterns(call).iter().any(|pattern| pattern.is_exceeded_by(request))
     }
 
+    /// Whether a successful answer has one of these words more often than any in the baseline.
     fn has_new_word(&self, call: &Call, request: &Request, words: &[&str]) -> bool {
-        let usual =
-            self.patterns.get(call).into_iter().flatten().map(|pattern| pattern.mentions(words)).max();
+        let most = self.own_patterns(call).iter().map(|pattern| pattern.mentions(words)).max();
         matches!(request.form(), Form::Answer(..400))
-            && usual.is_some_and(|usual| mentions(request, words) > usual)
+            && most.is_some_and(|most| mentions(request, words) > most)
     }
 
     /// Whether the answer admits that the work has failed, as a saga does that has undone it.
@@ -110,19 +108,37 @@ impl Baseline {
         self.has_new_word(call, request, &GIVEN_UP)
     }
 
-    /// Whether it says, unlike the usual answer, that the work is still to be done.
+    /// Whether it says, unlike the answer in the baseline, that the work is still to be done.
     pub(crate) fn defers(&self, call: &Call, request: &Request) -> bool {
-        (request.status == Some(202) && !self.expects(call, Form::Answer(202), true))
-            || self.has_new_word(call, request, &UNDER_WAY)
+        let is_only_accepted = request.status == Some(202) && !self.expects(call, Form::Answer(202), true);
+        is_only_accepted || self.has_new_word(call, request, &UNDER_WAY)
     }
 
     /// Whether it looks as if a write had not taken effect yet.
     pub(crate) fn looks_unfinished(&self, call: &Call, request: &Request) -> bool {
-        let got = |request| self.difference(call, request).map(|difference| difference.got);
-        let first_poll = self.place(Some(call)).and_then(|place| got(&self.sites[place].request));
-        self.defers(call, request)
-            || got(request).is_some_and(|got| {
-                got.status == 404 || EMPTY.contains(&&*got.text) || Some(got) == first_poll
-            })
+        if self.defers(call, request) {
+            return true;
+        }
+        let Some(difference) = self.difference(call, request) else { return false };
+        let first_poll = self.place(call).and_then(|place| self.difference(call, &self.sites[place].request));
+        let is_like_first_poll = first_poll.is_some_and(|first_poll| first_poll.got == difference.got);
+        difference.got.status == 404 || EMPTY.contains(&difference.got.text.as_str()) || is_like_first_poll
     }
+}
+
+/// The requests of a repetition that are open together with another. Streams do not count.
+fn overlapping(named: &[(Call, &Request)]) -> BTreeSet<Call> {
+    let mut overlapping = BTreeSet::new();
+    let mut ends_last = None::<(&Call, &Request)>;
+    for (call, request) in named.iter().filter(|(_, request)| !request.is_stream()) {
+        if let Some((earlier_call, earlier)) = ends_last
+            && earlier.overlaps(request)
+        {
+            overlapping.extend([earlier_call.clone(), call.clone()]);
+        }
+        if ends_last.is_none_or(|(_, earlier)| earlier.ended_ms <= request.ended_ms) {
+            ends_last = Some((call, request));
+        }
+    }
+    overlapping
 }

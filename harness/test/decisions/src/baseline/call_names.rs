@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::{Call, Point};
 
+use crate::counter::Counter;
 use crate::observation::service_call::{Access, Origin, ServiceCall};
 
 /// For how long the stack is watched without the suite. A call that is made in both halves of this time is polling.
@@ -16,42 +17,56 @@ const SEPARATORS: [char; 3] = [' ', '/', ':'];
 /// Gives the calls of one repetition their names, in order.
 #[derive(Clone, Debug, Default)]
 pub struct Points {
-    /// Each with the size of its largest answer without work.
+    /// The polls, each with the size of its largest answer that has found no job.
     polling: BTreeMap<Origin, usize>,
+    /// The calls that are made in jobs, even where a request seems to wait for them.
     in_jobs: BTreeSet<Origin>,
+    /// The requests of the suite that are open beside others.
     overlapping: BTreeSet<Call>,
-    /// The words of labels that every repetition has, and the beginnings of labels after which others were seen.
+    /// The words of labels that every repetition has.
     words: BTreeSet<String>,
+    /// The beginnings of labels after which other words were seen.
     before_values: BTreeSet<String>,
-    counts: BTreeMap<Point, u32>,
+    counts: Counter<Point>,
 }
 
 impl Points {
-    /// From two repetitions without faults, and the idle stack.
-    pub(crate) fn of(
-        baselines: [&[ServiceCall]; 2],
-        idle: &[ServiceCall],
+    /// Learns from the calls of two repetitions without faults, and from those of the idle stack.
+    pub(super) fn of(
+        repetitions: [&[ServiceCall]; 2],
+        idle_calls: &[ServiceCall],
         overlapping: BTreeSet<Call>,
     ) -> Self {
-        let mut points = Points { overlapping, ..Points::default() };
-        let (early, late): (Vec<_>, Vec<_>) = idle.iter().partition(|call| call.began_ms < IDLE_MS / 2);
+        let mut namer = Points { overlapping, ..Points::default() };
+        namer.learn_polls(idle_calls);
+        namer.learn_values(repetitions);
+        for calls in repetitions {
+            namer.learn_jobs(calls);
+        }
+        namer
+    }
+
+    fn learn_polls(&mut self, idle_calls: &[ServiceCall]) {
+        let (early, late): (Vec<_>, Vec<_>) = idle_calls.iter().partition(|call| call.began_ms < IDLE_MS / 2);
         let early = BTreeSet::from_iter(early.into_iter().map(ServiceCall::origin));
         for call in late.into_iter().filter(|call| early.contains(&call.origin())) {
-            let size = points.polling.entry(call.origin()).or_default();
+            let size = self.polling.entry(call.origin()).or_default();
             *size = call.answer.unwrap_or_default().size.max(*size);
         }
-        let [first, second] = baselines.map(|calls| {
+    }
+
+    /// Learns which words of labels are values that vary.
+    fn learn_values(&mut self, repetitions: [&[ServiceCall]; 2]) {
+        let [first, second] = repetitions.map(|calls| {
             BTreeSet::from_iter(calls.iter().flat_map(|call| call.label.text.split(SEPARATORS)))
         });
-        points.words = first.intersection(&second).map(|word| (*word).to_owned()).collect();
-        baselines.iter().for_each(|calls| points.learn_jobs(calls));
-        for call in baselines.into_iter().flatten() {
-            without_values(&call.label.text, &points.words, |before| {
-                points.before_values.insert(before.to_owned());
+        self.words = first.intersection(&second).map(|word| (*word).to_owned()).collect();
+        for call in repetitions.into_iter().flatten() {
+            without_values(&call.label.text, &self.words, |before| {
+                self.before_values.insert(before.to_owned());
                 true
             });
         }
-        points
     }
 
     /// A service that has both requests and jobs may seem to do a job for a request. One that only has jobs never does, so
@@ -70,7 +85,7 @@ impl Points {
     }
 
     /// Whether other requests are open beside this one.
-    pub(crate) fn overlaps(&self, request: &Call) -> bool {
+    pub(super) fn overlaps(&self, request: &Call) -> bool {
         self.overlapping.contains(request)
     }
 
@@ -78,8 +93,8 @@ impl Points {
         self.polling.contains_key(&call.origin())
     }
 
-    /// Whether only its answer matters. That of a poll does if it has work.
-    pub(crate) fn is_delivery(&self, call: &ServiceCall) -> bool {
+    /// Whether only its answer matters. That of a poll does if it has found a job.
+    pub(super) fn is_delivery(&self, call: &ServiceCall) -> bool {
         call.label.access == Access::Delivery || self.is_polling(call)
     }
 
@@ -91,19 +106,22 @@ impl Points {
     pub fn next(&mut self, call: &ServiceCall, requests: &[Call]) -> Option<Point> {
         let request = requests.get(call.request?)?;
         let size = call.answer.unwrap_or_default().size;
-        if self.polling.get(&call.origin()).is_some_and(|idle| size <= idle.saturating_add(idle / 16)) {
+        let idle_size = self.polling.get(&call.origin());
+        let is_empty_poll = idle_size.is_some_and(|idle| size <= idle.saturating_add(idle / 16));
+        if is_empty_poll {
             return None;
         }
+        let is_counted_from_start = self.is_in_job(call) || self.overlaps(request);
         let label =
             without_values(&call.label.text, &self.words, |before| self.before_values.contains(before));
         let point = Point {
-            request: (!self.is_in_job(call) && !self.overlaps(request)).then(|| request.clone()),
+            request: if is_counted_from_start { None } else { Some(request.clone()) },
             caller: call.caller.to_string(),
             callee: call.callee.to_string(),
             label: if self.is_delivery(call) { format!("{label} (delivery)") } else { label },
             nth: 0,
         };
-        let nth = *self.counts.entry(point.clone()).and_modify(|count| *count += 1).or_insert(1);
+        let nth = self.counts.add(point.clone()) + 1;
         Some(Point { nth, ..point })
     }
 }
@@ -113,9 +131,10 @@ fn without_values(label: &str, words: &BTreeSet<String>, mut may_vary: impl FnMu
     let mut plain = String::new();
     for piece in label.split_inclusive(SEPARATORS) {
         let word = piece.trim_end_matches(SEPARATORS);
-        let is_value =
-            (plain.ends_with('/') || piece.ends_with(':')) && !words.contains(word) && may_vary(&plain);
-        plain.extend([if is_value { "*" } else { word }, &piece[word.len()..]]);
+        let is_in_path_or_key = plain.ends_with('/') || piece.ends_with(':');
+        let is_value = is_in_path_or_key && !words.contains(word) && may_vary(&plain);
+        plain.push_str(if is_value { "*" } else { word });
+        plain.push_str(&piece[word.len()..]);
     }
     plain
 }

@@ -1,4 +1,4 @@
-//! What the answers to one call have in common whenever the suite passes. JSON is compared field by field, and other text
+//! What the answers to one request have in common whenever the suite passes. JSON is compared field by field, and other text
 //! word by word.
 
 use std::mem::discriminant;
@@ -15,8 +15,8 @@ const ITEMS_MAX: usize = 1_000;
 const QUOTE_CHARS_MAX: usize = 80;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Pattern {
-    pub(crate) form: Form,
+pub(super) struct Pattern {
+    pub(super) form: Form,
     /// The first of the answers.
     example: Request,
     shape: Shape,
@@ -36,62 +36,93 @@ enum Shape {
 }
 
 impl Pattern {
-    pub(crate) fn of(request: &Request) -> Self {
+    pub(super) fn of(request: &Request) -> Self {
         Pattern { form: request.form(), example: request.clone(), shape: Shape::of(&value(request)) }
     }
 
     /// Also allows this answer, which has the same form.
-    pub(crate) fn widen(&mut self, request: &Request) {
+    pub(super) fn widen(&mut self, request: &Request) {
         self.shape.widen("", &value(&self.example), &value(request));
     }
 
-    pub(crate) fn allows(&self, request: &Request) -> bool {
+    pub(super) fn allows(&self, request: &Request) -> bool {
         self.form == request.form() && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
     }
 
     /// Whether only ids and times vary, so that an answer that it allows is certainly like the others.
-    pub(crate) fn is_exact(&self) -> bool {
+    pub(super) fn is_exact(&self) -> bool {
         self.example.body().is_some() && self.shape.is_exact()
     }
 
     /// Whether the answer first differs in a list that is too long.
-    pub(crate) fn is_exceeded_by(&self, request: &Request) -> bool {
-        let values = [&self.example, request].map(value);
-        let mismatch = self.shape.mismatch(&values[0], &values[1]).filter(|_| json(request).is_some());
-        matches!(mismatch, Some((_, Value::Array(usual), Value::Array(got))) if !usual.is_empty() && got.len() > usual.len())
+    pub(super) fn is_exceeded_by(&self, request: &Request) -> bool {
+        let example = value(&self.example);
+        let Some(answer) = json(request) else { return false };
+        match self.shape.mismatch(&example, &answer) {
+            Some(Mismatch { expected: Value::Array(expected), got: Value::Array(got), .. }) => {
+                !expected.is_empty() && got.len() > expected.len()
+            }
+            _ => false,
+        }
     }
 
     /// How many values of the answer have one of these words.
-    pub(crate) fn mentions(&self, words: &[&str]) -> usize {
+    pub(super) fn mentions(&self, words: &[&str]) -> usize {
         mentions(&self.example, words)
     }
 
-    pub(crate) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
-        let whole = |it: &Request| Quote {
-            status: it.status.unwrap_or(0),
-            text: quote(it.body().unwrap_or_default()),
+    /// Describes how an answer differs; `None` if it does not, or if a body cannot be read.
+    pub(super) fn difference(&self, call: &Call, request: &Request) -> Option<Difference> {
+        let quote_whole = |answered: &Request| Quote {
+            status: answered.status.unwrap_or(0),
+            text: quote(answered.body().unwrap_or_default()),
         };
-        let mut difference =
-            Difference { call: call.clone(), field: None, usual: whole(&self.example), got: whole(request) };
+        let mut difference = Difference {
+            call: call.clone(),
+            field: None,
+            usual: quote_whole(&self.example),
+            got: quote_whole(request),
+        };
         if self.form != request.form() {
             return Some(difference);
         }
-        request.body().and(self.example.body())?;
-        let values = [&self.example, request].map(value);
-        let (path, usual, got) = self.shape.mismatch(&values[0], &values[1])?;
+        if request.body().is_none() || self.example.body().is_none() {
+            return None;
+        }
+        let example = value(&self.example);
+        let answer = value(request);
+        let Mismatch { path, expected, got } = self.shape.mismatch(&example, &answer)?;
         let is_json = json(request).is_some();
-        if let (Value::Array(usual), Value::Array(got), true) = (usual, got, is_json)
+        // Plain text is quoted as a whole, unless its beginning does not show the difference.
+        let needs_field = is_json || difference.usual == difference.got;
+        if is_json
+            && let Value::Array(expected) = expected
+            && let Value::Array(got) = got
             && !got.is_empty()
         {
             difference.field = Some(quote(&format!("{path}.length")));
-            difference.usual.text = usual.len().to_string();
+            difference.usual.text = expected.len().to_string();
             difference.got.text = got.len().to_string();
-        } else if !path.is_empty() && (is_json || difference.usual == difference.got) {
+        } else if needs_field && !path.is_empty() {
             difference.field = Some(if is_json { quote(&path) } else { format!("words{path}") });
-            difference.usual.text = quote(&usual.to_string());
+            difference.usual.text = quote(&expected.to_string());
             difference.got.text = quote(&got.to_string());
         }
         Some(difference)
+    }
+}
+
+/// The first part of an answer that does not fit a shape.
+struct Mismatch<'v> {
+    /// Such as `.items[0].price`; empty for the whole answer.
+    path: String,
+    expected: &'v Value,
+    got: &'v Value,
+}
+
+impl Mismatch<'_> {
+    fn within(self, parent: &str) -> Self {
+        Mismatch { path: format!("{parent}{}", self.path), ..self }
     }
 }
 
@@ -100,7 +131,7 @@ impl Shape {
         match value {
             Value::Array(items) => Shape::Items(items.iter().take(ITEMS_MAX).map(Shape::of).collect()),
             Value::Object(fields) => {
-                Shape::Fields(fields.iter().map(|(name, it)| (name.clone(), Shape::of(it))).collect())
+                Shape::Fields(fields.iter().map(|(name, field)| (name.clone(), Shape::of(field))).collect())
             }
             // Two repetitions may fall into one second.
             Value::String(text) if has_time(text) => Shape::Fresh,
@@ -108,57 +139,54 @@ impl Shape {
         }
     }
 
-    /// `name`: that of the field.
-    fn widen(&mut self, name: &str, usual: &Value, other: &Value) {
-        match (&mut *self, usual, other) {
+    /// Also allows `other` in the field of this name.
+    fn widen(&mut self, name: &str, expected: &Value, other: &Value) {
+        match (&mut *self, expected, other) {
             (Shape::Any, ..) => {}
-            _ if discriminant(usual) != discriminant(other) => *self = Shape::Any,
+            _ if discriminant(expected) != discriminant(other) => *self = Shape::Any,
             (_, Value::Array(a), Value::Array(b)) if a.len() != b.len() => {
                 *self = if a.is_empty() || b.is_empty() { Shape::Any } else { Shape::Changing };
             }
             (Shape::Items(shapes), ..) => {
                 for (at, shape) in shapes.iter_mut().enumerate() {
-                    shape.widen(name, &usual[at], &other[at]);
+                    shape.widen(name, &expected[at], &other[at]);
                 }
             }
             (Shape::Fields(shapes), ..) => {
                 for (name, shape) in shapes {
-                    shape.widen(name, &usual[&*name], &other[&*name]);
+                    shape.widen(name, &expected[&*name], &other[&*name]);
                 }
             }
-            (Shape::Equal, ..) if usual != other => {
-                let number = usual.as_u64().or_else(|| usual.as_str()?.parse().ok());
-                let is_count =
-                    number.is_some_and(|it| it <= COUNT_MAX) && !name.to_ascii_lowercase().ends_with("id");
+            (Shape::Equal, ..) if expected != other => {
+                let number = expected.as_u64().or_else(|| expected.as_str()?.parse().ok());
+                let is_count = number.is_some_and(|number| number <= COUNT_MAX)
+                    && !name.to_ascii_lowercase().ends_with("id");
                 *self = if is_count { Shape::Changing } else { Shape::Fresh };
             }
             _ => {}
         }
     }
 
-    /// The path of the first part that does not fit, with its usual value and this one.
-    fn mismatch<'v>(&self, usual: &'v Value, got: &'v Value) -> Option<(String, &'v Value, &'v Value)> {
+    fn mismatch<'v>(&self, expected: &'v Value, got: &'v Value) -> Option<Mismatch<'v>> {
         let length = |value: &Value| value.as_array().map(Vec::len);
         let fits = match self {
             Shape::Any => true,
-            _ if discriminant(usual) != discriminant(got) => false,
-            Shape::Equal => usual == got,
+            _ if discriminant(expected) != discriminant(got) => false,
+            Shape::Equal => expected == got,
             Shape::Fresh | Shape::Changing => length(got) != Some(0),
-            Shape::Items(_) if length(usual) != length(got) => false,
+            Shape::Items(_) if length(expected) != length(got) => false,
             Shape::Items(shapes) => {
                 return shapes.iter().enumerate().find_map(|(at, shape)| {
-                    let (path, usual, got) = shape.mismatch(&usual[at], &got[at])?;
-                    Some((format!("[{at}]{path}"), usual, got))
+                    Some(shape.mismatch(&expected[at], &got[at])?.within(&format!("[{at}]")))
                 });
             }
             Shape::Fields(shapes) => {
                 return shapes.iter().find_map(|(name, shape)| {
-                    let (path, usual, got) = shape.mismatch(&usual[name], &got[name])?;
-                    Some((format!(".{name}{path}"), usual, got))
+                    Some(shape.mismatch(&expected[name], &got[name])?.within(&format!(".{name}")))
                 });
             }
         };
-        (!fits).then(|| (String::new(), usual, got))
+        if fits { None } else { Some(Mismatch { path: String::new(), expected, got }) }
     }
 
     fn is_exact(&self) -> bool {
@@ -172,10 +200,10 @@ impl Shape {
 }
 
 /// How many values of an answer have one of these words, which are in lower case.
-pub(crate) fn mentions(request: &Request, words: &[&str]) -> usize {
+pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
     fn count(value: &Value, words: &[&str]) -> usize {
         match value {
-            Value::String(text) => words.iter().any(|word| text.to_lowercase().contains(word)).into(),
+            Value::String(text) => usize::from(words.iter().any(|word| text.to_lowercase().contains(word))),
             Value::Array(items) => items.iter().map(|item| count(item, words)).sum(),
             Value::Object(fields) => fields.values().map(|field| count(field, words)).sum(),
             _ => 0,
@@ -190,18 +218,23 @@ fn json(request: &Request) -> Option<Value> {
 
 /// The body as JSON, or as the list of its words.
 fn value(request: &Request) -> Value {
-    json(request).unwrap_or_else(|| {
-        let words = request
-            .body()
-            .unwrap_or_default()
-            .split(|c: char| c.is_whitespace() || "<>\"'=,;&()[]{}".contains(c));
-        let words = words.flat_map(|word| word.splitn(if has_time(word) { 1 } else { usize::MAX }, ':'));
-        words.filter(|word| !word.is_empty()).collect()
-    })
+    if let Some(json) = json(request) {
+        return json;
+    }
+    let is_separator = |c: char| c.is_whitespace() || "<>\"'=,;&()[]{}".contains(c);
+    let mut words = Vec::new();
+    for word in request.body().unwrap_or_default().split(is_separator) {
+        if has_time(word) {
+            words.push(word);
+        } else {
+            words.extend(word.split(':'));
+        }
+    }
+    words.into_iter().filter(|word| !word.is_empty()).collect()
 }
 
 /// Whether it contains something like `2:30:5`.
-pub(crate) fn has_time(text: &str) -> bool {
+pub(super) fn has_time(text: &str) -> bool {
     text.as_bytes()
         .windows(6)
         .any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9', b':', b'0'..=b'5']))

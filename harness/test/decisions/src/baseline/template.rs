@@ -1,11 +1,11 @@
-//! The usual answer to a write, as it would be in another repetition.
+//! Predicts the answer that a write would get without faults, so that Ordeal can give it to the suite in place of an error.
 //!
 //! It may repeat ids that the suite has sent or got before, and it may have times, which stay the old ones. Any other part
 //! that varies is fresh, and then there is no template.
 
 use ordeal_core::internal::suite::Call;
 
-use crate::baseline::pattern::has_time;
+use super::pattern::has_time;
 use crate::observation::request::{Reply, Request};
 
 /// The most requests in which a value is looked for.
@@ -22,64 +22,79 @@ enum Part {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Template {
+pub(super) struct Template {
     example: Request,
     parts: Vec<Part>,
 }
 
 impl Template {
-    /// From two repetitions without faults.
-    pub(crate) fn of(first: &Context<'_>, second: &Context<'_>) -> Option<Self> {
-        let ((_, example), earlier) = first.split_last()?;
-        example.reply.as_ref()?.head.as_ref()?;
-        let earlier = earlier.iter().rev().take(SOURCES_MAX).map(|(call, _)| Some(call.clone()));
-        let sources = [None].into_iter().chain(earlier);
-        let part = |(one, other): (&str, &str)| {
-            if one == other || has_time(one) {
-                return Some(Part::Text(one.to_owned()));
+    /// Learns from two repetitions without faults; `None` if the answer cannot be predicted.
+    pub(super) fn of(first: &Context<'_>, second: &Context<'_>) -> Option<Self> {
+        let (_, example) = first.last()?;
+        let (_, other) = second.last()?;
+        let has_head = example.reply.as_ref().is_some_and(|reply| reply.head.is_some());
+        if !has_head {
+            return None;
+        }
+        let mut parts = Vec::new();
+        for (word, other_word) in words(example.body()?).zip(words(other.body()?)) {
+            if word == other_word || has_time(word) {
+                parts.push(Part::Text(word.to_owned()));
+            } else {
+                parts.push(find_copy(first, second, (word, other_word))?);
             }
-            sources.clone().find_map(|source| {
-                let mut pairs = known(first, source.as_ref()).zip(known(second, source.as_ref()));
-                Some(Part::Copy(source.clone(), pairs.position(|pair| pair == (one, other))?))
-            })
-        };
-        let parts =
-            words(example.body()?).zip(words(second.last()?.1.body()?)).map(part).collect::<Option<_>>()?;
-        Some(Template { example: (*example).clone(), parts }).filter(|template| template.predicts(second))
+        }
+        let template = Template { example: (*example).clone(), parts };
+        template.predicts(second).then_some(template)
     }
 
     /// The status and the reply for the last of these requests.
-    pub(crate) fn answer(&self, context: &Context<'_>) -> Option<(u16, Reply)> {
+    pub(super) fn answer(&self, context: &Context<'_>) -> Option<(u16, Reply)> {
         let parts = self.parts.iter().map(|part| match part {
             Part::Text(text) => Some(&**text),
-            Part::Copy(source, index) => known(context, source.as_ref()).nth(*index),
+            Part::Copy(source, index) => source_words(context, source.as_ref()).nth(*index),
         });
         let body: String = parts.collect::<Option<_>>()?;
         Some((self.example.status?, Reply { body: Some(body.into()), ..self.example.reply.clone()? }))
     }
 
     /// Whether the last of these requests has really got that answer. Two counters may be equal only for a while.
-    pub(crate) fn predicts(&self, context: &Context<'_>) -> bool {
-        let (Some((status, reply)), Some((_, real))) = (self.answer(context), context.last()) else {
-            return false;
-        };
+    pub(super) fn predicts(&self, context: &Context<'_>) -> bool {
+        let Some((status, reply)) = self.answer(context) else { return false };
+        let Some((_, real)) = context.last() else { return false };
         let [expected, got] = [reply.body.as_deref(), real.body()]
             .map(|body| words(body.unwrap_or_default()).filter(|word| !has_time(word)));
         real.status == Some(status) && expected.eq(got)
     }
 
     /// Whether both give the same answer to the same request.
-    pub(crate) fn is_like(&self, other: &Template) -> bool {
+    pub(super) fn is_like(&self, other: &Template) -> bool {
         self.example.status == other.example.status && self.parts == other.parts
     }
 }
 
+/// Looks for the place from which both repetitions have copied their word: in the write itself, and then backwards.
+fn find_copy(first: &Context<'_>, second: &Context<'_>, copied: (&str, &str)) -> Option<Part> {
+    let earlier = first.iter().rev().skip(1).take(SOURCES_MAX).map(|(call, _)| Some(call));
+    std::iter::once(None).chain(earlier).find_map(|source| {
+        let mut pairs = source_words(first, source).zip(source_words(second, source));
+        Some(Part::Copy(source.cloned(), pairs.position(|pair| pair == copied)?))
+    })
+}
+
 /// The words that a [`Part::Copy`] counts.
-fn known<'a>(context: &Context<'a>, source: Option<&Call>) -> impl Iterator<Item = &'a str> + use<'a> {
-    let request =
-        context.iter().rfind(|(call, _)| source.is_none_or(|source| source == call)).map(|(_, it)| *it);
-    let answer = request.and_then(Request::body).filter(|_| source.is_some());
-    request.map(|it| &*it.sent).into_iter().chain(answer).flat_map(words)
+fn source_words<'a>(context: &Context<'a>, source: Option<&Call>) -> impl Iterator<Item = &'a str> + use<'a> {
+    let mut texts = Vec::new();
+    match source {
+        None => texts.extend(context.last().map(|&(_, write)| &*write.sent)),
+        Some(source) => {
+            if let Some(&(_, request)) = context.iter().rfind(|(call, _)| call == source) {
+                texts.push(&*request.sent);
+                texts.extend(request.body());
+            }
+        }
+    }
+    texts.into_iter().flat_map(words)
 }
 
 /// Cuts a text into ids, numbers, times and other words, and the single characters between them.
@@ -88,8 +103,8 @@ fn words(mut text: &str) -> impl Iterator<Item = &str> {
         let first = text.chars().next()?;
         let is_inside =
             |c: char| c.is_alphanumeric() || "-_.+".contains(c) || (c == ':' && first.is_ascii_digit());
-        let (word, rest) =
-            text.split_at(text.find(|c| !is_inside(c)).unwrap_or(text.len()).max(first.len_utf8()));
+        let end = text.find(|c| !is_inside(c)).unwrap_or(text.len());
+        let (word, rest) = text.split_at(end.max(first.len_utf8()));
         text = rest;
         Some(word)
     })
@@ -105,11 +120,11 @@ mod tests {
         let suite = |n: u32, receipt: u32| {
             ran(&format!("POST /users 201 =u{n}; POST /orders/{n} 200 =[u{n},{n},1,10:00:0{n},{receipt}]"))
         };
-        let answer = |usual: &Baseline| usual.usual_answer(&suite(7, 0).requests)?.1.body;
-        let learnt = |baselines: [_; 2]| {
-            let mut usual = Baseline::of(&baselines[0], &baselines[1]);
-            usual.learn_calls(&baselines, &[]);
-            usual
+        let answer = |baseline: &Baseline| baseline.usual_answer(&suite(7, 0).requests)?.1.body;
+        let learnt = |repetitions: [_; 2]| {
+            let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
+            baseline.learn_calls(&repetitions, &[]);
+            baseline
         };
         assert_eq!(answer(&learnt([suite(1, 5), suite(2, 5)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
         assert_eq!(answer(&learnt([suite(1, 5), suite(2, 6)])), None);

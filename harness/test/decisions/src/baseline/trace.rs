@@ -1,20 +1,20 @@
 //! The calls of one repetition with their names, grouped by the request or job that makes them.
 
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::{Call, Point};
 
-use crate::baseline::Baseline;
+use super::Baseline;
+use crate::counter::Counter;
 use crate::observation::Ran;
 use crate::observation::service_call::{Access, ServiceCall};
 
 /// What makes calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Task {
-    /// With its place.
+    /// The request of the suite at this place.
     Request(usize),
-    /// With the place of its first call.
+    /// The job whose first call is at this place.
     Job(usize),
 }
 
@@ -28,7 +28,7 @@ struct CurrentJob {
 
 /// A call that the suite has caused.
 #[derive(Clone, Debug)]
-pub(crate) struct Traced {
+pub(crate) struct TracedCall {
     pub(crate) point: Point,
     pub(crate) call: ServiceCall,
     pub(crate) task: Task,
@@ -38,7 +38,7 @@ pub(crate) struct Traced {
     pub(crate) is_leaf: bool,
 }
 
-impl Traced {
+impl TracedCall {
     pub(crate) fn access(&self) -> Access {
         self.call.label.access
     }
@@ -48,8 +48,13 @@ impl Traced {
     }
 
     /// Whether it is a write that has taken effect.
-    pub(crate) fn has_written(&self) -> bool {
+    fn has_written(&self) -> bool {
         self.access().may_commit() && self.call.has_succeeded()
+    }
+
+    /// Whether it is such a write, which its callee has not merely passed on.
+    pub(crate) fn is_commit(&self) -> bool {
+        self.is_leaf && self.has_written()
     }
 
     /// What it has in common with the same call in other requests.
@@ -58,109 +63,11 @@ impl Traced {
     }
 }
 
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Trace {
-    pub(crate) calls: Vec<Traced>,
-    /// The names of the requests, by place, and when they ended.
-    pub(crate) requests: Vec<Call>,
-    ends_ms: Vec<u64>,
-}
-
-impl Trace {
-    pub(crate) fn of(usual: &Baseline, ran: &Ran) -> Self {
-        let requests = Vec::from_iter(usual.named(&ran.requests).into_iter().map(|(call, _)| call));
-        let mut points = usual.points();
-        let mut calls = BTreeMap::<usize, Traced>::new();
-        // By service.
-        let mut jobs = BTreeMap::new();
-        for (place, call) in ran.calls.iter().enumerate() {
-            let (Some(point), Some(request)) = (points.next(call, &requests), call.request) else { continue };
-            let is_delivery = points.is_delivery(call);
-            let is_in_job = points.is_in_job(call);
-            let parent = call.parent.and_then(|parent| calls.get_mut(&parent));
-            let (task, cause) = match parent.filter(|parent| parent.is_in_job() == is_in_job) {
-                Some(parent) => {
-                    parent.is_leaf = false;
-                    (parent.task, parent.cause)
-                }
-                None if is_in_job => {
-                    let write =
-                        ran.requests[..=request].iter().rposition(|it| !it.is_read()).unwrap_or(request);
-                    let new = CurrentJob { task: Task::Job(place), cause: write, is_delivered: is_delivery };
-                    let job = jobs.entry(&call.caller).or_insert(new);
-                    if is_delivery || (job.cause != write && !job.is_delivered) {
-                        *job = new;
-                    }
-                    (job.task, job.cause)
-                }
-                None => (Task::Request(request), request),
-            };
-            let mut call = call.clone();
-            if is_delivery {
-                call.label.access = Access::Delivery;
-            }
-            calls.insert(place, Traced { point, call, task, cause, is_leaf: true });
-        }
-        Trace {
-            calls: calls.into_values().collect(),
-            requests,
-            ends_ms: ran.requests.iter().map(|it| it.end().ms).collect(),
-        }
-    }
-
-    pub(crate) fn struck(&self) -> Option<&Traced> {
-        self.calls.iter().find(|it| it.call.fault.is_some())
-    }
-
-    pub(crate) fn find(&self, point: &Point) -> Option<&Traced> {
-        self.calls.iter().find(|it| it.point == *point)
-    }
-
-    /// What violations at this call have in common: the route of its request, or the service that does its job.
-    pub(crate) fn subject(&self, call: &Traced) -> String {
-        match self.calls.iter().find(|it| call.is_in_job() && it.task == call.task) {
-            Some(first) => job_of(&first.point.caller),
-            None => self.requests[call.cause].route.clone(),
-        }
-    }
-
-    /// The calls until the end of this request; without one, all.
-    fn until(&self, request: Option<&Call>) -> impl Iterator<Item = &Traced> {
-        let last = self.requests.iter().rposition(|it| Some(it) == request);
-        self.calls.iter().filter(move |it| last.is_none_or(|last| it.call.began_ms <= self.ends_ms[last]))
-    }
-
-    /// Compares the writes until the end of this request with those without faults; `None` if no call was struck.
-    pub(crate) fn balance(&self, baselines: &[Trace; 2], request: Option<&Call>) -> Option<Balance> {
-        let struck = self.struck()?;
-        let [own, first, second] = [self, &baselines[0], &baselines[1]].map(|trace| {
-            let mut counts = BTreeMap::<_, usize>::new();
-            trace
-                .until(request)
-                .filter(|it| it.has_written())
-                .for_each(|it| *counts.entry(it.kind()).or_default() += 1);
-            counts
-        });
-        let is_ordered = |call: &Traced, order| {
-            [&first, &second].iter().all(|usual| own.get(&call.kind()).cmp(&usual.get(&call.kind())) == order)
-        };
-        let usual = || baselines[1].until(request);
-        Some(if usual().skip_while(|it| it.point != struck.point).any(|it| is_ordered(it, Ordering::Less)) {
-            Balance::Missing
-        } else if usual().any(|it| it.access() == Access::Write && is_ordered(it, Ordering::Greater)) {
-            Balance::Repeated
-        } else if struck.is_in_job() || struck.access() == Access::Unknown {
-            Balance::Unclear
-        } else {
-            Balance::Even
-        })
-    }
-}
-
-/// The writes of a repetition with a fault. If none is missing, the stack has done its work, and nothing is merely late.
+/// How the writes of a repetition with a fault compare with those without. If none is missing, the stack has done its
+/// work, and nothing is merely late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Balance {
-    /// One that usually follows the struck call was not made.
+pub(crate) enum WriteBalance {
+    /// A write was not made that follows the call with the fault in the baseline.
     Missing,
     Repeated,
     Even,
@@ -168,6 +75,128 @@ pub(crate) enum Balance {
     Unclear,
 }
 
+#[derive(Clone, Debug)]
+pub(crate) struct Trace {
+    pub(crate) calls: Vec<TracedCall>,
+    /// The names of the requests, by place.
+    pub(crate) requests: Vec<Call>,
+    /// When they ended.
+    ends_ms: Vec<u64>,
+}
+
+impl Trace {
+    pub(crate) fn of(baseline: &Baseline, observed: &Ran) -> Self {
+        let requests = Vec::from_iter(baseline.named(&observed.requests).into_iter().map(|(call, _)| call));
+        let mut namer = baseline.points();
+        let mut calls_by_place = BTreeMap::<usize, TracedCall>::new();
+        let mut jobs_by_service = BTreeMap::new();
+        for (place, call) in observed.calls.iter().enumerate() {
+            let Some(request) = call.request else { continue };
+            let Some(point) = namer.next(call, &requests) else { continue };
+            let is_delivery = namer.is_delivery(call);
+            let is_in_job = namer.is_in_job(call);
+            let (task, cause) = match call.parent.and_then(|parent| calls_by_place.get_mut(&parent)) {
+                Some(parent) if parent.is_in_job() == is_in_job => {
+                    parent.is_leaf = false;
+                    (parent.task, parent.cause)
+                }
+                _ if is_in_job => {
+                    let last_write = observed.requests[..=request].iter().rposition(|sent| !sent.is_read());
+                    let cause = last_write.unwrap_or(request);
+                    let new = CurrentJob { task: Task::Job(place), cause, is_delivered: is_delivery };
+                    let job = jobs_by_service.entry(&call.caller).or_insert(new);
+                    let follows_new_write = job.cause != cause;
+                    if is_delivery || (follows_new_write && !job.is_delivered) {
+                        *job = new;
+                    }
+                    (job.task, job.cause)
+                }
+                _ => (Task::Request(request), request),
+            };
+            let mut call = call.clone();
+            if is_delivery {
+                call.label.access = Access::Delivery;
+            }
+            calls_by_place.insert(place, TracedCall { point, call, task, cause, is_leaf: true });
+        }
+        Trace {
+            calls: calls_by_place.into_values().collect(),
+            requests,
+            ends_ms: observed.requests.iter().map(|request| request.end().ms).collect(),
+        }
+    }
+
+    /// The first call that a fault has hit.
+    pub(crate) fn hit_call(&self) -> Option<&TracedCall> {
+        self.calls.iter().find(|traced| traced.call.fault.is_some())
+    }
+
+    pub(crate) fn find(&self, point: &Point) -> Option<&TracedCall> {
+        self.calls.iter().find(|call| call.point == *point)
+    }
+
+    pub(crate) fn points(&self) -> BTreeSet<&Point> {
+        self.calls.iter().map(|call| &call.point).collect()
+    }
+
+    /// What violations at this call have in common: the route of its request, or the service that does its job.
+    pub(crate) fn subject(&self, call: &TracedCall) -> String {
+        if call.is_in_job() {
+            let first = self.calls.iter().find(|other| other.task == call.task).unwrap_or(call);
+            job_of(&first.point.caller)
+        } else {
+            self.requests[call.cause].route.clone()
+        }
+    }
+
+    /// The calls until the end of this request; without one, all.
+    fn until(&self, request: Option<&Call>) -> impl Iterator<Item = &TracedCall> {
+        let place = self.requests.iter().rposition(|name| Some(name) == request);
+        let end_ms = place.map_or(u64::MAX, |place| self.ends_ms[place]);
+        self.calls.iter().filter(move |traced| traced.call.began_ms <= end_ms)
+    }
+
+    /// How many writes of each kind have taken effect until the end of this request.
+    fn writes_until(&self, request: Option<&Call>) -> Counter<[&str; 3]> {
+        let mut writes = Counter::default();
+        for call in self.until(request).filter(|call| call.has_written()) {
+            writes.add(call.kind());
+        }
+        writes
+    }
+
+    /// Compares the writes until the end of this request with those without faults; `None` if no call was hit.
+    pub(crate) fn write_balance(
+        &self,
+        without_faults: &[Trace; 2],
+        request: Option<&Call>,
+    ) -> Option<WriteBalance> {
+        let hit = self.hit_call()?;
+        let made = self.writes_until(request);
+        let expected = without_faults.each_ref().map(|trace| trace.writes_until(request));
+        let is_missing = |call: &TracedCall| {
+            expected.iter().all(|expected| made.get(&call.kind()) < expected.get(&call.kind()))
+        };
+        let is_repeated = |call: &TracedCall| {
+            expected.iter().all(|expected| made.get(&call.kind()) > expected.get(&call.kind()))
+        };
+
+        let mut from_hit = without_faults[1].until(request).skip_while(|call| call.point != hit.point);
+        let mut certain_writes =
+            without_faults[1].until(request).filter(|call| call.access() == Access::Write);
+        Some(if from_hit.any(is_missing) {
+            WriteBalance::Missing
+        } else if certain_writes.any(is_repeated) {
+            WriteBalance::Repeated
+        } else if hit.is_in_job() || hit.access() == Access::Unknown {
+            WriteBalance::Unclear
+        } else {
+            WriteBalance::Even
+        })
+    }
+}
+
+/// The subject of the jobs of a service.
 pub(crate) fn job_of(service: &str) -> String {
     format!("a job of {service}")
 }

@@ -1,17 +1,20 @@
-//! What a failed repetition with a fault at a call says against the stack.
+//! What a failed repetition with a fault at a call says against the stack, or why it says nothing.
 
 use std::fmt;
 
 use ordeal_core::internal::suite::{Call, InconclusiveReason, OnError};
 
+use super::difference::{Cause, Suspicion};
+use super::repetition::RepetitionResult;
 use crate::baseline::Baseline;
-use crate::baseline::trace::{Balance, Trace};
-use crate::evidence::difference::Cause;
-use crate::evidence::repetition::Outcome;
+use crate::baseline::recording::Recording;
+use crate::baseline::series::Series;
+use crate::baseline::trace::{Trace, WriteBalance};
+use crate::observation::Ran;
 use crate::observation::output::{has_failed_assertion, has_timeout, is_same_failure};
 use crate::observation::request::{Request, asks_to_retry};
 
-/// Why a failure shows nothing.
+/// Why a failure shows nothing. The strings are routes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NotJudged {
     Inconclusive(InconclusiveReason),
@@ -22,10 +25,9 @@ pub(crate) enum NotJudged {
     Deferred(String),
     Unreadable,
     Crash,
-    /// With whether the stack did nothing in the whole wait.
-    SuiteGaveUp {
-        was_idle: bool,
-    },
+    SuiteGaveUp,
+    /// The same, but the stack did nothing in the whole wait. That leaves the run undecided.
+    SuiteGaveUpOnIdleStack,
     NotRecurring,
     AlsoWithout,
 }
@@ -33,7 +35,7 @@ pub(crate) enum NotJudged {
 impl fmt::Display for NotJudged {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NotJudged::Inconclusive(doubt) => doubt.fmt(out),
+            NotJudged::Inconclusive(reason) => reason.fmt(out),
             NotJudged::FreshAnswer(route) => {
                 write!(out, "`{route}` got an error, and its usual answer has fresh ids")
             }
@@ -43,7 +45,7 @@ impl fmt::Display for NotJudged {
             NotJudged::Deferred(route) => write!(out, "`{route}` says itself that the work is not done yet"),
             NotJudged::Unreadable => write!(out, "no answer that Ordeal can read explains the failure"),
             NotJudged::Crash => write!(out, "a service crashed, which is reported by itself"),
-            NotJudged::SuiteGaveUp { .. } => {
+            NotJudged::SuiteGaveUp | NotJudged::SuiteGaveUpOnIdleStack => {
                 write!(
                     out,
                     "the stack was still at work when the tests timed out; they need a longer timeout"
@@ -59,111 +61,155 @@ impl fmt::Display for NotJudged {
 
 /// Where a repetition first went wrong.
 #[derive(Clone, Debug)]
-pub(crate) struct Evidence {
+pub(crate) struct CallEvidence {
     /// The request with its answer; `None` if the answers differ only where they vary anyway.
-    pub(crate) at: Option<(Call, Request)>,
-    /// Whether the suite is known to have left out no request before it, and whether all other answers are usual.
-    pub(crate) is_on_course: bool,
-    pub(crate) is_only: bool,
+    wrong: Option<(Call, Request)>,
+    /// Whether the suite is known to have left out no request before that one.
+    pub(crate) is_in_sequence: bool,
+    /// Whether all other answers are like those of the baseline.
+    pub(crate) is_only_difference: bool,
     /// Whether the suite took that answer as final, and nothing else can have failed it.
     pub(crate) is_final: bool,
-    /// Whether that request has itself waited for the struck call.
+    /// Whether that request has itself waited for the call with the fault.
     pub(crate) is_direct: bool,
     /// Whether the stack seems not to have done all its work.
     pub(crate) is_unfinished: bool,
 }
 
-impl Evidence {
-    pub(crate) fn of(usual: &Baseline, baselines: &[Trace; 2], failed: &Outcome) -> Result<Self, NotJudged> {
-        let Outcome { record, ran, cause } = failed;
-        let trace = Trace::of(usual, ran);
-        let struck = trace.struck().ok_or(NotJudged::NotReachedAgain)?;
-        let all = usual.series(&ran.requests);
-        let on_course = &all[..usual.on_course(&all)];
-        let answers = on_course.iter().map(|series| (&series.call, series.last()));
-        let answers = ran.aftermath.unsettled.iter().map(|(call, last)| (call, last)).chain(answers);
-        for (call, request) in answers.filter(|(_, it)| it.end().ms >= ran.struck_ms) {
-            if usual.admits_failure(call, request) {
-                return Err(NotJudged::AdmitsFailure(call.route.clone()));
-            } else if !request.is_read() && usual.defers(call, request) {
-                return Err(NotJudged::Deferred(call.route.clone()));
-            }
-        }
-        if ran.aftermath.errors.len() > 1 {
+impl CallEvidence {
+    pub(crate) fn of(recording: &Recording, failed: &RepetitionResult) -> Result<Self, NotJudged> {
+        let baseline = &recording.baseline;
+        let observed = &failed.observed;
+        let trace = Trace::of(baseline, observed);
+        let hit = trace.hit_call().ok_or(NotJudged::NotReachedAgain)?;
+        let all = baseline.series(&observed.requests);
+        let in_sequence = &all[..baseline.count_in_sequence(&all)];
+        reject_admissions(baseline, observed, in_sequence)?;
+        if observed.aftermath.errors.len() > 1 {
             return Err(NotJudged::SeveralErrors);
         }
-        let at = match &ran.aftermath.unsettled {
-            Some(unsettled) => Some(unsettled.clone()),
-            None => {
-                let call = first_wrong(failed)?;
-                all.iter().find(|it| Some(&it.call) == call).map(|it| (it.call.clone(), it.last().clone()))
-            }
-        };
-        if let Some((call, _)) = &at
-            && record.on_error == Some(OnError::UsualAnswer)
-            && ran.aftermath.errors.contains(call)
-        {
-            return Err(NotJudged::FreshAnswer(call.route.clone()));
+        let wrong = first_wrong_answer(failed, &all)?;
+        if let Some((call, request)) = &wrong {
+            reject_excused_answer(failed, call, request)?;
         }
-        // A write that is sent again may get any error, because a part of it is there already.
-        if let Some((call, request)) = &at
-            && request.status.is_none_or(|status| {
-                asks_to_retry(status)
-                    && !(record.on_error == Some(OnError::Resend) && ran.aftermath.errors.contains(call))
-            })
-        {
-            return Err(NotJudged::Inconclusive(InconclusiveReason::Unanswered {
-                call: call.clone(),
-                status: request.status,
-            }));
-        }
-        let balance = trace.balance(baselines, at.as_ref().map(|(call, _)| call));
-        let has_surplus = at.as_ref().is_some_and(|(call, it)| usual.has_surplus(call, it));
-        let is_at = |call: &Call| at.as_ref().is_some_and(|(own, _)| own == call);
-        Ok(Evidence {
-            is_on_course: usual.is_ordered && on_course.iter().any(|it| is_at(&it.call)),
-            is_only: on_course.iter().all(|it| is_at(&it.call) || usual.allows(&it.call, it.last())),
-            is_final: matches!(cause, Some(Cause::Suspect(it)) if it.is_provable),
-            is_direct: !struck.is_in_job() && at.as_ref().is_some_and(|(_, request)| request.is_struck),
-            is_unfinished: balance == Some(Balance::Missing)
-                || (balance == Some(Balance::Unclear) && !has_surplus)
-                || at.as_ref().is_some_and(|(call, it)| it.is_read() && usual.looks_unfinished(call, it)),
-            at,
+
+        let wrong_call = wrong.as_ref().map(|(call, _)| call);
+        let is_wrong = |series: &Series<'_>| wrong_call == Some(&series.call);
+        let mut others = in_sequence.iter().filter(|series| !is_wrong(series));
+        let balance = trace.write_balance(&recording.traces, wrong_call);
+        Ok(CallEvidence {
+            is_in_sequence: baseline.is_ordered && in_sequence.iter().any(is_wrong),
+            is_only_difference: others.all(|series| baseline.allows(&series.call, series.last())),
+            is_final: matches!(&failed.cause, Some(Cause::Suspect(suspicion)) if suspicion.is_provable),
+            is_direct: !hit.is_in_job() && wrong.as_ref().is_some_and(|(_, request)| request.is_struck),
+            is_unfinished: seems_unfinished(baseline, balance, wrong.as_ref()),
+            wrong,
         })
     }
 
+    /// The name of the request with the wrong answer.
     pub(crate) fn call(&self) -> Option<&Call> {
-        self.at.as_ref().map(|(call, _)| call)
+        self.wrong.as_ref().map(|(call, _)| call)
+    }
+
+    pub(crate) fn request(&self) -> Option<&Request> {
+        self.wrong.as_ref().map(|(_, request)| request)
     }
 }
 
-/// The first request whose answer speaks against the stack.
-fn first_wrong(Outcome { record, ran, cause }: &Outcome) -> Result<Option<&Call>, NotJudged> {
-    match (cause, &record.inconclusive) {
-        (Some(Cause::Suspect(it)), None)
-            if it.is_provable || it.difference.is_some() || has_failed_assertion(&ran.output) =>
-        {
-            Ok(it.difference.as_ref().map(|difference| &difference.call))
+/// A stack is not accused if an answer after the fault says itself that the work has failed, or is not done yet.
+fn reject_admissions(
+    baseline: &Baseline,
+    observed: &Ran,
+    in_sequence: &[Series<'_>],
+) -> Result<(), NotJudged> {
+    let unsettled = observed.aftermath.unsettled.iter().map(|(call, last)| (call, last));
+    let answers = unsettled.chain(in_sequence.iter().map(|series| (&series.call, series.last())));
+    for (call, request) in answers.filter(|(_, request)| request.end().ms >= observed.struck_ms) {
+        if baseline.admits_failure(call, request) {
+            return Err(NotJudged::AdmitsFailure(call.route.clone()));
         }
+        if !request.is_read() && baseline.defers(call, request) {
+            return Err(NotJudged::Deferred(call.route.clone()));
+        }
+    }
+    Ok(())
+}
+
+/// The first request whose answer speaks against the stack.
+fn first_wrong_answer(
+    failed: &RepetitionResult,
+    all: &[Series<'_>],
+) -> Result<Option<(Call, Request)>, NotJudged> {
+    let observed = &failed.observed;
+    if let Some(unsettled) = &observed.aftermath.unsettled {
+        return Ok(Some(unsettled.clone()));
+    }
+    let call = match (&failed.record.inconclusive, &failed.cause) {
         (
-            _,
             Some(
                 InconclusiveReason::Polling { call }
                 | InconclusiveReason::RetryRefused { call, .. }
                 | InconclusiveReason::Unanswered { call, .. },
             ),
-        ) => Ok(Some(call)),
-        (_, Some(doubt)) => Err(NotJudged::Inconclusive(doubt.clone())),
-        (_, None) if ran.has_crash => Err(NotJudged::Crash),
-        (_, None) => Err(NotJudged::Unreadable),
-    }
+            _,
+        ) => call,
+        (Some(reason), _) => return Err(NotJudged::Inconclusive(reason.clone())),
+        (None, Some(Cause::Suspect(Suspicion { difference: Some(difference), .. }))) => &difference.call,
+        (None, Some(Cause::Suspect(suspicion)))
+            if suspicion.is_provable || has_failed_assertion(&observed.output) =>
+        {
+            return Ok(None);
+        }
+        (None, _) if observed.has_crash => return Err(NotJudged::Crash),
+        (None, _) => return Err(NotJudged::Unreadable),
+    };
+    let series = all.iter().find(|series| series.call == *call);
+    Ok(series.map(|series| (call.clone(), series.last().clone())))
 }
 
-/// Whether the suite may have failed only because of the wait. `hasty`: the same repetition without one.
-pub(crate) fn has_given_up(patient: &Outcome, hasty: &Outcome) -> bool {
-    let [patient, hasty] = [patient, hasty].map(|it| &it.ran);
-    patient.aftermath.waited_ms.is_some()
-        && (patient.requests.iter().any(|it| it.is_abandoned && it.status.is_none())
-            || has_timeout(&patient.output)
-            || !is_same_failure(&hasty.output, &patient.output))
+/// An answer says nothing if Ordeal has substituted it, or if it is missing or asks for a retry.
+fn reject_excused_answer(failed: &RepetitionResult, call: &Call, request: &Request) -> Result<(), NotJudged> {
+    let has_got_error = failed.observed.aftermath.errors.contains(call);
+    let treatment = if has_got_error { failed.record.on_error } else { None };
+    let is_unanswered = match treatment {
+        Some(OnError::UsualAnswer) => return Err(NotJudged::FreshAnswer(call.route.clone())),
+        // A write that is sent again may get any error, because a part of it is there already.
+        Some(OnError::Resend) => request.status.is_none(),
+        None => request.status.is_none_or(asks_to_retry),
+    };
+    if is_unanswered {
+        let reason = InconclusiveReason::Unanswered { call: call.clone(), status: request.status };
+        return Err(NotJudged::Inconclusive(reason));
+    }
+    Ok(())
+}
+
+/// Whether the calls between services, or the wrong answer, suggest that work is missing.
+fn seems_unfinished(
+    baseline: &Baseline,
+    balance: Option<WriteBalance>,
+    wrong: Option<&(Call, Request)>,
+) -> bool {
+    let may_lack_writes = match balance {
+        Some(WriteBalance::Missing) => true,
+        Some(WriteBalance::Unclear) => {
+            !wrong.is_some_and(|(call, request)| baseline.has_surplus(call, request))
+        }
+        Some(WriteBalance::Repeated | WriteBalance::Even) | None => false,
+    };
+    may_lack_writes
+        || wrong.is_some_and(|(call, request)| request.is_read() && baseline.looks_unfinished(call, request))
+}
+
+/// Whether the suite may have failed only because Ordeal has made it wait.
+pub(crate) fn may_have_failed_over_wait(with_wait: &Ran, without_wait: &Ran) -> bool {
+    if with_wait.aftermath.waited_ms.is_none() {
+        return false;
+    }
+    let has_abandoned_request =
+        with_wait.requests.iter().any(|request| request.is_abandoned && request.status.is_none());
+    has_abandoned_request
+        || has_timeout(&with_wait.output)
+        || !is_same_failure(&without_wait.output, &with_wait.output)
 }

@@ -4,11 +4,11 @@
 //! content, or the suite left out a request). What comes after the first may follow from it, so it decides nothing. It can
 //! only keep a suspicion from being proved. Traffic that behaves as it does without faults is no difference.
 
-use std::collections::BTreeMap;
-
 use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
 
-use crate::baseline::{Baseline, Series};
+use crate::baseline::Baseline;
+use crate::baseline::series::Series;
+use crate::counter::Counter;
 use crate::observation::Ran;
 use crate::observation::output::has_failed_assertion;
 use crate::observation::request::{Moment, Request};
@@ -23,9 +23,11 @@ const ATTEMPTS_MAX: u32 = 10;
 /// What a failure means.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
+    /// An answer was refused, missing or late, which a fault may cause.
     Excused(InconclusiveReason),
     /// A request was refused after the healing. That is excused if it ends with the recovery.
     Refused(Difference),
+    /// Nothing excuses it.
     Suspect(Suspicion),
 }
 
@@ -33,170 +35,243 @@ pub(crate) enum Cause {
 pub(crate) struct Suspicion {
     /// `None` if the answers differ only where they vary anyway.
     pub(crate) difference: Option<Difference>,
-    /// The call after which the suite had failed, if that is known. Later faults are not needed.
+    /// The request after which the suite had failed, if that is known. Later faults are not needed.
     pub(crate) until: Option<Call>,
     /// Whether nothing but an answer can have made the suite fail.
     pub(crate) is_provable: bool,
 }
 
-struct Excuse {
+/// Something that went wrong with an exchange, apart from the content of its answer.
+struct Disruption {
     at: Moment,
     cause: Cause,
 }
 
-pub(crate) fn first_difference(usual: &Baseline, ran: &Ran) -> Cause {
-    let all = usual.series(&ran.requests);
-    let on_course = usual.on_course(&all);
-    let of_requests = refusals(usual, ran).into_iter().chain(delays(usual, ran, &all)).min_by_key(|it| it.at);
-    let of_connections = ran.connections.iter().filter_map(|connection| {
-        let at = connection.trouble(&usual.habits, ran.struck_ms)?;
-        Some(Excuse { at, cause: Cause::Excused(InconclusiveReason::Connection { port: connection.port }) })
-    });
-    let has_all_answers = of_requests.is_none() && ran.requests_left_out == 0 && ran.exit_code.is_some();
-    // While the suite waits for an answer of HTTP, other exchanges are heartbeats and subscriptions.
-    let (in_background, of_connections): (Vec<Excuse>, Vec<_>) = of_connections.partition(|excuse| {
-        let is_waiting = |it: &Request| !it.is_stream() && it.start() < excuse.at && excuse.at < it.end();
-        !usual.is_parallel && ran.requests.iter().any(is_waiting)
-    });
-    let excuse = of_connections.into_iter().chain(of_requests).min_by_key(|it| it.at);
-    let is_first = |at: Moment| excuse.as_ref().is_none_or(|excuse| at < excuse.at);
-    let is_asserted = has_failed_assertion(&ran.output);
+/// The disruptions of one repetition.
+struct Disruptions {
+    /// The first of an exchange for which the suite was waiting.
+    first: Option<Disruption>,
+    /// Those of heartbeats and subscriptions.
+    in_background: Vec<Disruption>,
+    /// Whether the suite has ended by itself, and is known to have got each answer of HTTP in time.
+    has_all_answers: bool,
+}
 
-    let mut answered = all[..on_course].iter().filter(|series| {
-        let last = series.last();
-        !last.is_unanswered() && last.end().ms >= ran.struck_ms && is_first(last.end())
-    });
-    if let Some(difference) =
-        answered.clone().find_map(|series| usual.difference(&series.call, series.last()))
-    {
-        // The suite may not care about a field, and fail over something later.
-        let is_drastic = difference.usual.status / 100 != difference.got.status / 100;
-        let is_provable = is_drastic
-            || (has_all_answers
-                && (is_asserted || (excuse.is_none() && in_background.is_empty() && !is_hidden(ran))));
-        let until = excuse.as_ref().and(answered.next_back()).map(|series| series.call.clone());
-        return Cause::Suspect(Suspicion { difference: Some(difference), until, is_provable });
+impl Disruptions {
+    fn of(baseline: &Baseline, observed: &Ran, all: &[Series<'_>]) -> Self {
+        let mut of_requests = refusals(baseline, observed);
+        of_requests.extend(delays(baseline, observed, all));
+        let is_complete = observed.requests_left_out == 0 && observed.exit_code.is_some();
+        let has_all_answers = is_complete && of_requests.is_empty();
+
+        // While the suite waits for an answer of HTTP, other exchanges are heartbeats and subscriptions.
+        let is_in_background = |disruption: &Disruption| {
+            let is_awaited = |request: &Request| !request.is_stream() && request.is_open_at(disruption.at);
+            !baseline.is_parallel && observed.requests.iter().any(is_awaited)
+        };
+        let (in_background, in_foreground): (Vec<_>, Vec<_>) =
+            connection_failures(baseline, observed).into_iter().partition(is_in_background);
+        let first = in_foreground.into_iter().chain(of_requests).min_by_key(|disruption| disruption.at);
+        Disruptions { first, in_background, has_all_answers }
     }
-    if let Some(first) = in_background.into_iter().find(|it| is_first(it.at)) {
-        return first.cause;
+
+    fn is_before_first(&self, at: Moment) -> bool {
+        self.first.as_ref().is_none_or(|first| at < first.at)
+    }
+
+    /// The request after which the suite had failed is only known if a disruption follows it.
+    fn failed_after(&self, last: Option<&Series<'_>>) -> Option<Call> {
+        if self.first.is_some() { last.map(|series| series.call.clone()) } else { None }
+    }
+}
+
+pub(crate) fn first_difference(baseline: &Baseline, observed: &Ran) -> Cause {
+    let all = baseline.series(&observed.requests);
+    let (in_sequence, after_gap) = all.split_at(baseline.count_in_sequence(&all));
+    let disruptions = Disruptions::of(baseline, observed, &all);
+    if let Some(suspicion) = first_wrong_answer(baseline, observed, in_sequence, &disruptions) {
+        return Cause::Suspect(suspicion);
+    }
+    if let Some(early) = disruptions.in_background.iter().find(|early| disruptions.is_before_first(early.at))
+    {
+        return early.cause.clone();
     }
     // A client may take the end of an idle connection for an error, but no assertion fails over that.
-    let dropped = ran.connections.iter().find(|it| it.is_dropped(&usual.habits) && !is_asserted);
-    if let (Some(connection), None) = (dropped, &excuse) {
-        return Cause::Excused(InconclusiveReason::Connection { port: connection.port });
+    let dropped = observed.connections.iter().find(|connection| connection.is_dropped(&baseline.connections));
+    if let Some(connection) = dropped
+        && !has_failed_assertion(&observed.output)
+    {
+        return match disruptions.first {
+            Some(first) => first.cause,
+            None => Cause::Excused(InconclusiveReason::Connection { port: connection.port }),
+        };
     }
-    let has_failed_before =
-        dropped.is_none() && all.get(on_course).is_some_and(|next| is_first(next.requests[0].end()));
-    match excuse {
-        Some(excuse) if !has_failed_before => excuse.cause,
-        _ => Cause::Suspect(Suspicion {
+    // A request that was left out shows that a test had failed by then.
+    let has_failed_earlier =
+        after_gap.first().is_some_and(|next| disruptions.is_before_first(next.requests[0].end()));
+    match &disruptions.first {
+        Some(first) if !has_failed_earlier => first.cause.clone(),
+        first => Cause::Suspect(Suspicion {
             difference: None,
-            until: all[..on_course].last().filter(|_| excuse.is_some()).map(|series| series.call.clone()),
-            is_provable: has_all_answers && excuse.is_none() && !is_hidden(ran),
+            until: disruptions.failed_after(in_sequence.last()),
+            is_provable: first.is_none() && disruptions.has_all_answers && !has_unreadable_answers(observed),
         }),
     }
 }
 
+/// Looks for an answer with other content between the first fault and the first disruption.
+fn first_wrong_answer(
+    baseline: &Baseline,
+    observed: &Ran,
+    in_sequence: &[Series<'_>],
+    disruptions: &Disruptions,
+) -> Option<Suspicion> {
+    let answered = Vec::from_iter(in_sequence.iter().filter(|series| {
+        let last = series.last();
+        !last.is_unanswered()
+            && last.end().ms >= observed.struck_ms
+            && disruptions.is_before_first(last.end())
+    }));
+    let difference = answered.iter().find_map(|series| baseline.difference(&series.call, series.last()))?;
+    // The suite may not care about a field, and fail over something later.
+    let has_other_class_of_status = difference.usual.status / 100 != difference.got.status / 100;
+    let is_undisturbed = disruptions.first.is_none()
+        && disruptions.in_background.is_empty()
+        && !has_unreadable_answers(observed);
+    let has_no_other_cause =
+        disruptions.has_all_answers && (is_undisturbed || has_failed_assertion(&observed.output));
+    Some(Suspicion {
+        difference: Some(difference),
+        until: disruptions.failed_after(answered.last().copied()),
+        is_provable: has_other_class_of_status || has_no_other_cause,
+    })
+}
+
 /// Whether the suite has got answers after the first fault that Ordeal cannot read. They may be refusals.
-fn is_hidden(ran: &Ran) -> bool {
-    ran.connections.iter().any(|it| it.active_ms >= ran.struck_ms)
-        || ran.requests.iter().any(|it| it.body().is_none() && it.end().ms >= ran.struck_ms)
+fn has_unreadable_answers(observed: &Ran) -> bool {
+    let since_ms = observed.struck_ms;
+    observed.connections.iter().any(|connection| connection.active_ms >= since_ms)
+        || observed.requests.iter().any(|request| request.body().is_none() && request.end().ms >= since_ms)
 }
 
 /// The requests that were refused or got no answer, beyond the errors that the suite provokes itself.
-pub(crate) fn unanswered<'a>(usual: &Baseline, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
-    let mut counts = BTreeMap::<_, usize>::new();
-    let mut found = Vec::new();
-    let all = usual.series(requests);
-    let on_course = all.get(usual.on_course(&all)).map_or(requests.len(), |next| next.requests[0].place);
-    for (call, request) in usual.named(requests).into_iter().filter(|(_, it)| it.is_unanswered()) {
-        let count = counts.entry((call.route.clone(), request.form())).or_default();
-        *count += 1;
-        let is_usual = *count <= usual.errors(&call.route, request.form())
-            && usual
-                .patterns(&call, found.is_empty() && request.place < on_course)
-                .any(|pattern| pattern.allows(request));
-        if !is_usual {
-            found.push((call, request));
+pub(crate) fn unanswered<'a>(baseline: &Baseline, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
+    let all = baseline.series(requests);
+    let after_gap = all.get(baseline.count_in_sequence(&all));
+    let gap_place = after_gap.map_or(requests.len(), |next| next.requests[0].place);
+    let mut errors = Counter::default();
+    let mut unexpected = Vec::new();
+    for (call, request) in baseline.named(requests).into_iter().filter(|(_, request)| request.is_unanswered())
+    {
+        let earlier_errors = errors.add((call.route.clone(), request.form()));
+        let is_in_sequence = unexpected.is_empty() && request.place < gap_place;
+        let is_expected = earlier_errors < baseline.expected_errors(&call.route, request.form())
+            && baseline.has_seen_answer(&call, request, is_in_sequence);
+        if !is_expected {
+            unexpected.push((call, request));
         }
     }
-    found
+    unexpected
 }
 
-fn refusals(usual: &Baseline, ran: &Ran) -> Vec<Excuse> {
-    let mut excuses = Vec::new();
-    for (call, request) in usual.named(&ran.requests) {
-        if let Some(status) = request.status.filter(|_| request.is_refused_retry())
-            && !usual.patterns(&call, true).any(|pattern| pattern.allows(request))
+fn connection_failures(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
+    let failures = observed.connections.iter().filter_map(|connection| {
+        let at = connection.first_disruption(&baseline.connections, observed.struck_ms)?;
+        Some(Disruption {
+            at,
+            cause: Cause::Excused(InconclusiveReason::Connection { port: connection.port }),
+        })
+    });
+    failures.collect()
+}
+
+/// The requests that were refused, or got no answer.
+fn refusals(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
+    let mut refusals = Vec::new();
+    for (call, request) in baseline.named(&observed.requests) {
+        if let Some(status) = request.status
+            && request.is_refused_retry()
+            && !baseline.has_seen_answer(&call, request, true)
         {
-            excuses.push(Excuse {
-                at: request.start(),
-                cause: Cause::Excused(InconclusiveReason::RetryRefused { call, status }),
-            });
+            let cause = Cause::Excused(InconclusiveReason::RetryRefused { call, status });
+            refusals.push(Disruption { at: request.start(), cause });
         }
     }
-    for (call, request) in unanswered(usual, &ran.requests) {
-        let is_healed = !ran.struck.is_empty() && !request.has_met_fault && request.sent_ms >= ran.struck_ms;
-        let status = request.status.filter(|_| request.reply.is_some());
-        let cause = match usual.difference(&call, request).filter(|_| is_healed && status.is_some()) {
-            Some(difference) => Cause::Refused(difference),
-            // The healed stack has taken it again and again, and never answered.
-            None if is_healed
-                && status.is_none()
-                && request.attempts > ATTEMPTS_MAX
-                && !request.is_abandoned =>
-            {
-                Cause::Suspect(Suspicion::default())
-            }
-            None => Cause::Excused(InconclusiveReason::Unanswered { call, status }),
-        };
-        excuses.push(Excuse { at: request.start(), cause });
+    for (call, request) in unanswered(baseline, &observed.requests) {
+        refusals.push(Disruption {
+            at: request.start(),
+            cause: cause_of_unanswered(baseline, observed, call, request),
+        });
     }
-    excuses
+    refusals
 }
 
-fn delays(usual: &Baseline, ran: &Ran, all: &[Series<'_>]) -> Vec<Excuse> {
-    let repeated = usual.repeated(&ran.requests);
-    let given_up = repeated.iter().filter(|series| has_given_up(usual, series));
-    let late = all.iter().filter(|series| !series.last().is_stream() && may_be_late(usual, series));
+fn cause_of_unanswered(baseline: &Baseline, observed: &Ran, call: Call, request: &Request) -> Cause {
+    let is_after_first_fault = !observed.struck.is_empty() && request.sent_ms >= observed.struck_ms;
+    let is_after_healing = is_after_first_fault && !request.has_met_fault;
+    // An answer that broke off counts as none.
+    let status = if request.reply.is_some() { request.status } else { None };
+    if is_after_healing {
+        if status.is_some()
+            && let Some(refusal) = baseline.difference(&call, request)
+        {
+            return Cause::Refused(refusal);
+        }
+        // The healed stack has taken it again and again, and never answered.
+        if status.is_none() && request.attempts > ATTEMPTS_MAX && !request.is_abandoned {
+            return Cause::Suspect(Suspicion::default());
+        }
+    }
+    Cause::Excused(InconclusiveReason::Unanswered { call, status })
+}
+
+/// The requests whose expected answer may only have been late.
+fn delays(baseline: &Baseline, observed: &Ran, all: &[Series<'_>]) -> Vec<Disruption> {
+    let repeated = baseline.series_with_repeated_writes(&observed.requests);
+    let given_up = repeated.iter().filter(|series| has_given_up_polling(baseline, series));
+    let late = all.iter().filter(|series| !series.last().is_stream() && may_be_late(baseline, series));
     let polls = given_up.chain(late).map(|series| (series, series.requests[0].start()));
     // A stream may be open beside other tests, so only its end tells when the suite has given it up.
-    let streams = all.iter().filter(|series| {
-        let stream = series.last();
-        stream.is_stream()
-            && stream.took_ms() >= 2 * usual.took_ms(&series.call) + SLOW_POLL_MS
-            && stream.has_met_fault
-    });
-    polls
-        .chain(streams.map(|series| (series, Moment { order: usize::MAX, ..series.last().end() })))
-        .filter(|(series, _)| series.last().end().ms >= ran.struck_ms)
-        .map(|(series, at)| Excuse {
-            at,
-            cause: Cause::Excused(InconclusiveReason::Polling { call: series.call.clone() }),
-        })
-        .collect()
+    let stalled = all.iter().filter(|series| is_stalled_stream(baseline, series));
+    let streams = stalled.map(|series| (series, Moment::end_of_ms(series.last().end().ms)));
+
+    let mut delays = Vec::new();
+    for (series, at) in polls.chain(streams) {
+        if series.last().end().ms >= observed.struck_ms {
+            let cause = Cause::Excused(InconclusiveReason::Polling { call: series.call.clone() });
+            delays.push(Disruption { at, cause });
+        }
+    }
+    delays
 }
 
-/// Whether the suite has repeated a request more often than usual, and stopped without a change in the answer.
-fn has_given_up(usual: &Baseline, series: &Series<'_>) -> bool {
-    let most = usual.most.get(&series.call.route).copied().unwrap_or_default();
+/// Whether the suite has repeated a request more often than in the baseline, and stopped without a change in the answer.
+fn has_given_up_polling(baseline: &Baseline, series: &Series<'_>) -> bool {
+    let limits = baseline.repeat_limits.get(&series.call.route).copied().unwrap_or_default();
     // A test may send a write twice to see that it counts once.
     let harmless = if series.last().is_read() { 1 } else { 2 };
+    if series.unchanged() > limits.unchanged.max(harmless) {
+        return true;
+    }
     // With a time in the body, no two answers are equal.
     let always_changes = series.requests.windows(2).all(|pair| !pair[0].has_same_answer(pair[1]));
-    series.unchanged() > most.unchanged.max(harmless)
-        || (always_changes
-            && series.requests.len() > most.requests.max(2)
-            && !usual.has_expected_answer(series))
+    always_changes && series.requests.len() > limits.requests.max(2) && !baseline.has_expected_answer(series)
 }
 
-/// Whether time has passed before an answer that is not the usual one: the suite has slept, or the read was slow.
-fn may_be_late(usual: &Baseline, series: &Series<'_>) -> bool {
+/// Whether time has passed before an answer that is not the expected one: the suite has slept, or the read was slow.
+fn may_be_late(baseline: &Baseline, series: &Series<'_>) -> bool {
     let route = &series.call.route;
-    let slow_ms = if usual.is_polled(route) { SLOW_POLL_MS } else { SLOW_MS };
+    let slow_ms = if baseline.is_polled(route) { SLOW_POLL_MS } else { SLOW_MS };
     let is_slow = series.requests.iter().any(|request| request.is_read() && request.took_ms() >= slow_ms);
-    let has_slept = series.follows_pause && usual.pauses_before(route);
-    (is_slow || has_slept) && !usual.has_expected_answer(series)
+    let has_slept = series.follows_pause && baseline.pauses_before(route);
+    (is_slow || has_slept) && !baseline.has_expected_answer(series)
+}
+
+/// Whether it is a stream that has met a fault, and was open far longer than in the baseline.
+fn is_stalled_stream(baseline: &Baseline, series: &Series<'_>) -> bool {
+    let request = series.last();
+    let limit_ms = 2 * baseline.took_ms(&series.call) + SLOW_POLL_MS;
+    request.is_stream() && request.has_met_fault && request.took_ms() >= limit_ms
 }
 
 #[cfg(test)]

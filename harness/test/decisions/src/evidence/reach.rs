@@ -1,66 +1,79 @@
 //! Whether a fault has met traffic that the suite caused.
 //!
-//! A call uses a node if, in both repetitions without faults, that node sent more data before the next call than it sends
-//! when the stack is idle.
+//! A request uses a node if, in both repetitions without faults, that node sent more data before the next request than it
+//! sends when the stack is idle.
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::Placement;
+use ordeal_core::internal::suite::{Call, Placement};
 
 use crate::baseline::{Baseline, Site};
-use crate::observation::request::Work;
+use crate::observation::request::{Request, Work};
 use crate::observation::{Injection, Ran};
 use crate::trials::script::PlacedFault;
 
 /// By how much a node must exceed its idle rate.
 const BUSY_FACTOR: f64 = 2.0;
 
-/// `idle`: what the nodes did without the suite.
-fn used(site: &Site, idle: &[Work]) -> BTreeSet<usize> {
-    let is_busy =
-        |work: &&Work| idle.iter().all(|it| it.node != work.node || work.rate() > BUSY_FACTOR * it.rate());
-    let [first, second] =
-        site.work.each_ref().map(|all| BTreeSet::from_iter(all.iter().filter(is_busy).map(|it| it.node)));
+/// How many faults of a repetition have met its traffic. `idle` is what the nodes send without the suite.
+pub(super) fn faults_met(baseline: &Baseline, idle: &[Work], observed: &Ran) -> u64 {
+    let named = baseline.named(&observed.requests);
+    let has_met = |(fault, injection): &(&PlacedFault, &Injection)| {
+        let during = sites_during(baseline, &fault.placement);
+        // A restart also takes what earlier requests have left in memory, and the connections of later ones.
+        let exposed = if injection.stops { &baseline.sites } else { during };
+        fault.is_at_call()
+            || exposed.iter().any(|site| is_on_path(injection, &used_nodes(site, idle)))
+            || during.iter().any(|site| was_disturbed(site, &named))
+    };
+    observed.struck.iter().zip(&observed.injections).filter(has_met).count() as u64
+}
+
+/// The requests during which a fault at this place is active.
+fn sites_during<'a>(baseline: &'a Baseline, placement: &Placement) -> &'a [Site] {
+    let Some(first) = placement.call().and_then(|call| baseline.place(call)) else { return &[] };
+    let count = match placement {
+        Placement::During { requests, .. } => *requests as usize,
+        // It covers the request, and the one that waits for its job.
+        Placement::Inside { .. } => 2,
+        _ => 0,
+    };
+    &baseline.sites[first..baseline.sites.len().min(first + count)]
+}
+
+fn used_nodes(site: &Site, idle: &[Work]) -> BTreeSet<usize> {
+    let is_busy = |traffic: &&Work| {
+        let mut of_node = idle.iter().filter(|idle| idle.node == traffic.node);
+        of_node.all(|idle| traffic.rate() > BUSY_FACTOR * idle.rate())
+    };
+    let busy_nodes =
+        |all: &Vec<Work>| BTreeSet::from_iter(all.iter().filter(is_busy).map(|traffic| traffic.node));
+    let [first, second] = site.traffic.each_ref().map(busy_nodes);
     first.intersection(&second).copied().chain([site.request.node]).collect()
 }
 
-/// How many faults of a repetition have met its traffic.
-pub(crate) fn met(usual: &Baseline, idle: &[Work], ran: &Ran) -> u64 {
-    let named = usual.named(&ran.requests);
-    let has_met = |(strike, injection): &(&PlacedFault, &Injection)| {
-        let first = usual.place(strike.placement.call()).unwrap_or(usual.sites.len());
-        let count = match strike.placement {
-            Placement::During { requests, .. } => requests as usize,
-            // The call, and the wait for its work.
-            Placement::Inside { .. } => 2,
-            Placement::AtCall { .. } => return true,
-            _ => 0,
-        };
-        let during = &usual.sites[first..usual.sites.len().min(first + count)];
-        // A restart also takes what earlier requests have left in memory, and the connections of later ones.
-        let exposed = if injection.stops { &usual.sites } else { during };
-        let is_on_path = exposed.iter().map(|site| used(site, idle)).any(|nodes| {
-            !injection.nodes.is_disjoint(&nodes)
-                || injection.links.iter().any(|(from, to)| nodes.contains(from) && nodes.contains(to))
-        });
-        let was_felt = |site: &Site| {
-            let mut sent = named.iter().filter(|(call, _)| *call == site.call);
-            sent.any(|(_, it)| it.attempts > 1 || (it.is_unanswered() && !site.request.is_unanswered()))
-        };
-        is_on_path || during.iter().any(was_felt)
-    };
-    ran.struck.iter().zip(&ran.injections).filter(has_met).count() as u64
+fn is_on_path(injection: &Injection, used: &BTreeSet<usize>) -> bool {
+    !injection.nodes.is_disjoint(used)
+        || injection.links.iter().any(|(from, to)| used.contains(from) && used.contains(to))
+}
+
+/// Whether the request of this site was retried, or has lost the answer that it gets without faults.
+fn was_disturbed(site: &Site, named: &[(Call, &Request)]) -> bool {
+    named.iter().filter(|(call, _)| *call == site.call).any(|(_, request)| {
+        let has_lost_answer = request.is_unanswered() && !site.request.is_unanswered();
+        request.attempts > 1 || has_lost_answer
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{ran, strike};
+    use crate::testing::{kill_during, ran};
 
     #[test]
     fn a_fault_counts_only_where_the_suite_causes_traffic() {
         let suite = ran("PUT /a 200; GET /static 200 alone");
-        let usual = Baseline::of(&suite, &suite);
+        let baseline = Baseline::of(&suite, &suite);
         let polling = suite.requests[0].work.clone();
         for (route, node, stops, idle, expected) in [
             ("PUT /a", 1, false, &[][..], 1),
@@ -70,8 +83,8 @@ mod tests {
             ("GET /static", 1, true, &[], 1),
         ] {
             let injections = vec![Injection { stops, nodes: [node].into(), ..Injection::default() }];
-            let struck = Ran { struck: vec![strike(route)], injections, ..suite.clone() };
-            assert_eq!(met(&usual, idle, &struck), expected, "{route} {node} {stops}");
+            let observed = Ran { struck: vec![kill_during(route)], injections, ..suite.clone() };
+            assert_eq!(faults_met(&baseline, idle, &observed), expected, "{route} {node} {stops}");
         }
     }
 }

@@ -1,20 +1,210 @@
-//! What a repetition has shown.
+//! The result of one repetition: what was observed, and how that compares with the baseline.
 
-use ordeal_core::internal::suite::{InconclusiveReason, Purpose, Reconnection, Repetition, Struck};
+use ordeal_core::internal::suite::{
+    Difference, InconclusiveReason, Purpose, Reconnection, Repetition, Struck,
+};
 
+use super::difference::{Cause, first_difference, unanswered};
+use super::{reach, reconnect, sequence};
 use crate::baseline::Baseline;
-use crate::evidence::difference::{Cause, first_difference, unanswered};
-use crate::evidence::{reach, reconnect};
+use crate::baseline::recording::{Recording, Visibility};
 use crate::observation::Ran;
 use crate::observation::output::excerpt;
-use crate::observation::request::{Work, asks_to_retry};
+use crate::observation::request::asks_to_retry;
+use crate::trials::script::{PlacedFault, Script};
 
 #[derive(Clone)]
-pub(crate) struct Outcome {
+pub(crate) struct RepetitionResult {
+    /// What the history keeps of it.
     pub(crate) record: Repetition,
-    pub(crate) ran: Ran,
-    /// If it failed, and its answers were judged.
+    pub(crate) observed: Ran,
+    /// What its failure means; `None` if it has passed, or its answers were not judged.
     pub(crate) cause: Option<Cause>,
+}
+
+impl RepetitionResult {
+    /// A result that is not compared with the baseline yet.
+    pub(crate) fn new(number: u32, script: &Script, observed: Ran) -> Self {
+        let inconclusive = if observed.has_lost_service {
+            Some(InconclusiveReason::ServiceExited)
+        } else if observed.exit_code.is_none() {
+            Some(InconclusiveReason::TimedOut)
+        } else if has_missed_its_faults(script, &observed) {
+            Some(InconclusiveReason::NoFault)
+        } else {
+            None
+        };
+        let faults = observed.struck.iter().zip(&observed.injections).map(|(fault, injection)| Struck {
+            fault: injection.words.clone(),
+            placement: fault.placement.clone(),
+        });
+        let record = Repetition {
+            number,
+            purpose: script.purpose,
+            began_ns: observed.began_ns,
+            exit_code: observed.exit_code,
+            requests: (observed.requests.len() + observed.connections.len()) as u64
+                + observed.requests_left_out,
+            repeated: observed.requests.iter().filter(|request| request.attempts > 1).count() as u64,
+            faults: faults.collect(),
+            met: if observed.struck.is_empty() { None } else { Some(0) },
+            difference: None,
+            reconnection: None,
+            on_error: if observed.aftermath.errors.is_empty() { None } else { Some(script.on_error) },
+            waited_ms: observed.aftermath.waited_ms,
+            sequence: None,
+            failure: if observed.exit_code == Some(0) { Vec::new() } else { excerpt(&observed.output) },
+            inconclusive,
+            output: observed.file.clone(),
+        };
+        RepetitionResult { record, observed, cause: None }
+    }
+
+    /// Compares it with the baseline, which learns from it if it has passed.
+    pub(crate) fn compare(&mut self, script: &Script, recording: &mut Recording) {
+        let is_void = self.observed.has_lost_service || has_missed_its_faults(script, &self.observed);
+        if !is_void && script.purpose != Purpose::Setup {
+            match recording.visibility {
+                Visibility::Answers => self.compare_answers(recording),
+                Visibility::ConnectionsOnly => self.compare_connections(&recording.baseline),
+            }
+        }
+        if !self.has_passed() {
+            self.record.sequence = sequence::around_fault(recording, &self.observed).map(Box::new);
+            if let Some(difference) = self.difference_after_wait(&recording.baseline) {
+                self.record.difference = Some(Box::new(difference));
+            }
+        }
+    }
+
+    fn compare_answers(&mut self, recording: &mut Recording) {
+        if !self.injected().is_empty() {
+            let idle = &recording.services.idle_traffic;
+            self.record.met = Some(reach::faults_met(&recording.baseline, idle, &self.observed));
+        }
+        if self.observed.exit_code == Some(0) {
+            self.learn_from_pass(&mut recording.baseline);
+        } else {
+            self.explain_failure(&recording.baseline);
+        }
+    }
+
+    fn learn_from_pass(&mut self, baseline: &mut Baseline) {
+        let requests = &self.observed.requests;
+        if self.injected().is_empty() && self.record.repeated == 0 {
+            baseline.check_templates(requests);
+        }
+        // A test may overlook that a write was done twice, so the answers after an error are not learnt.
+        let may_have_repeated_write = !self.observed.aftermath.errors.is_empty();
+        if 2 * requests.len() < baseline.sites.len() {
+            self.record.inconclusive = Some(InconclusiveReason::Skipped);
+        } else if !may_have_repeated_write {
+            baseline.learn(requests);
+        }
+    }
+
+    fn explain_failure(&mut self, baseline: &Baseline) {
+        let cause = first_difference(baseline, &self.observed);
+        match &cause {
+            Cause::Excused(reason) => self.record.inconclusive = Some(reason.clone()),
+            Cause::Refused(refusal) => {
+                let status = Some(refusal.got.status);
+                self.record.inconclusive =
+                    Some(InconclusiveReason::Unanswered { call: refusal.call.clone(), status });
+                self.record.difference = Some(Box::new(refusal.clone()));
+            }
+            Cause::Suspect(_) if self.observed.requests_left_out > 0 && self.injected().is_empty() => {
+                self.record.inconclusive = Some(InconclusiveReason::TooManyRequests);
+            }
+            Cause::Suspect(suspicion) => self.record.difference = suspicion.difference.clone().map(Box::new),
+        }
+        self.cause = Some(cause);
+    }
+
+    fn compare_connections(&mut self, baseline: &Baseline) {
+        let RepetitionResult { record, observed, .. } = self;
+        if !observed.struck.is_empty() {
+            record.met = Some(u64::from(reconnect::has_met_connection(observed)));
+        }
+        let mut connections = observed.connections.iter();
+        if observed.exit_code == Some(0) && connections.clone().all(|connection| connection.answers == 0) {
+            record.inconclusive = Some(InconclusiveReason::Skipped);
+        } else if let Some(hit) = observed.hit_connection() {
+            match reconnect::judge(baseline, observed, hit) {
+                Ok(reconnection) => {
+                    record.reconnection = reconnection;
+                    record.inconclusive = None;
+                }
+                Err(reason) => record.inconclusive = Some(reason),
+            }
+        } else if observed.exit_code.is_some_and(|code| code != 0) {
+            let failed = connections.find(|connection| connection.has_failed(&baseline.connections));
+            record.inconclusive =
+                failed.map(|connection| InconclusiveReason::Connection { port: connection.port });
+        }
+    }
+
+    /// An answer that may have been late is a difference once Ordeal has waited for it.
+    fn difference_after_wait(&self, baseline: &Baseline) -> Option<Difference> {
+        if let Some((call, last)) = &self.observed.aftermath.unsettled
+            && let Some(difference) = baseline.difference(call, last)
+        {
+            return Some(difference);
+        }
+        let (Some(InconclusiveReason::Polling { call }), Some(_)) =
+            (&self.record.inconclusive, self.record.waited_ms)
+        else {
+            return None;
+        };
+        let (_, last) =
+            baseline.named(&self.observed.requests).into_iter().rfind(|(name, _)| name == call)?;
+        if last.status.is_some() { baseline.difference(call, last) } else { None }
+    }
+
+    pub(crate) fn number(&self) -> u32 {
+        self.record.number
+    }
+
+    pub(crate) fn has_passed(&self) -> bool {
+        self.record.has_passed()
+    }
+
+    /// The faults of its script, as far as they were injected.
+    pub(crate) fn injected(&self) -> &[PlacedFault] {
+        &self.observed.struck
+    }
+
+    /// The script that injects those again.
+    pub(crate) fn recurrence(&self) -> Script {
+        Script::new(Purpose::Recurrence, self.injected())
+    }
+
+    /// Whether it may have failed over something that Ordeal cannot read.
+    pub(crate) fn has_unreadable_failure(&self) -> bool {
+        let Some(Cause::Suspect(suspicion)) = &self.cause else { return false };
+        !suspicion.is_provable && suspicion.until.is_none()
+    }
+
+    /// Whether it has failed, and no missing or late answer excuses that.
+    pub(crate) fn has_unexcused_failure(&self) -> bool {
+        !self.has_passed() && self.record.inconclusive.is_none()
+    }
+
+    /// Whether the suite's process has not recovered from a fault at its own connections.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.record.reconnection.is_some_and(|reconnection| reconnection != Reconnection::Reconnected)
+    }
+
+    /// Whether it has failed for lack of answers, and only while a fault was active.
+    pub(crate) fn has_failed_only_during_fault(&self, baseline: &Baseline) -> bool {
+        matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))
+            && unanswered(baseline, &self.observed.requests).iter().all(|(_, request)| request.has_met_fault)
+    }
+}
+
+/// Whether the script has faults, and none of them was injected.
+fn has_missed_its_faults(script: &Script, observed: &Ran) -> bool {
+    !script.strikes.is_empty() && observed.struck.is_empty()
 }
 
 /// Whether this failure without faults may come from what an earlier test has left behind, such as a name that is taken.
@@ -26,120 +216,13 @@ pub(crate) fn may_be_leftovers(failed: &Repetition) -> bool {
     }
 }
 
-impl Outcome {
-    /// One that is not compared with others yet.
-    pub(crate) fn of(number: u32, purpose: Purpose, ran: Ran) -> Self {
-        let faults = ran.struck.iter().zip(&ran.injections);
-        let record = Repetition {
-            number,
-            purpose,
-            began_ns: ran.began_ns,
-            exit_code: ran.exit_code,
-            requests: (ran.requests.len() + ran.connections.len()) as u64 + ran.requests_left_out,
-            repeated: ran.requests.iter().filter(|request| request.attempts > 1).count() as u64,
-            faults: faults
-                .map(|(strike, it)| Struck { fault: it.words.clone(), placement: strike.placement.clone() })
-                .collect(),
-            met: (!ran.struck.is_empty()).then_some(0),
-            difference: None,
-            reconnection: None,
-            on_error: None,
-            waited_ms: ran.aftermath.waited_ms,
-            sequence: None,
-            failure: if ran.exit_code == Some(0) { Vec::new() } else { excerpt(&ran.output) },
-            inconclusive: ran.exit_code.is_none().then_some(InconclusiveReason::TimedOut),
-            output: ran.file.clone(),
-        };
-        Outcome { record, ran, cause: None }
-    }
-
-    pub(crate) fn judge_answers(&mut self, usual: &mut Baseline, idle: &[Work]) {
-        let Outcome { record, ran, cause } = self;
-        record.met = record.met.map(|_| reach::met(usual, idle, ran));
-        if ran.exit_code == Some(0) && ran.struck.is_empty() && record.repeated == 0 {
-            usual.check_templates(&ran.requests);
+/// Whether a repetition with faults shows that the stack has withstood them.
+pub(crate) fn speaks_for_stack(repetition: &Repetition, visibility: Visibility) -> bool {
+    match visibility {
+        Visibility::Answers => {
+            let has_met_traffic = repetition.met != Some(0);
+            repetition.has_passed() && repetition.inconclusive.is_none() && has_met_traffic
         }
-        match ran.exit_code {
-            Some(0) if 2 * ran.requests.len() < usual.sites.len() => {
-                record.inconclusive = Some(InconclusiveReason::Skipped);
-            }
-            // A test may overlook that a write was done twice.
-            Some(0) if !ran.aftermath.errors.is_empty() => {}
-            Some(0) => usual.learn(&ran.requests),
-            _ => match cause.insert(first_difference(usual, ran)).clone() {
-                Cause::Excused(doubt) => record.inconclusive = Some(doubt),
-                Cause::Refused(it) => {
-                    record.inconclusive = Some(InconclusiveReason::Unanswered {
-                        call: it.call.clone(),
-                        status: Some(it.got.status),
-                    });
-                    record.difference = Some(Box::new(it));
-                }
-                Cause::Suspect(_) if ran.requests_left_out > 0 && ran.struck.is_empty() => {
-                    record.inconclusive = Some(InconclusiveReason::TooManyRequests);
-                }
-                Cause::Suspect(suspicion) => record.difference = suspicion.difference.map(Box::new),
-            },
-        }
-    }
-
-    pub(crate) fn judge_connections(&mut self, usual: &Baseline) {
-        let Outcome { record, ran, .. } = self;
-        record.met = record.met.map(|_| reconnect::has_met(ran).into());
-        if ran.exit_code == Some(0) && ran.connections.iter().all(|it| it.answers == 0) {
-            record.inconclusive = Some(InconclusiveReason::Skipped);
-        } else if ran.connections.iter().any(|it| it.is_struck) {
-            let judged = reconnect::judge(usual, ran);
-            record.reconnection = judged.clone().unwrap_or_default();
-            record.inconclusive = judged.err();
-        } else if ran.exit_code.is_some_and(|code| code != 0) {
-            let failed = ran.connections.iter().find(|it| it.answers == 0 || it.is_dropped(&usual.habits));
-            record.inconclusive = failed.map(|it| InconclusiveReason::Connection { port: it.port });
-        }
-    }
-
-    /// An answer that may have been late is a difference once Ordeal has waited for it.
-    pub(crate) fn note_difference_after_wait(&mut self, usual: &Baseline) {
-        let Outcome { record, ran, .. } = self;
-        let unsettled =
-            ran.aftermath.unsettled.as_ref().and_then(|(call, last)| usual.difference(call, last));
-        let awaited = || {
-            let Some(InconclusiveReason::Polling { call }) =
-                record.inconclusive.as_ref().filter(|_| record.waited_ms.is_some())
-            else {
-                return None;
-            };
-            let (_, last) = usual.named(&ran.requests).into_iter().rfind(|(name, _)| name == call)?;
-            usual.difference(call, last).filter(|_| last.status.is_some())
-        };
-        record.difference = unsettled.or_else(awaited).map(Box::new).or(record.difference.take());
-    }
-
-    /// Whether it has failed over something that Ordeal cannot read.
-    pub(crate) fn is_unprovable(&self) -> bool {
-        matches!(&self.cause, Some(Cause::Suspect(it)) if !it.is_provable && it.until.is_none())
-    }
-
-    pub(crate) fn is_wrong(&self) -> bool {
-        !self.record.has_passed() && self.record.inconclusive.is_none()
-    }
-
-    pub(crate) fn is_stuck(&self) -> bool {
-        self.record.reconnection.is_some_and(|it| it != Reconnection::Reconnected)
-    }
-
-    /// Whether it has failed for lack of answers, and only while a fault was active.
-    pub(crate) fn is_expected(&self, usual: &Baseline) -> bool {
-        matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))
-            && unanswered(usual, &self.ran.requests).iter().all(|(_, it)| it.has_met_fault)
-    }
-}
-
-/// Whether a repetition with faults speaks for the stack.
-pub(crate) fn is_evidence(repetition: &Repetition, sees_answers: bool) -> bool {
-    if sees_answers {
-        repetition.has_passed() && repetition.inconclusive.is_none() && repetition.met != Some(0)
-    } else {
-        repetition.reconnection == Some(Reconnection::Reconnected)
+        Visibility::ConnectionsOnly => repetition.reconnection == Some(Reconnection::Reconnected),
     }
 }

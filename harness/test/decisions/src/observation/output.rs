@@ -23,27 +23,34 @@ const REASON: &[&str] =
 const LINES_MAX: usize = 8;
 const LINE_CHARS_MAX: usize = 240;
 
-/// The lines without colours and indentation.
+/// The lines that are not empty, without colours and indentation.
 fn lines(output: &str) -> impl DoubleEndedIterator<Item = String> {
-    let plain = |line: &str| {
-        let mut parts = line.split("\u{1b}[");
-        let first = parts.next().unwrap_or_default();
-        let rest = parts.map(|part| part.split_once(char::is_alphabetic).map_or("", |(_, text)| text));
-        String::from_iter([first].into_iter().chain(rest)).trim().chars().take(LINE_CHARS_MAX).collect()
-    };
-    output.lines().map(plain).filter(|line: &String| !line.is_empty())
+    output.lines().map(plain_line).filter(|line| !line.is_empty())
+}
+
+fn plain_line(line: &str) -> String {
+    let mut parts = line.split("\u{1b}[");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        // An escape sequence ends with its first letter.
+        if let Some((_, text)) = part.split_once(char::is_alphabetic) {
+            plain.push_str(text);
+        }
+    }
+    plain.trim().chars().take(LINE_CHARS_MAX).collect()
 }
 
 /// Whether a line of [`excerpt`] names a failed test.
 pub fn names_a_test(line: &str) -> bool {
     let is_summary = ["FAILED (", "✖ failing tests", "● Console"].iter().any(|start| line.starts_with(start));
-    // .NET prints `Failed Name [3 ms]`, and PHPUnit `1) Class::name`.
+    let has_mark = !is_summary && FAILED_TEST.iter().any(|start| line.starts_with(start));
+    // .NET prints `Failed Name [3 ms]`.
     let is_dotnet = line.starts_with("Failed ") && line.ends_with("s]");
-    let numbered = line.split_once(") ").filter(|(number, _)| number.parse::<u32>().is_ok());
+    // PHPUnit prints `1) Class::name`, and pytest `ERROR file::name`.
+    let is_numbered = line.split_once(") ").is_some_and(|(number, _)| number.parse::<u32>().is_ok());
     let is_qualified = line.split(' ').nth(1).is_some_and(|name| name.contains("::"));
-    is_dotnet
-        || (is_qualified && (numbered.is_some() || line.starts_with("ERROR ")))
-        || (!is_summary && FAILED_TEST.iter().any(|start| line.starts_with(start)))
+    let lists_qualified_name = is_qualified && (is_numbered || line.starts_with("ERROR "));
+    has_mark || is_dotnet || lists_qualified_name
 }
 
 /// At least this many tests have failed. Runners name a test in several ways, and also name the groups that it is in.
@@ -51,10 +58,9 @@ pub(crate) fn failed_tests(output: &str) -> usize {
     let mut by_mark = BTreeMap::<_, BTreeSet<String>>::new();
     let mut counted = None;
     for line in lines(output) {
-        // The totals of Mocha, and of Node's own runner.
-        let total =
-            line.strip_suffix(" failing").or_else(|| line.strip_prefix(['#', 'ℹ'])?.strip_prefix(" fail "));
-        counted = total.and_then(|number| number.parse().ok()).or(counted);
+        if let Some(total) = total_of_failures(&line) {
+            counted = Some(total);
+        }
         if names_a_test(&line) {
             let mark = line.chars().find(|c| !c.is_ascii_digit());
             let is_subtest = line.starts_with("--- FAIL") && line.contains('/');
@@ -62,6 +68,12 @@ pub(crate) fn failed_tests(output: &str) -> usize {
         }
     }
     counted.or(by_mark.values().map(BTreeSet::len).max()).unwrap_or(0)
+}
+
+/// Reads the total that Mocha, or Node's own runner, prints.
+fn total_of_failures(line: &str) -> Option<usize> {
+    let of_node = || line.strip_prefix(['#', 'ℹ'])?.strip_prefix(" fail ");
+    line.strip_suffix(" failing").or_else(of_node)?.parse().ok()
 }
 
 /// Whether a timeout is among the reasons.
@@ -95,48 +107,46 @@ pub fn excerpt(output: &str) -> Vec<String> {
     let tests = lines(output).filter(|line| names_a_test(line)).take(LINES_MAX / 2);
     // pytest marks its reasons, and quotes whole functions around them.
     let has_marks = lines(output).any(|line| line.starts_with("E  "));
-    let is_reason = |line: &String| match has_marks {
-        true => {
-            line.starts_with("E  ")
-                || (line.starts_with('>') && line.contains("assert "))
-                || line.ends_with(": AssertionError")
-        }
-        false => REASON.iter().any(|sign| line.contains(sign)),
+    let is_reason = |line: &String| {
+        if has_marks { is_reason_of_pytest(line) } else { REASON.iter().any(|sign| line.contains(sign)) }
     };
-    // Runners also quote the source code.
-    let is_result = |line: &String| {
-        !line.starts_with("assert")
-            && !line.starts_with("at ")
-            && !line.starts_with("self.")
-            && !line.ends_with("Error:")
-    };
-    let reasons = lines(output).filter(is_reason).filter(is_result);
+    let reasons = lines(output).filter(is_reason).filter(|line| !is_source_or_trace(line));
     let mut seen = BTreeSet::new();
     let found: Vec<String> =
         tests.chain(reasons).filter(|line| seen.insert(line.clone())).take(LINES_MAX).collect();
     if found.is_empty() { lines(output).rev().take(LINES_MAX / 2).collect() } else { found }
 }
 
+fn is_reason_of_pytest(line: &str) -> bool {
+    let is_failed_assertion = line.starts_with('>') && line.contains("assert ");
+    line.starts_with("E  ") || is_failed_assertion || line.ends_with(": AssertionError")
+}
+
+/// Runners also quote the source code and the stack, which have the words of a reason but give none.
+fn is_source_or_trace(line: &str) -> bool {
+    ["assert", "at ", "self."].iter().any(|start| line.starts_with(start)) || line.ends_with("Error:")
+}
+
 /// Whether these outputs have a failed test in common, or one of them names none.
 pub(crate) fn is_same_failure(one: &str, other: &str) -> bool {
-    let name = |line: String| {
-        let line = line.trim_start_matches("not ok ").replacen(
-            " - ",
-            " (",
-            usize::from(line.starts_with("FAILED ")),
-        );
-        // Durations, and the values of parameters, vary.
-        line.split(" (")
-            .next()
-            .unwrap_or_default()
-            .split('[')
-            .next()
-            .unwrap_or_default()
-            .replace(char::is_numeric, "")
-    };
-    let [one, other] = [one, other]
-        .map(|output| BTreeSet::from_iter(lines(output).filter(|line| names_a_test(line)).map(name)));
+    let [one, other] = [one, other].map(failed_test_names);
     one.is_empty() || other.is_empty() || !one.is_disjoint(&other)
+}
+
+fn failed_test_names(output: &str) -> BTreeSet<String> {
+    lines(output).filter(|line| names_a_test(line)).map(|line| test_name(&line)).collect()
+}
+
+/// What stays the same of a line that names a failed test. Reasons, durations, numbers and parameters vary.
+fn test_name(line: &str) -> String {
+    fn before<'a>(text: &'a str, separator: &str) -> &'a str {
+        text.split_once(separator).map_or(text, |(before, _)| before)
+    }
+    let mut name = line.trim_start_matches("not ok ");
+    if line.starts_with("FAILED ") {
+        name = before(name, " - ");
+    }
+    before(before(name, " ("), "[").replace(char::is_numeric, "")
 }
 
 #[cfg(test)]

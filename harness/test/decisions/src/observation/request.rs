@@ -1,11 +1,8 @@
-//! A request of the suite as Ordeal saw it, and the names by which it is found again in another repetition.
+//! A request of the suite as Ordeal saw it, with its answer.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Serialize;
-
-use ordeal_core::internal::suite::Call;
 
 /// A request of HTTP. Times count from the start of its repetition.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -40,9 +37,10 @@ pub struct Request {
     pub is_abandoned: bool,
     /// Whether a fault was active when it was sent for the last time.
     pub has_met_fault: bool,
-    /// Whether it was open during a fault at a call, and the status that the stack then gave it.
+    /// Whether it was open during a fault at a call.
     #[serde(skip)]
     pub is_struck: bool,
+    /// The status that the stack then gave it.
     #[serde(skip)]
     pub first_status: Option<u16>,
     /// The status that the suite got.
@@ -50,7 +48,7 @@ pub struct Request {
     /// `None` unless the suite got the whole body.
     #[serde(skip)]
     pub reply: Option<Reply>,
-    /// What the nodes did meanwhile, if that was measured.
+    /// What the nodes sent meanwhile, if that was measured.
     #[serde(skip)]
     pub work: Vec<Work>,
 }
@@ -95,13 +93,23 @@ impl Work {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     pub(crate) ms: u64,
-    pub(crate) order: usize,
+    order: usize,
 }
 
 impl Moment {
     /// When this many requests have begun.
     pub fn after(requests: usize, ms: u64) -> Self {
         Moment { ms, order: 2 * requests }
+    }
+
+    /// After everything that happens in this millisecond.
+    pub(crate) fn end_of_ms(ms: u64) -> Self {
+        Moment { ms, order: usize::MAX }
+    }
+
+    /// Whether no request has begun between the two.
+    pub(super) fn has_same_order(self, other: Moment) -> bool {
+        self.order == other.order
     }
 }
 
@@ -115,13 +123,13 @@ pub fn is_idempotency_key(header: &str) -> bool {
     header.contains("idempoten") || header == "repeatability-request-id"
 }
 
-/// Source: RFC 9110, 9.2.1.
+/// Whether a request with this method changes nothing. Source: RFC 9110, 9.2.1.
 pub fn is_read_method(method: &str) -> bool {
     matches!(method, "GET" | "HEAD" | "OPTIONS" | "TRACE" | "QUERY")
 }
 
 pub(crate) fn is_read_route(route: &str) -> bool {
-    route.split(' ').take(1).all(is_read_method)
+    route.split(' ').next().is_some_and(is_read_method)
 }
 
 /// Whether a route reports on the stack itself, and so rightly changes with a fault.
@@ -163,7 +171,7 @@ impl Request {
         is_read_method(&self.method)
     }
 
-    /// Source: RFC 9110, 9.2.2.
+    /// Whether a client may send it again. Source: RFC 9110, 9.2.2.
     pub fn is_safe_to_repeat(&self) -> bool {
         self.is_read() || self.has_key || matches!(&*self.method, "PUT" | "DELETE")
     }
@@ -175,12 +183,21 @@ impl Request {
 
     /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
     pub(crate) fn is_refused_retry(&self) -> bool {
-        !self.is_read()
-            && match self.form() {
-                Form::Answer(404 | 409 | 410 | 412) => self.attempts > 1,
-                Form::Refusal(status) => self.may_have_applied && !asks_to_retry(status),
-                _ => false,
-            }
+        match self.form() {
+            _ if self.is_read() => false,
+            Form::Answer(404 | 409 | 410 | 412) => self.attempts > 1,
+            Form::Refusal(status) => self.may_have_applied && !asks_to_retry(status),
+            _ => false,
+        }
+    }
+
+    pub(crate) fn is_open_at(&self, at: Moment) -> bool {
+        self.start() < at && at < self.end()
+    }
+
+    /// The time from the end of an earlier request until this one; `None` if that was still open.
+    pub(crate) fn gap_ms_after(&self, earlier: &Request) -> Option<u64> {
+        self.began_ms.checked_sub(earlier.ended_ms?)
     }
 
     pub(crate) fn took_ms(&self) -> u64 {
@@ -209,72 +226,10 @@ impl Request {
     }
 }
 
-/// Gives the requests of one repetition their names, in order.
-#[derive(Clone, Debug, Default)]
-pub struct Calls {
-    /// The segments of paths that are the same in every repetition.
-    words: BTreeSet<String>,
-    counts: BTreeMap<String, u32>,
-    /// The reads since the last other request.
-    reads: BTreeMap<(String, u64), Call>,
-}
-
-impl Calls {
-    /// For a suite that has sent these requests in two repetitions.
-    pub(crate) fn of(first: &[Request], second: &[Request]) -> Self {
-        let words = |requests: &[Request]| -> BTreeSet<String> {
-            let segments = requests.iter().flat_map(|request| request.path.split('/'));
-            // A number may be a counter of the database that happens to occur in both.
-            segments.filter(|segment| segment.parse::<u64>().is_err()).map(str::to_owned).collect()
-        };
-        Calls { words: &words(first) & &words(second), ..Calls::default() }
-    }
-
-    /// The name of the next request, and whether it is new. A read that is repeated before the next write keeps its name,
-    /// because the number of polls varies.
-    pub fn next(&mut self, request: &Request) -> (Call, bool) {
-        let read = (request.path.clone(), request.digest);
-        if !request.is_read() {
-            self.reads.clear();
-        } else if let Some(call) = self.reads.get(&read) {
-            return (call.clone(), false);
-        }
-        let word = |segment| if self.words.contains(segment) { segment } else { "*" };
-        let route =
-            format!("{} {}", request.method, Vec::from_iter(request.path.split('/').map(word)).join("/"));
-        let count = self.counts.entry(route.clone()).or_default();
-        *count += 1;
-        let call = Call { route, nth: *count };
-        if request.is_read() {
-            self.reads.insert(read, call.clone());
-        }
-        (call, true)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing::requests;
-
-    #[test]
-    fn names_depend_neither_on_ids_nor_on_the_number_of_polls() {
-        let mut calls = Calls::of(
-            &requests("PUT /v1/users/anna 200; GET /v1/jobs/7 200"),
-            &requests("PUT /v1/users/bert 200; GET /v1/jobs/7 200"),
-        );
-        let later = "GET /v1/jobs/9 200; GET /v1/jobs/9 200; GET /v1/jobs/8 200; PUT /v1/users/carl 200; GET /v1/jobs/9 200";
-        let names = requests(later).into_iter().map(|request| calls.next(&request).0);
-        let names: Vec<String> = names.map(|call| format!("{} {}", call.route, call.nth)).collect();
-        let expected = [
-            "GET /v1/jobs/* 1",
-            "GET /v1/jobs/* 1",
-            "GET /v1/jobs/* 2",
-            "PUT /v1/users/* 1",
-            "GET /v1/jobs/* 3",
-        ];
-        assert_eq!(names, expected);
-    }
 
     #[test]
     fn a_post_is_only_safe_to_repeat_with_a_key() {

@@ -18,6 +18,7 @@ pub enum Access {
 }
 
 impl Access {
+    /// Whether the call may change the data for good.
     pub fn may_commit(self) -> bool {
         self >= Access::Unknown
     }
@@ -26,7 +27,7 @@ impl Access {
 /// What a call asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Label {
-    /// Without values: `INSERT orders`.
+    /// The request without its values: `INSERT orders`.
     pub text: String,
     pub access: Access,
     /// Tells a poll from other calls with this text.
@@ -63,8 +64,9 @@ pub struct ServiceCall {
     pub parent: Option<usize>,
     /// Whether it seems to be made for an open request of the suite.
     pub is_awaited: bool,
-    /// As the callee has sent it.
+    /// The answer as the callee has sent it.
     pub answer: Option<CallAnswer>,
+    /// The fault that has hit it.
     pub fault: Option<CallFault>,
 }
 
@@ -82,6 +84,9 @@ impl ServiceCall {
 
     /// Whether the callee got it, and has not refused it.
     pub(crate) fn has_succeeded(&self) -> bool {
-        self.answer.map_or(self.fault.is_none(), |answer| !answer.is_error)
+        match self.answer {
+            Some(answer) => !answer.is_error,
+            None => self.fault.is_none(),
+        }
     }
 }

@@ -1,340 +1,251 @@
-//! Examines a failure: whether the stack recovers, and whether the failure recurs on a fresh one.
+//! Tries faults of whole services and links, and examines a failure.
+//!
+//! A trial is not examined if the suite passes, or if it only lacked answers while the fault was active and the check may
+//! be put off (see `health`). Otherwise the suite is first repeated on the healed stack, and the first row that fits
+//! decides:
+//!
+//! | on the healed stack | further evidence | result |
+//! |---|---|---|
+//! | fails, but makes progress | | `StillRecovering` |
+//! | keeps failing | a fault of the same service or link has done that before | `SameCause` |
+//! | keeps failing | this trial or an unchecked one breaks a fresh stack too | **`NoRecovery`** |
+//! | keeps failing | the next table confirms nothing | that table's result, and `Unexplained` |
+//! | passes | | the next table |
+//!
+//! | the failure of the trial itself | further evidence | result |
+//! |---|---|---|
+//! | no answer differs, and some cannot be read | a service has crashed | none: the crash is reported |
+//! | the same | | as a wrong answer, but after all trials |
+//! | the suite's process did not recover | `confirm_stuck` | **`Stuck`**, or why not |
+//! | it cannot be proved | the run is undecided already | none |
+//! | an answer is wrong | `confirm_wrong_answer` | **`WrongAnswer`**, or why not |
+//! | a request is refused after the healing | a probe is answered in time, or it was probed before | none |
+//! | the same | the probe is a write that may be refused as a duplicate | `Unproven` |
+//! | the same | the probe stays refused, but the stack makes progress | `StillRecovering` |
+//! | the same | the probe stays refused, and `confirm_wrong_answer` | **`WrongAnswer`**, or why not |
+//! | an answer was missing or late | | none |
+//!
+//! Bold results are confirmed failures. `Stuck` is a violation only if the user has promised a recovery.
 
-use std::time::Duration;
+use ordeal_core::internal::suite::{Call, Examination, Placement, Purpose};
 
-use ordeal_core::Rng;
-use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placement, Purpose, SuiteEvent};
-use ordeal_core::internal::{Settings, TimeLimit};
-
-use super::{Course, RECURRENCES_MIN, Stack, WRONG_IN_A_ROW};
+use super::findings::Outlook;
+use super::health::Condition;
+use super::recovery::Recovery;
+use super::stack::Stack;
+use super::state::Tester;
 use crate::evidence::difference::Cause;
-use crate::evidence::reconnect::{breaks_promise, elsewhere};
-use crate::evidence::repetition::{Outcome, may_be_leftovers};
+use crate::evidence::repetition::{RepetitionResult, may_be_leftovers};
 use crate::observation::Probed;
-use crate::observation::output::is_same_failure;
 use crate::trials::script::{PlacedFault, Probe, Script};
 
-/// Each sign that the suite fails by chance raises how often a failure must recur, up to this.
-const RECURRENCES_MAX: u32 = 8;
-
-/// For how long a healed stack may give wrong answers.
-pub(super) const WRONG_FOR_MS: u64 = 10_000;
-/// The pause between repetitions while a stack does not recover.
-const RECOVERY_PAUSE_MS: u64 = 1_000;
-
-/// How the repetitions on a healed stack have ended.
-enum Recovery {
-    Passed,
-    /// With the last failure.
-    Failed(Box<Outcome>),
-    /// The suite still failed in this repetition, but the stack was making progress.
-    Slow {
-        last: u32,
-    },
+/// Whether an examination has found what causes a failure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Blame {
+    Assigned,
+    Unassigned,
 }
 
-impl<S: Stack> Course<'_, S> {
-    /// Repeats the suite on the healed stack until it passes.
-    async fn recover(&mut self) -> Result<Recovery, S::Error> {
-        let began_ms = self.stack.elapsed_ms();
-        let first = self.repetitions + 1;
-        let mut wrong = 0;
-        loop {
-            let outcome = self.repeat(Script::new(Purpose::Healed, &[])).await?;
-            if outcome.record.has_passed() {
-                self.recurrences = (self.recurrences + wrong.min(1)).min(RECURRENCES_MAX);
-                return Ok(Recovery::Passed);
-            }
-            wrong = if outcome.is_wrong() { wrong + 1 } else { 0 };
-            let waited_ms = self.stack.elapsed_ms() - began_ms;
-            let is_over = waited_ms >= self.recovery_ms()
-                && (outcome.ran.exit_code.is_none() || self.repetitions + 1 - first >= WRONG_IN_A_ROW);
-            if is_over || (wrong >= WRONG_IN_A_ROW && waited_ms >= WRONG_FOR_MS) {
-                if !self.is_only_slow().await {
-                    return Ok(Recovery::Failed(Box::new(outcome)));
-                }
-                let limit = TimeLimit::chosen(Duration::from_millis(self.recovery_ms()));
-                if Duration::from_millis(waited_ms) >= limit.bound() {
-                    return Ok(Recovery::Slow { last: outcome.record.number });
-                }
-            }
-            self.stack.sleep(RECOVERY_PAUSE_MS.max(waited_ms / 4)).await;
+impl<S: Stack> Tester<'_, S> {
+    /// Runs the suite with faults at its requests, and examines a failure that they do not excuse.
+    pub(super) async fn try_service_fault(&mut self, script: Script) -> Result<RepetitionResult, S::Error> {
+        // If a check was put off, this trial is that check.
+        if self.health.last_unchecked().is_none() {
+            self.ensure_working_stack().await?;
         }
-    }
-
-    /// Notes a repetition after which the stack has yet to show that it works.
-    pub(super) fn check_later(&mut self, outcome: &Outcome) {
-        if !outcome.ran.struck.is_empty() {
-            self.unchecked.retain(|_| !outcome.record.has_passed());
-            self.unchecked.push(outcome.clone());
+        let trial = self.repeat(script).await?;
+        let is_expected = trial.has_failed_only_during_fault(&self.recording.baseline);
+        if trial.has_passed() || (is_expected && self.health.may_put_off_check()) {
+            self.health.check_later(&trial);
+        } else {
+            self.examine(Some(&trial)).await?;
         }
+        Ok(trial)
     }
 
     /// Makes sure that the stack works, if the last repetition has failed.
-    pub(super) async fn restore(&mut self) -> Result<(), S::Error> {
-        if !self.is_dirty {
+    pub(super) async fn ensure_working_stack(&mut self) -> Result<(), S::Error> {
+        if self.health.condition() == Condition::Clean {
             return Ok(());
         }
-        let healed = self.repeat(Script::new(Purpose::Healed, &[])).await?.record;
-        let is_of_call =
-            |it: &Outcome| !it.record.has_passed() && it.ran.struck[0].placement.at_call().is_some();
-        if self.is_dirty
-            && self.unchecked.last().is_some_and(|last| !(is_of_call(last) && may_be_leftovers(&healed)))
+        let healed = self.repeat(Script::without_faults(Purpose::Healed)).await?;
+        if !healed.has_passed()
+            && let Some(suspect) = self.health.last_unchecked()
         {
-            self.examine(None).await?;
-        }
-        self.unchecked.clear();
-        self.is_fragile |= self.is_dirty;
-        if self.is_dirty { self.renew().await } else { Ok(()) }
-    }
-
-    /// Looks at the healed stack, and at a repetition that has failed.
-    pub(super) async fn examine(&mut self, failed: Option<&Outcome>) -> Result<(), S::Error> {
-        let unchecked = std::mem::take(&mut self.unchecked);
-        let failed = failed.filter(|failed| !failed.ran.struck.is_empty());
-        let lasting = match self.recover().await? {
-            Recovery::Passed => None,
-            Recovery::Failed(last) => Some(last.record.number),
-            Recovery::Slow { last } => {
-                let repetition = failed.or(unchecked.last()).map_or(last, |it| it.record.number);
-                let result = Examination::StillRecovering { last };
-                return self.stack.record(SuiteEvent::Examined { repetition, result }).await;
-            }
-        };
-        if lasting.is_some() {
-            self.is_fragile = true;
-            // A test that was cut short may have left something behind, so its faults are tried without it.
-            let alone =
-                |strike: &PlacedFault| PlacedFault { placement: Placement::BeforeSuite, ..strike.clone() };
-            for suspect in failed.into_iter().chain(unchecked.iter().rev()) {
-                let struck = &suspect.ran.struck;
-                if let Some(first) = self.broken_by(&struck[0]) {
-                    return self.conclude(suspect, Examination::SameCause { first }).await;
-                }
-                let is_kept = suspect.record.has_passed() || struck[0].placement.at_call().is_some();
-                let strikes = if is_kept { struck.clone() } else { vec![alone(&struck[0])] };
-                if let Some(last) = self.stays_broken(&strikes).await? {
-                    return self.report(suspect, Examination::NoRecovery { last }, strikes).await;
-                }
+            let has_failed_at_call = !suspect.has_passed() && suspect.injected()[0].is_at_call();
+            let is_explained_by_leftovers = has_failed_at_call && may_be_leftovers(&healed.record);
+            if !is_explained_by_leftovers {
+                self.examine(None).await?;
             }
         }
-        if let Some(failed) = failed.filter(|it| it.is_unprovable() && it.record.difference.is_none()) {
-            // A crash explains it, and is reported anyway.
-            if !failed.ran.has_crash {
-                self.deferred.push(failed.clone());
-            }
-        } else if let Some(failed) = failed
-            && self.prove(failed, lasting.is_some()).await?
-        {
-            return Ok(());
-        }
-        if let Some(last) = lasting {
-            let repetition = failed.or(unchecked.last()).map_or(last, |it| it.record.number);
-            self.stack
-                .record(SuiteEvent::Examined { repetition, result: Examination::Unexplained { last } })
-                .await?;
+        self.health.forget_unchecked();
+        if self.health.condition() == Condition::Dirty {
+            self.health.note_lasting_failure();
+            self.renew().await?;
         }
         Ok(())
     }
 
-    /// The repetition in which a fault of the same service or link has kept the stack from recovering.
-    fn broken_by(&self, strike: &PlacedFault) -> Option<u32> {
-        let mut broken = self.found.iter().filter(|it| matches!(it.result, Examination::NoRecovery { .. }));
-        broken.find(|it| it.strikes[0].step.args == strike.step.args).map(|it| it.repetition)
+    /// After the last trial: checks that the stack has recovered, and examines the failures that were put off.
+    pub(super) async fn finish_examinations(&mut self) -> Result<(), S::Error> {
+        if self.health.last_unchecked().is_some() {
+            self.examine(None).await?;
+        }
+        for failed in std::mem::take(&mut self.findings.deferred) {
+            self.prove(&failed, &Recovery::Recovered).await?;
+        }
+        Ok(())
     }
 
-    /// Returns whether this failure is confirmed. `is_spoilt`: whether the stack no longer works.
-    pub(super) async fn prove(&mut self, failed: &Outcome, is_spoilt: bool) -> Result<bool, S::Error> {
-        let mut strikes = failed.ran.struck.clone();
-        let result = match &failed.cause {
-            _ if failed.is_stuck() => self.confirm_stuck(failed).await?,
-            // The run is undecided already, and this would not change that.
-            _ if self.is_undecided && failed.is_unprovable() => return Ok(false),
-            Some(Cause::Suspect(suspicion)) => {
-                self.shorten(&mut strikes, suspicion.until.as_ref());
-                self.confirm(failed, &strikes).await?
+    /// Applies the first table to the healed stack, and to the trial that has just failed, if there is one.
+    async fn examine(&mut self, failed: Option<&RepetitionResult>) -> Result<(), S::Error> {
+        let unchecked = self.health.take_unchecked();
+        let failed = failed.filter(|trial| !trial.injected().is_empty());
+        // The latest comes first.
+        let suspects = Vec::from_iter(failed.into_iter().chain(unchecked.iter().rev()));
+        let recovery = self.await_recovery().await?;
+        let (last, examination) = match &recovery {
+            Recovery::Recovered => {
+                if let Some(failed) = failed {
+                    self.examine_trial(failed, &recovery).await?;
+                }
+                return Ok(());
             }
-            Some(Cause::Refused(difference)) => {
-                self.shorten(&mut strikes, Some(&difference.call));
-                match self.probe(failed, &strikes, &difference.call, is_spoilt).await? {
-                    None | Some(Probed::Answered) => return Ok(false),
+            Recovery::Progressing { last } => (*last, Examination::StillRecovering { last: *last }),
+            Recovery::Broken(last) => {
+                self.health.note_lasting_failure();
+                if self.find_what_broke_stack(&suspects).await? == Blame::Assigned {
+                    return Ok(());
+                }
+                if let Some(failed) = failed
+                    && self.examine_trial(failed, &recovery).await? == Blame::Assigned
+                {
+                    return Ok(());
+                }
+                (last.number, Examination::Unexplained { last: last.number })
+            }
+        };
+        let repetition = suspects.first().map_or(last, |suspect| suspect.number());
+        self.record_examined(repetition, examination).await
+    }
+
+    /// Looks for a trial after which a fresh stack does not recover either.
+    async fn find_what_broke_stack(&mut self, suspects: &[&RepetitionResult]) -> Result<Blame, S::Error> {
+        for suspect in suspects {
+            let first_fault = &suspect.injected()[0];
+            if let Some(first) = self.findings.no_recovery_after(first_fault) {
+                self.record_examined(suspect.number(), Examination::SameCause { first }).await?;
+                return Ok(Blame::Assigned);
+            }
+            let faults = if suspect.has_passed() || first_fault.is_at_call() {
+                suspect.injected().to_vec()
+            } else {
+                // A test that was cut short may have left something behind, so its fault is tried without it.
+                vec![PlacedFault { placement: Placement::BeforeSuite, ..first_fault.clone() }]
+            };
+            if let Some(last) = self.confirm_no_recovery(&faults).await? {
+                self.record_confirmed(suspect, Examination::NoRecovery { last }, faults).await?;
+                return Ok(Blame::Assigned);
+            }
+        }
+        Ok(Blame::Unassigned)
+    }
+
+    /// Applies the second table.
+    async fn examine_trial(
+        &mut self,
+        failed: &RepetitionResult,
+        recovery: &Recovery,
+    ) -> Result<Blame, S::Error> {
+        if failed.has_unreadable_failure() && failed.record.difference.is_none() {
+            // A crash explains the failure, and is reported anyway.
+            if !failed.observed.has_crash {
+                self.findings.deferred.push(failed.clone());
+            }
+            return Ok(Blame::Unassigned);
+        }
+        self.prove(failed, recovery).await
+    }
+
+    /// Applies the second table from its third row on, and records the result.
+    async fn prove(&mut self, failed: &RepetitionResult, recovery: &Recovery) -> Result<Blame, S::Error> {
+        let is_undecided = self.findings.outlook == Outlook::Undecided;
+        let mut faults = failed.injected().to_vec();
+        let examination = match &failed.cause {
+            _ if failed.is_stuck() => self.confirm_stuck(failed).await?,
+            _ if is_undecided && failed.has_unreadable_failure() => return Ok(Blame::Unassigned),
+            Some(Cause::Suspect(suspicion)) => {
+                if let Some(last_request) = &suspicion.until {
+                    self.end_faults_at(last_request, &mut faults);
+                }
+                self.confirm_wrong_answer(failed, &faults).await?
+            }
+            Some(Cause::Refused(refusal)) => {
+                self.end_faults_at(&refusal.call, &mut faults);
+                match self.probe(failed, &faults, &refusal.call, recovery).await? {
+                    None | Some(Probed::Answered) => return Ok(Blame::Unassigned),
                     Some(Probed::Unclear) => Examination::Unproven,
                     Some(Probed::StillRefused) if self.is_only_slow().await => {
-                        Examination::StillRecovering { last: self.repetitions }
+                        Examination::StillRecovering { last: self.last_repetition() }
                     }
-                    Some(Probed::StillRefused) => self.confirm(failed, &strikes).await?,
+                    Some(Probed::StillRefused) => self.confirm_wrong_answer(failed, &faults).await?,
                 }
             }
-            Some(Cause::Excused(_)) | None => return Ok(false),
+            Some(Cause::Excused(_)) | None => return Ok(Blame::Unassigned),
         };
-        self.is_undecided |= result == Examination::Unproven;
-        if matches!(result, Examination::WrongAnswer { .. } | Examination::Stuck { .. }) {
-            return self.report(failed, result, strikes).await.map(|()| true);
+        if let Examination::WrongAnswer { .. } | Examination::Stuck { .. } = examination {
+            self.record_confirmed(failed, examination, faults).await?;
+            return Ok(Blame::Assigned);
         }
-        self.conclude(failed, result).await.map(|()| false)
+        if examination == Examination::Unproven {
+            self.findings.outlook = Outlook::Undecided;
+        }
+        self.record_examined(failed.number(), examination).await?;
+        Ok(Blame::Unassigned)
     }
 
-    /// Ends the faults at this call, so that later requests get their answers.
-    fn shorten(&self, strikes: &mut Vec<PlacedFault>, until: Option<&Call>) {
-        let place = |call: Option<&Call>| self.usual.as_ref()?.place(call);
-        let Some(last) = place(until) else { return };
-        let needed = strikes.iter().take_while(|it| place(it.placement.call()) <= Some(last)).count();
-        strikes.truncate(needed.max(1));
-        for strike in strikes {
-            if let Placement::During { call, requests } = &mut strike.placement
-                && let Some(first) = place(Some(call))
+    /// Ends the faults at this request, so that later requests get their answers. The first fault always stays.
+    fn end_faults_at(&self, last_request: &Call, faults: &mut Vec<PlacedFault>) {
+        let baseline = &self.recording.baseline;
+        let Some(last) = baseline.place(last_request) else { return };
+        let begins_in_time = |fault: &&PlacedFault| {
+            let begin = fault.placement.call().and_then(|call| baseline.place(call));
+            begin.is_none_or(|begin| begin <= last)
+        };
+        let needed = faults.iter().take_while(begins_in_time).count();
+        faults.truncate(needed.max(1));
+        for fault in faults {
+            if let Placement::During { call, requests } = &mut fault.placement
+                && let Some(first) = baseline.place(call)
             {
                 *requests = (*requests).min(last.saturating_sub(first) as u32 + 1);
             }
         }
     }
 
-    /// Finds out whether a refusal ends with the recovery; `None` if it did not recur, or that is known.
+    /// Finds out whether a refusal ends with the recovery. Returns `None` if it did not recur, or was probed before.
     async fn probe(
         &mut self,
-        failed: &Outcome,
-        strikes: &[PlacedFault],
-        call: &Call,
-        is_spoilt: bool,
+        failed: &RepetitionResult,
+        faults: &[PlacedFault],
+        refused: &Call,
+        recovery: &Recovery,
     ) -> Result<Option<Probed>, S::Error> {
-        let case = (failed.ran.injections[0].words.clone(), call.clone());
-        if self.probed.contains(&case) || (is_spoilt && !self.passes_when_fresh(1).await?) {
+        let refusal = (failed.observed.injections[0].words.clone(), refused.clone());
+        if self.findings.probed_refusals.contains(&refusal) {
             return Ok(None);
         }
-        let probe = Some(Probe { call: call.clone(), for_ms: self.recovery_ms() });
-        let probed = self.repeat(Script { probe, ..Script::new(Purpose::Probe, strikes) }).await?.ran.probed;
-        self.probed.extend(probed.map(|_| case));
-        Ok(probed)
-    }
-
-    /// Repeats a fault after which the suite's process did not recover. Only a promise makes that a violation, and then it
-    /// must not depend on the moment.
-    async fn confirm_stuck(&mut self, stuck: &Outcome) -> Result<Examination, S::Error> {
-        let mut rng = Rng::fork(self.plan.seed ^ u64::from(stuck.record.number), "elsewhere");
-        let is_promised = breaks_promise(&Settings::of(self.plan), stuck.record.reconnection);
-        let needed = if is_promised { RECURRENCES_MIN } else { 1 };
-        for recurred in 0..needed {
-            if !self.passes_when_fresh(1).await? {
-                return Ok(Examination::AlsoWithout);
-            }
-            let is_moved = recurred > 0 && stuck.ran.exit_code.is_some();
-            let moved = self
-                .usual
-                .as_ref()
-                .filter(|_| is_moved)
-                .and_then(|usual| elsewhere(usual, &stuck.ran, &mut rng));
-            let strikes = moved.map_or_else(|| stuck.ran.struck.clone(), |strike| vec![strike]);
-            let again = self.repeat(Script::new(Purpose::Recurrence, &strikes)).await?;
-            // After a later moment, too few tests may be left to tell.
-            let is_cut_short = is_moved && again.record.inconclusive == Some(InconclusiveReason::EndedEarly);
-            let is_same = again.is_stuck() && again.ran.exit_code.is_some() == stuck.ran.exit_code.is_some();
-            if !is_same && !is_cut_short {
-                return Ok(if recurred == 0 { Examination::NotRecurring } else { Examination::Unproven });
-            }
-        }
-        Ok(Examination::Stuck { recurred: needed })
-    }
-
-    /// Whether a fresh stack stops working after these strikes, and another one works without them. Returns the number of
-    /// the last failure.
-    async fn stays_broken(&mut self, strikes: &[PlacedFault]) -> Result<Option<u32>, S::Error> {
-        // A service may only connect to others at its first request.
-        if !self.passes_when_fresh(1).await? {
-            return Ok(None);
-        }
-        let Outcome { record, ran, .. } = self.repeat(Script::new(Purpose::Recurrence, strikes)).await?;
-        let is_alone = strikes[0].placement == Placement::BeforeSuite;
-        let is_at_call = strikes[0].placement.at_call().is_some();
-        if ran.struck.is_empty() || (record.has_passed() == is_alone && !is_at_call) {
-            return Ok(None);
-        }
-        let Recovery::Failed(last) = self.recover().await? else { return Ok(None) };
-        let has_written = ran.requests.iter().any(|it| !it.is_read() && matches!(it.status, Some(200..300)));
-        let was_cut_short = (record.inconclusive.is_some() || (is_at_call && !record.has_passed()))
-            && (has_written || !ran.connections.is_empty());
-        if (was_cut_short && may_be_leftovers(&last.record))
-            || last.record.inconclusive == Some(InconclusiveReason::Skipped)
+        if let Recovery::Broken(_) = recovery
+            && !self.passes_on_fresh_stack(1).await?
         {
             return Ok(None);
         }
-        // It has failed from the third repetition on, at the latest.
-        Ok(self.passes_when_fresh(3).await?.then_some(last.record.number))
-    }
-
-    async fn passes_when_fresh(&mut self, times: u32) -> Result<bool, S::Error> {
-        self.renew().await?;
-        for _ in 0..times {
-            if !self.repeat(Script::new(Purpose::Control, &[])).await?.record.has_passed() {
-                return Ok(false);
-            }
+        let probe = Probe { call: refused.clone(), for_ms: self.recovery_ms() };
+        let script = Script { probe: Some(probe), ..Script::new(Purpose::Probe, faults) };
+        let result = self.repeat(script).await?.observed.probed;
+        if result.is_some() {
+            self.findings.probed_refusals.insert(refusal);
         }
-        Ok(true)
-    }
-
-    /// A repetition with the delays and retries of this one, but without its faults.
-    pub(super) fn control(&self, of: &Outcome) -> Script {
-        Script::control(self.usual.iter().flat_map(|usual| usual.named(&of.ran.requests)).collect())
-    }
-
-    /// Runs the suite on a fresh stack without the faults and with them, in turns.
-    pub(super) async fn confirm(
-        &mut self,
-        wrong: &Outcome,
-        strikes: &[PlacedFault],
-    ) -> Result<Examination, S::Error> {
-        let control = self.control(wrong);
-        let mut needed = self.recurrences;
-        let mut recurred = 0;
-        let mut proved = 0;
-        let mut missed = 0;
-        let mut is_fresh = true;
-        self.renew().await?;
-        while recurred < needed {
-            let first = self.repeat(control.clone()).await?;
-            if !first.record.has_passed() {
-                if is_fresh {
-                    return Ok(Examination::AlsoWithout);
-                }
-                // The last fault may have left something behind, or the suite fails by chance.
-                if !self.repeat(control.clone()).await?.record.has_passed() {
-                    self.renew().await?;
-                    is_fresh = true;
-                    continue;
-                }
-                needed = if first.is_wrong() { (needed + 2).min(RECURRENCES_MAX) } else { needed };
-            }
-            let mut script = Script::new(Purpose::Recurrence, strikes);
-            if matches!(wrong.cause, Some(Cause::Refused(_))) {
-                // The probe has shown that waiting does not help.
-                script.patience_ms = RECOVERY_PAUSE_MS;
-            }
-            let again = self.repeat(script).await?;
-            is_fresh = false;
-            let is_proof = match (&wrong.cause, &again.cause) {
-                (Some(Cause::Refused(first)), Some(Cause::Refused(now)))
-                    if first.call.route == now.call.route =>
-                {
-                    Some(true)
-                }
-                (_, Some(Cause::Suspect(suspicion))) => Some(suspicion.is_provable),
-                _ => None,
-            };
-            if let Some(is_proof) = is_proof
-                && is_same_failure(&wrong.ran.output, &again.ran.output)
-            {
-                proved += u32::from(is_proof);
-                recurred += 1;
-                continue;
-            }
-            missed += 1;
-            needed += 1;
-            if missed > 1 {
-                self.recurrences = (self.recurrences + 1).min(RECURRENCES_MAX);
-                // An answer that is wrong again is no flaky test, but may be a race.
-                let is_race = recurred > 0 && wrong.record.difference.is_some();
-                return Ok(if is_race { Examination::Unproven } else { Examination::NotRecurring });
-            }
-        }
-        Ok(if 2 * proved > recurred { Examination::WrongAnswer { recurred } } else { Examination::Unproven })
+        Ok(result)
     }
 }

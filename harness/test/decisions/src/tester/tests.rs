@@ -3,13 +3,14 @@ mod at_call;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use ordeal_core::internal::suite::Placement;
-use ordeal_core::{Rng, Verdict};
+use ordeal_core::internal::LEFT_OUT;
+use ordeal_core::internal::suite::{Examination, Placement, Point, Purpose, SuiteEvent};
+use ordeal_core::{Event, Finding, Rng, Verdict};
 use serde_json::json;
 
 use super::*;
 use crate::testing::ran;
-use crate::{Injection, Probed};
+use crate::{Baseline, FaultSpec, Injection, PlacedFault, Probed, Ran, Script, Services, UnavailableFault};
 
 const PASSES: (i32, &str) = (0, "PUT /a 200; GET /a 200 =1");
 const WRONG: (i32, &str) = (1, "PUT /a 200; GET /a 200 =0");
@@ -17,31 +18,31 @@ const DOWN: (i32, &str) = (1, "PUT /a 503");
 
 /// What a simulated stack has been through since it was fresh.
 #[derive(Default)]
-struct Life {
+struct StackHistory {
     repetitions: u32,
     faults: u32,
 }
 
 struct Simulated<F> {
     answer: F,
-    life: Life,
+    history: StackHistory,
     now_ms: u64,
     /// Whether its last answer says so.
     is_progressing: bool,
-    events: Vec<SuiteEvent>,
+    events: Vec<Event>,
 }
 
-impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F> {
+impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simulated<F> {
     type Error = ();
 
     async fn repeat(&mut self, _: u32, script: Script, _: Option<&Baseline>) -> Result<Ran, ()> {
-        self.life.repetitions += 1;
-        self.life.faults += script.strikes.len() as u32;
+        self.history.repetitions += 1;
+        self.history.faults += script.strikes.len() as u32;
         self.now_ms += 1_000;
-        let (code, sent) = (self.answer)(&script, &self.life);
+        let (code, sent) = (self.answer)(&script, &self.history);
         self.is_progressing = sent.as_ref().contains("replaying");
-        let injection = |strike: &PlacedFault| Injection {
-            words: strike.step.fault.clone(),
+        let injection = |placed: &PlacedFault| Injection {
+            words: placed.step.fault.clone(),
             stops: true,
             nodes: [1].into(),
             ..Injection::default()
@@ -61,12 +62,17 @@ impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F>
     }
 
     async fn renew(&mut self) -> Result<(), ()> {
-        self.life = Life::default();
+        self.history = StackHistory::default();
         Ok(())
     }
 
     async fn record(&mut self, event: SuiteEvent) -> Result<(), ()> {
-        self.events.push(event);
+        self.events.push(event.at(0));
+        Ok(())
+    }
+
+    async fn record_left_out(&mut self, fault: UnavailableFault) -> Result<(), ()> {
+        self.events.push(fault.at(0));
         Ok(())
     }
 
@@ -87,33 +93,36 @@ impl<T: AsRef<str>, F: FnMut(&Script, &Life) -> (i32, T)> Stack for Simulated<F>
     }
 
     async fn begin_faults(&mut self) -> Result<Services, ()> {
-        let (nodes, stopping) = (vec![(0, vec![80]), (1, vec![])], vec!["kill".to_owned()]);
-        Ok(Services { nodes, connections: [(0, 1)].into(), stopping, ..Services::default() })
+        Ok(Services {
+            nodes: vec![(0, vec![80]), (1, vec![])],
+            connections: [(0, 1)].into(),
+            stopping_kinds: vec!["kill".to_owned()],
+            ..Services::default()
+        })
     }
 
     fn elapsed_ms(&self) -> u64 {
         self.now_ms
     }
 
-    fn fault(&self, text: &str) -> Option<FaultStep> {
-        Some(FaultStep {
-            at_ms: 0,
-            for_ms: 0,
-            fault: text.to_owned(),
-            args: json!({ "text": text }),
-            trigger: None,
-        })
+    fn build_step(&self, spec: &FaultSpec) -> Result<FaultStep, UnavailableFault> {
+        if spec.kind == "wipe" {
+            return Err(UnavailableFault::new(spec, &"it has no disk"));
+        }
+        let name = spec.to_string();
+        Ok(FaultStep { at_ms: 0, for_ms: 0, args: json!({ "name": name }), fault: name, trigger: None })
     }
 }
 
-struct Conducted {
+struct TestRun {
     verdict: Verdict,
+    finding: Finding,
     steps: Vec<FaultStep>,
     purposes: Vec<Purpose>,
     results: Vec<Examination>,
 }
 
-impl Conducted {
+impl TestRun {
     fn accuses(&self) -> bool {
         self.results
             .iter()
@@ -121,8 +130,19 @@ impl Conducted {
     }
 }
 
-fn run<T: AsRef<str>>(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life) -> (i32, T)) -> Conducted {
+fn run<T: AsRef<str>>(
+    faults: Vec<FaultStep>,
+    answer: impl FnMut(&Script, &StackHistory) -> (i32, T),
+) -> TestRun {
     let fault_kinds = if faults.is_empty() { vec!["kill".to_owned()] } else { Vec::new() };
+    run_with_kinds(fault_kinds, faults, answer)
+}
+
+fn run_with_kinds<T: AsRef<str>>(
+    fault_kinds: Vec<String>,
+    faults: Vec<FaultStep>,
+    answer: impl FnMut(&Script, &StackHistory) -> (i32, T),
+) -> TestRun {
     let plan = Plan {
         duration_ms: 60_000,
         ready_timeout_ms: 30_000,
@@ -130,22 +150,27 @@ fn run<T: AsRef<str>>(faults: Vec<FaultStep>, answer: impl FnMut(&Script, &Life)
         faults,
         ..Plan::nothing("suite", "")
     };
-    let mut stack =
-        Simulated { answer, life: Life::default(), now_ms: 0, is_progressing: false, events: Vec::new() };
+    let mut stack = Simulated {
+        answer,
+        history: StackHistory::default(),
+        now_ms: 0,
+        is_progressing: false,
+        events: Vec::new(),
+    };
     let share = FaultShare::ALL;
     let ended = pin!(conduct(&mut stack, &plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
-    let verdict =
-        crate::verdict::finding(&plan, &Vec::from_iter(stack.events.iter().map(|it| it.at(0)))).verdict;
-    let mut conducted = Conducted { verdict, steps, purposes: Vec::new(), results: Vec::new() };
-    for event in stack.events {
+    let finding = crate::verdict::finding(&plan, &stack.events);
+    let mut tested =
+        TestRun { verdict: finding.verdict, finding, steps, purposes: Vec::new(), results: Vec::new() };
+    for event in stack.events.iter().filter_map(SuiteEvent::of) {
         match event {
-            SuiteEvent::Repetition(repetition) => conducted.purposes.push(repetition.purpose),
-            SuiteEvent::Examined { result, .. } => conducted.results.push(result),
+            SuiteEvent::Repetition(repetition) => tested.purposes.push(repetition.purpose),
+            SuiteEvent::Examined { result, .. } => tested.results.push(result),
             _ => {}
         }
     }
-    conducted
+    tested
 }
 
 fn restarts_the_store(script: &Script) -> bool {
@@ -157,7 +182,7 @@ fn restarts_the_store(script: &Script) -> bool {
 
 #[test]
 fn a_correct_stack_is_tried_until_the_time_ends_and_once_more_after_healing() {
-    let Conducted { purposes, results, .. } = run(Vec::new(), |_, _| PASSES);
+    let TestRun { purposes, results, .. } = run(Vec::new(), |_, _| PASSES);
     assert_eq!(purposes, [&[Purpose::Baseline; 2][..], &[Purpose::Faults; 58], &[Purpose::Healed]].concat());
     assert_eq!(results, []);
 }
@@ -165,15 +190,16 @@ fn a_correct_stack_is_tried_until_the_time_ends_and_once_more_after_healing() {
 #[test]
 fn no_fault_is_tried_unless_the_suite_passes_twice_and_sends_requests() {
     for second in [WRONG, (0, "")] {
-        let conducted = run(Vec::new(), |_, life| if life.repetitions == 2 { second } else { PASSES });
-        assert_eq!(conducted.purposes.len(), 2);
+        let tested = run(Vec::new(), |_, history| if history.repetitions == 2 { second } else { PASSES });
+        assert_eq!(tested.purposes.len(), 2);
     }
     assert_eq!(run(Vec::new(), |_, _| DOWN).purposes.len(), 1);
 }
 
 #[test]
 fn a_wrong_answer_is_confirmed_and_its_steps_repeat_it() {
-    let loses_data = |script: &Script, _: &Life| if restarts_the_store(script) { WRONG } else { PASSES };
+    let loses_data =
+        |script: &Script, _: &StackHistory| if restarts_the_store(script) { WRONG } else { PASSES };
     let found = run(Vec::new(), loses_data);
     assert_eq!(found.results, [Examination::WrongAnswer { recurred: 3 }]);
     assert_eq!(found.purposes[4..10], [Purpose::Control, Purpose::Recurrence].repeat(3));
@@ -188,8 +214,8 @@ fn a_wrong_answer_is_confirmed_and_its_steps_repeat_it() {
 #[test]
 fn a_wrong_answer_that_spoils_the_stack_is_confirmed_on_several() {
     let mut is_spoilt = false;
-    let found = run(Vec::new(), |script, life| {
-        is_spoilt = (is_spoilt && life.repetitions > 1) || restarts_the_store(script);
+    let found = run(Vec::new(), |script, history| {
+        is_spoilt = (is_spoilt && history.repetitions > 1) || restarts_the_store(script);
         if is_spoilt { WRONG } else { PASSES }
     });
     assert_eq!(found.results, [Examination::WrongAnswer { recurred: 3 }]);
@@ -197,13 +223,14 @@ fn a_wrong_answer_that_spoils_the_stack_is_confirmed_on_several() {
 
 #[test]
 fn a_stack_that_makes_progress_is_not_accused() {
-    let slow = run(Vec::new(), |_, life| if life.faults > 0 { (1, "PUT /a 503 =replaying") } else { PASSES });
+    let slow =
+        run(Vec::new(), |_, history| if history.faults > 0 { (1, "PUT /a 503 =replaying") } else { PASSES });
     assert!(!slow.accuses() && matches!(slow.results[0], Examination::StillRecovering { .. }));
 }
 
 #[test]
 fn a_stack_that_never_recovers_is_a_violation_and_a_slow_one_is_not() {
-    let broken = run(Vec::new(), |_, life| if life.faults > 0 { DOWN } else { PASSES });
+    let broken = run(Vec::new(), |_, history| if history.faults > 0 { DOWN } else { PASSES });
     assert!(matches!(broken.results[..], [Examination::NoRecovery { .. }, ..]));
     let mut down = 0_u32;
     let slow = run(Vec::new(), |script, _| {
@@ -216,29 +243,28 @@ fn a_stack_that_never_recovers_is_a_violation_and_a_slow_one_is_not() {
 #[test]
 fn what_an_interrupted_test_leaves_behind_is_no_violation() {
     let mut has_leftovers = false;
-    let conducted = run(Vec::new(), |script, life| {
+    let tested = run(Vec::new(), |script, history| {
         let is_cut_short = script.strikes.iter().any(|it| matches!(it.placement, Placement::During { .. }));
-        has_leftovers = (has_leftovers && life.repetitions > 1) || is_cut_short;
+        has_leftovers = (has_leftovers && history.repetitions > 1) || is_cut_short;
         [PASSES, WRONG, DOWN][usize::from(has_leftovers) + usize::from(is_cut_short)]
     });
-    assert!(!conducted.accuses() && matches!(conducted.results[0], Examination::Unexplained { .. }));
+    assert!(!tested.accuses() && matches!(tested.results[0], Examination::Unexplained { .. }));
 }
 
 #[test]
 fn a_failure_that_the_delay_alone_causes_is_no_violation() {
-    let conducted =
-        run(Vec::new(), |script, _| match restarts_the_store(script) || !script.echoes.is_empty() {
-            true => (1, "PUT /a 200 slow; GET /a 401"),
-            false => PASSES,
-        });
-    assert!(!conducted.accuses() && conducted.results.contains(&Examination::AlsoWithout));
+    let tested = run(Vec::new(), |script, _| {
+        let is_delayed = restarts_the_store(script) || !script.echoes.is_empty();
+        if is_delayed { (1, "PUT /a 200 slow; GET /a 401") } else { PASSES }
+    });
+    assert!(!tested.accuses() && tested.results.contains(&Examination::AlsoWithout));
 }
 
 #[test]
 fn a_suite_that_fails_from_some_repetition_on_is_no_violation() {
     for limit in 2..8 {
-        let conducted = run(Vec::new(), |_, life| if life.repetitions > limit { WRONG } else { PASSES });
-        assert!(!conducted.accuses(), "{limit}: {:?}", conducted.results);
+        let tested = run(Vec::new(), |_, history| if history.repetitions > limit { WRONG } else { PASSES });
+        assert!(!tested.accuses(), "{limit}: {:?}", tested.results);
     }
 }
 
@@ -257,31 +283,31 @@ fn a_flaky_suite_is_rarely_accused() {
 #[test]
 fn leftovers_of_the_trial_itself_are_no_violation() {
     let mut since_fault = 0;
-    let conducted = run(Vec::new(), |_, life| {
-        since_fault = if life.faults > 0 { since_fault + 1 } else { 0 };
+    let tested = run(Vec::new(), |_, history| {
+        since_fault = if history.faults > 0 { since_fault + 1 } else { 0 };
         [PASSES, (1, "PUT /a 200; GET /a 500"), WRONG][since_fault.min(2)]
     });
-    assert!(!conducted.accuses() && !conducted.results.is_empty(), "{:?}", conducted.results);
+    assert!(!tested.accuses() && !tested.results.is_empty(), "{:?}", tested.results);
 }
 
 #[test]
 fn a_suite_that_skips_its_tests_does_not_show_a_recovery() {
-    let conducted = run(Vec::new(), |_, life| if life.faults > 0 { (0, "") } else { PASSES });
-    assert!(!conducted.accuses() && matches!(conducted.results[0], Examination::Unexplained { .. }));
+    let tested = run(Vec::new(), |_, history| if history.faults > 0 { (0, "") } else { PASSES });
+    assert!(!tested.accuses() && matches!(tested.results[0], Examination::Unexplained { .. }));
 }
 
 #[test]
 fn errors_during_a_fault_cost_no_repetition_and_hide_no_lasting_failure() {
-    const STRUCK: (i32, &str) = (1, "PUT /a 503 struck");
-    let Conducted { purposes, .. } =
-        run(Vec::new(), |script, _| if script.strikes.is_empty() { PASSES } else { STRUCK });
+    const DURING_FAULT: (i32, &str) = (1, "PUT /a 503 hit");
+    let TestRun { purposes, .. } =
+        run(Vec::new(), |script, _| if script.strikes.is_empty() { PASSES } else { DURING_FAULT });
     assert_eq!((&purposes[2..4], purposes.last()), (&[Purpose::Faults; 2][..], Some(&Purpose::Healed)));
 
     let mut is_broken = false;
-    let broken = run(Vec::new(), |script, life| {
+    let broken = run(Vec::new(), |script, history| {
         is_broken =
-            (is_broken && life.faults > 0) || script.strikes.iter().any(|it| it.step.fault == "kill(n2)");
-        if script.strikes.is_empty() { [PASSES, DOWN][usize::from(is_broken)] } else { STRUCK }
+            (is_broken && history.faults > 0) || script.strikes.iter().any(|it| it.step.fault == "kill(n2)");
+        if script.strikes.is_empty() { [PASSES, DOWN][usize::from(is_broken)] } else { DURING_FAULT }
     });
     assert!(broken.accuses() && broken.steps[0].fault == "kill(n2)", "{:?}", broken.results);
 }
@@ -300,9 +326,9 @@ fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
     ];
     const TEARDOWNS: [[&str; 2]; 3] = [["TCP"; 2], ["TCP", "TCP cut"], ["TCP", "TCP slow"]];
     // What the suite gets after a restart of the store.
-    for (struck, expected) in [
+    for (after_restart, expected) in [
         (PASSES, Verdict::Valid),
-        ((1, "PUT /a 400 struck"), Verdict::Valid),
+        ((1, "PUT /a 400 hit"), Verdict::Valid),
         ((1, r#"PUT /a 200; GET /a 200 ={"errors":[1]}"#), Verdict::Valid),
         ((1, "PUT /a 200; GET /a 500 forever"), Verdict::Invalid),
         ((1, "PUT /a 200; GET /a 404"), Verdict::Invalid),
@@ -315,34 +341,42 @@ fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
             others.retain(|_| seed > 0 && rng.chance(0.5));
             let place = rng.next_u64() as usize % (others.len() + 1);
             others.extend(TEARDOWNS.get(rng.next_u64() as usize % 5));
-            let conducted = run(Vec::new(), |script, _| {
-                let is_struck = restarts_the_store(script);
-                let (code, own) = if is_struck { struck } else { PASSES };
-                let mut lines = Vec::from_iter(others.iter().map(|it| it[usize::from(is_struck)]));
+            let tested = run(Vec::new(), |script, _| {
+                let is_restarted = restarts_the_store(script);
+                let (code, own) = if is_restarted { after_restart } else { PASSES };
+                let mut lines = Vec::from_iter(others.iter().map(|it| it[usize::from(is_restarted)]));
                 lines.insert(place, own);
                 (code, lines.join(";"))
             });
-            assert_eq!(conducted.verdict, expected, "seed {seed}: {struck:?} at {place} of {others:?}");
+            assert_eq!(tested.verdict, expected, "seed {seed}: {after_restart:?} at {place} of {others:?}");
         }
     }
 }
 
 #[test]
 fn a_failure_that_recurs_where_answers_are_hidden_is_undecided() {
-    let conducted = run(Vec::new(), |script, _| (restarts_the_store(script).into(), "PUT /a 200; TCP"));
-    assert_eq!(conducted.results, [Examination::Unproven]);
-    assert_eq!(conducted.verdict, Verdict::Unknown);
+    let tested = run(Vec::new(), |script, _| (restarts_the_store(script).into(), "PUT /a 200; TCP"));
+    assert_eq!(tested.results, [Examination::Unproven]);
+    assert_eq!(tested.verdict, Verdict::Unknown);
 }
 
 #[test]
 fn a_failure_that_a_crash_explains_is_not_examined() {
-    let conducted = run(Vec::new(), |script, _| {
+    let tested = run(Vec::new(), |script, _| {
         if restarts_the_store(script) { (1, "PUT /a 200; TCP crash") } else { (0, "PUT /a 200; TCP") }
     });
-    assert_eq!((conducted.results, conducted.verdict), (vec![], Verdict::Valid));
+    assert_eq!((tested.results, tested.verdict), (vec![], Verdict::Valid));
 }
 
 #[test]
 fn faults_that_meet_no_traffic_prove_nothing() {
     assert_eq!(run(Vec::new(), |_, _| (0, "PUT /a 200 alone")).verdict, Verdict::Unknown);
+}
+
+#[test]
+fn a_fault_that_cannot_be_built_is_listed_as_left_out() {
+    let tested = run_with_kinds(vec!["kill".to_owned(), "wipe".to_owned()], Vec::new(), |_, _| PASSES);
+    let left_out = tested.finding.measurements[LEFT_OUT].to_string();
+    assert!(left_out.contains("wipe(n2) (cannot be injected: it has no disk)"), "{left_out}");
+    assert_eq!(tested.verdict, Verdict::Valid);
 }

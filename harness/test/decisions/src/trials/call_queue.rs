@@ -11,82 +11,91 @@ use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
+use super::script::PlacedFault;
 use crate::baseline::Baseline;
-use crate::baseline::trace::{Task, Trace, Traced};
+use crate::baseline::trace::{Task, Trace, TracedCall};
+use crate::counter::Counter;
 use crate::observation::request::{is_diagnostic, is_read_route};
 use crate::observation::service_call::Access;
-use crate::trials::script::PlacedFault;
 
 /// For how long a call is held: beyond common timeouts and leases, and then beyond the longest common timeout.
 const HOLD_MS: u64 = 6_000;
 const SILENCE_MS: u64 = 35_000;
 /// Turns that are further from the end of their series all have the same rank.
 const TURNS_MAX: usize = 3;
-/// Lower ranks come first. These are that of a long hold, and what each like call before one adds to its rank.
+/// The rank of a long hold. Lower ranks come first.
 const SILENCE_RANK: u32 = 12;
+/// What each like call before a call adds to its rank.
 const RANKS_PER_REPEAT: u32 = 3;
 
-struct Trial {
-    strike: PlacedFault,
+struct CallTrial {
+    fault: PlacedFault,
     /// See [`Trace::subject`].
     subject: String,
 }
 
 #[derive(Default)]
-pub(crate) struct CallQueue(VecDeque<Trial>);
+pub(crate) struct CallQueue(VecDeque<CallTrial>);
 
-/// The id of a call, or of a fault at it. It is exact in JSON.
-fn id(parts: impl serde::Serialize) -> u64 {
+/// An id that is the same in every run, and small enough to be exact in JSON.
+fn stable_id(parts: impl serde::Serialize) -> u64 {
     Rng::fork(0, &serde_json::json!(parts).to_string()).next_u64() >> 16
 }
 
-/// Those of a strike's call, and of the strike.
-pub(crate) fn ids(strike: &PlacedFault) -> (u64, u64) {
-    (id(strike.placement.at_call().map(|(point, _)| point)), id((&strike.placement, &strike.step.fault)))
+/// The id of the call at which this fault is placed.
+pub(crate) fn call_id(fault: &PlacedFault) -> u64 {
+    stable_id(fault.placement.at_call().map(|(point, _)| point))
+}
+
+/// The id of this fault at its call.
+pub(crate) fn trial_id(fault: &PlacedFault) -> u64 {
+    stable_id((&fault.placement, &fault.step.fault))
 }
 
 impl CallQueue {
-    /// Also returns what it has. `steps`: the ways in which this run may inject a fault at a call.
+    /// Returns the trials that this worker has yet to make, and the event that counts its whole share. `steps_at` gives
+    /// the ways in which this run may inject a fault at a call.
     pub(crate) fn new(
-        usual: &Baseline,
-        [first, trace]: &[Trace; 2],
+        baseline: &Baseline,
+        traces: &[Trace; 2],
         share: &FaultShare,
         seed: u64,
-        mut steps: impl FnMut(&Point, CallFault) -> Vec<FaultStep>,
+        mut steps_at: impl FnMut(&Point, CallFault) -> Vec<FaultStep>,
     ) -> (Self, SuiteEvent) {
-        let is_ours = |point: &&Point| id(point) % share.parts == share.part - 1;
-        let [before, after] =
-            [first, trace].map(|it| BTreeSet::from_iter(it.calls.iter().map(|it| &it.point)));
+        let is_ours = |point: &Point| stable_id(point) % share.parts == share.part - 1;
+        let in_first = traces[0].points();
         let mut trials = VecDeque::new();
-        for (call, fault, subject) in
-            ranked(usual, trace, &before, seed).filter(|(it, ..)| is_ours(&&it.point))
-        {
-            let for_ms = match fault {
+        for ranked in ranked_faults(baseline, &traces[1], &in_first, seed) {
+            if !is_ours(ranked.point) {
+                continue;
+            }
+            let for_ms = match ranked.fault {
                 CallFault::Hold => HOLD_MS,
                 CallFault::Silence => SILENCE_MS,
-                _ => 1,
+                CallFault::LoseResponse | CallFault::Fail | CallFault::KillCaller => 1,
             };
-            for step in steps(&call.point, fault) {
-                let placement = Placement::AtCall { point: Box::new(call.point.clone()), fault };
-                trials.push_back(Trial {
-                    strike: PlacedFault { step: FaultStep { for_ms, ..step }, placement },
-                    subject: subject.clone(),
-                });
+            for step in steps_at(ranked.point, ranked.fault) {
+                let placement =
+                    Placement::AtCall { point: Box::new(ranked.point.clone()), fault: ranked.fault };
+                let fault = PlacedFault { step: FaultStep { for_ms, ..step }, placement };
+                trials.push_back(CallTrial { fault, subject: ranked.subject.clone() });
             }
         }
+        let in_second = traces[1].points();
         let event = SuiteEvent::Calls {
-            calls: BTreeSet::from_iter(trials.iter().map(|it| ids(&it.strike).0)).len() as u64,
+            calls: BTreeSet::from_iter(trials.iter().map(|trial| call_id(&trial.fault))).len() as u64,
             trials: trials.len() as u64,
-            irregular: before.symmetric_difference(&after).copied().filter(is_ours).count() as u64,
+            irregular: in_first.symmetric_difference(&in_second).filter(|point| is_ours(point)).count()
+                as u64,
         };
-        trials.retain(|it| !share.tried.contains(&ids(&it.strike).1));
+        trials.retain(|trial| !share.tried.contains(&trial_id(&trial.fault)));
         (CallQueue(trials), event)
     }
 
-    /// The next that is not far longer than the time that is left.
+    /// The next fault that is not far longer than the time that is left.
     pub(crate) fn next(&mut self, left_ms: u64) -> Option<PlacedFault> {
-        let place = self.0.iter().position(|it| it.strike.step.for_ms <= left_ms.max(HOLD_MS))?;
-        self.0.remove(place).map(|trial| trial.strike)
+        let index = self.0.iter().position(|trial| trial.fault.step.for_ms <= left_ms.max(HOLD_MS))?;
+        self.0.remove(index).map(|trial| trial.fault)
     }
 
     /// Puts off the other faults in a request or job that is known to fail, or whose tests cannot be read.
@@ -95,9 +104,76 @@ impl CallQueue {
     }
 }
 
+/// A fault at a call, with its place in the order.
+struct RankedFault<'a> {
+    point: &'a Point,
+    fault: CallFault,
+    subject: String,
+    rank: u32,
+    /// Within a rank, the routes and the kinds of job take turns.
+    round: u32,
+}
+
+/// Where a call stands among the commits of its request or job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// There is only one step, or the call only passes the request on. A fault there cannot split anything.
+    Indivisible,
+    /// There are several steps, and none is done yet.
+    BeforeFirstStep,
+    /// There are several steps, and one is done.
+    BetweenSteps,
+}
+
+/// Each fault at each call that is also among the `regular` ones, in order.
+fn ranked_faults<'a>(
+    baseline: &Baseline,
+    trace: &'a Trace,
+    regular: &BTreeSet<&Point>,
+    seed: u64,
+) -> Vec<RankedFault<'a>> {
+    let tasks = calls_by_task(baseline, trace, seed);
+    let silenced = first_calls_on_links(&tasks, regular);
+    let mut classes = Counter::default();
+    let mut rounds = Counter::default();
+    let mut ranked = Vec::new();
+    for calls in &tasks {
+        let first = calls[0];
+        let subject = trace.subject(first);
+        let kind_of_job = first.is_in_job().then(|| first.kind());
+        let stages = stages(calls, &trace.requests[first.cause].route);
+        let mut kinds = Counter::default();
+        for (index, &call) in calls.iter().enumerate().filter(|(_, call)| regular.contains(&call.point)) {
+            let repeats = kinds.add(call.kind());
+            let distance = if call.access() == Access::Unknown {
+                // The last turn before another service is called is most likely a commit.
+                let later = calls[index + 1..].iter().take(TURNS_MAX);
+                later.take_while(|next| next.kind() == call.kind()).count() as u32
+            } else {
+                repeats
+            };
+            let is_counted_from_start = call.point.request.is_none();
+            // A lookup that finds something and one that does not lead to different code.
+            let answer = call.call.answer.map(|answer| (answer.is_error, answer.size == 0));
+            let mut faults = distinct_faults(call, stages[index]);
+            if silenced.contains(&call.point) {
+                faults.push((CallFault::Silence, SILENCE_RANK));
+            }
+            for (fault, own_rank) in faults {
+                let class = (subject.clone(), call.kind(), is_counted_from_start, answer, fault, repeats);
+                let rank = own_rank + classes.add(class) + RANKS_PER_REPEAT * distance;
+                let round = rounds.add((rank, subject.clone(), kind_of_job, is_counted_from_start));
+                ranked.push(RankedFault { point: &call.point, fault, subject: subject.clone(), rank, round });
+            }
+        }
+    }
+    sort_by_key(&mut ranked, |fault| (fault.rank, fault.round));
+    ranked
+}
+
 /// The calls of each request and job, first those at whose effect a test is likely to look.
-fn tasks<'a>(usual: &Baseline, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a Traced>> {
-    let mut tasks = BTreeMap::<Task, Vec<&Traced>>::new();
+fn calls_by_task<'a>(baseline: &Baseline, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a TracedCall>> {
+    let mut tasks = BTreeMap::<Task, Vec<&TracedCall>>::new();
     for call in &trace.calls {
         // What reports on the stack itself rightly changes with a fault.
         if call.is_in_job() || !is_diagnostic(&trace.requests[call.cause].route) {
@@ -108,18 +184,21 @@ fn tasks<'a>(usual: &Baseline, trace: &'a Trace, seed: u64) -> Vec<Vec<&'a Trace
     Rng::fork(seed, "calls").shuffle(&mut tasks);
     tasks.sort_by_cached_key(|calls| {
         let cause = &trace.requests[calls[0].cause];
-        let is_awaited =
-            calls.iter().filter_map(|it| it.call.request).any(|at| usual.is_awaited(&trace.requests[at]));
-        (!is_awaited, Reverse(commits(calls, &cause.route)), Reverse(usual.reads_after(cause)))
+        let mut open_requests = calls.iter().filter_map(|call| call.call.request);
+        let is_awaited = open_requests.any(|place| baseline.is_awaited(&trace.requests[place]));
+        (!is_awaited, Reverse(commits(calls, &cause.route)), Reverse(baseline.reads_after(cause)))
     });
     tasks
 }
 
 /// The first call on each link that a request makes by itself. Holding it shows whether its client has a timeout.
-fn silenced<'a>(tasks: &[Vec<&'a Traced>], regular: &BTreeSet<&Point>) -> BTreeSet<&'a Point> {
+fn first_calls_on_links<'a>(
+    tasks: &[Vec<&'a TracedCall>],
+    regular: &BTreeSet<&Point>,
+) -> BTreeSet<&'a Point> {
     let mut calls = Vec::from_iter(tasks.iter().flatten());
-    calls.retain(|it| it.point.request.is_some() && regular.contains(&it.point));
-    sort_by_key(&mut calls, |it| it.task);
+    calls.retain(|call| call.point.request.is_some() && regular.contains(&call.point));
+    sort_by_key(&mut calls, |call| call.task);
     let mut by_link = BTreeMap::new();
     for call in calls {
         by_link.entry([&call.point.caller, &call.point.callee]).or_insert(&call.point);
@@ -127,89 +206,70 @@ fn silenced<'a>(tasks: &[Vec<&'a Traced>], regular: &BTreeSet<&Point>) -> BTreeS
     by_link.into_values().collect()
 }
 
-/// Counts a key, and returns how often it was counted before.
-fn count<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K) -> u32 {
-    *counts.entry(key).and_modify(|count| *count += 1).or_default()
-}
-
-/// Each fault at each call that is also among the `regular` ones, in order, with its subject.
-fn ranked<'a>(
-    usual: &Baseline,
-    trace: &'a Trace,
-    regular: &BTreeSet<&Point>,
-    seed: u64,
-) -> impl Iterator<Item = (&'a Traced, CallFault, String)> {
-    let tasks = tasks(usual, trace, seed);
-    let silenced = silenced(&tasks, regular);
-    let mut turns = BTreeMap::new();
-    let mut places = BTreeMap::new();
-    let mut all = Vec::new();
-    for calls in &tasks {
-        let first = calls[0];
-        let subject = trace.subject(first);
-        let kind_of_job = first.is_in_job().then(|| first.kind());
-        // Taking a job is a step of it.
-        let has_steps =
-            commits(calls, &trace.requests[first.cause].route) + usize::from(first.is_in_job()) > 1;
-        let is_passed_on = !first.is_leaf && calls[1..].iter().all(|it| it.call.parent.is_some());
-        let first_commit = calls.iter().position(|it| it.is_leaf && it.has_written()).unwrap_or(calls.len());
-        let mut repeats = BTreeMap::new();
-        for (at, call) in calls.iter().enumerate().filter(|(_, it)| regular.contains(&it.point)) {
-            let repeat = count(&mut repeats, call.kind());
-            // The last turn before another service is called is most likely a commit.
-            let later_turns =
-                calls[at + 1..].iter().take(TURNS_MAX).take_while(|it| it.kind() == call.kind());
-            let distance = if call.access() == Access::Unknown { later_turns.count() as u32 } else { repeat };
-            let is_step = has_steps && !(at == 0 && is_passed_on);
-            let is_counted_globally = call.point.request.is_none();
-            // A lookup that finds something and one that does not lead to different code.
-            let answer = call.call.answer.map(|answer| (answer.is_error, answer.size == 0));
-            let mut faults = faults(call, is_step, at > first_commit || call.is_in_job());
-            faults.extend(silenced.contains(&call.point).then_some((CallFault::Silence, SILENCE_RANK)));
-            for (fault, rank) in faults {
-                let class = (subject.clone(), call.kind(), is_counted_globally, answer, fault, repeat);
-                let rank = rank + count(&mut turns, class) + RANKS_PER_REPEAT * distance;
-                // Within a rank, the routes and the kinds of job take turns.
-                let place = count(&mut places, (rank, subject.clone(), kind_of_job, is_counted_globally));
-                all.push(((rank, place), *call, fault, subject.clone()));
-            }
+/// The stage of each call of one request or job.
+fn stages(calls: &[&TracedCall], route: &str) -> Vec<Stage> {
+    let first = calls[0];
+    // Taking a job is a step of it.
+    let steps = commits(calls, route) + usize::from(first.is_in_job());
+    let is_passed_on = !first.is_leaf && calls[1..].iter().all(|call| call.call.parent.is_some());
+    let first_commit = calls.iter().position(|call| call.is_commit()).unwrap_or(calls.len());
+    let stage = |(index, call): (usize, &&TracedCall)| {
+        if steps <= 1 || (index == 0 && is_passed_on) {
+            Stage::Indivisible
+        } else if index > first_commit || call.is_in_job() {
+            Stage::BetweenSteps
+        } else {
+            Stage::BeforeFirstStep
         }
-    }
-    sort_by_key(&mut all, |(rank, ..)| *rank);
-    all.into_iter().map(|(_, call, fault, subject)| (call, fault, subject))
+    };
+    calls.iter().enumerate().map(stage).collect()
 }
 
 /// How often a request or job commits. All turns on one link count as one commit, and in a read as none.
-fn commits(calls: &[&Traced], route: &str) -> usize {
-    let written = calls.iter().filter(|it| it.is_leaf && it.has_written());
-    let (writes, turns): (Vec<&Traced>, Vec<_>) = written.partition(|it| it.access() == Access::Write);
-    let links = BTreeSet::from_iter(turns.into_iter().filter(|_| !is_read_route(route)).map(Traced::kind));
-    writes.len() + links.len()
+fn commits(calls: &[&TracedCall], route: &str) -> usize {
+    let mut writes = 0;
+    let mut links_with_turns = BTreeSet::new();
+    for call in calls.iter().filter(|call| call.is_commit()) {
+        if call.access() == Access::Write {
+            writes += 1;
+        } else if !is_read_route(route) {
+            links_with_turns.insert(call.kind());
+        }
+    }
+    writes + links_with_turns.len()
 }
 
-/// The faults that differ at this call, each with its rank. Slow ones come later. `is_step`: whether it is in a request or
-/// job with several steps. `follows_step`: whether one of them is done by then.
-fn faults(call: &Traced, is_step: bool, follows_step: bool) -> Vec<(CallFault, u32)> {
+/// The faults that have different effects at this call, each with its rank. Slow ones come later.
+fn distinct_faults(call: &TracedCall, stage: Stage) -> Vec<(CallFault, u32)> {
     // Where requests overlap, a delay shows what they do to each other, and an error shows nothing new.
     let overlaps = !call.is_in_job() && call.point.request.is_none();
-    let base = if is_step { u32::from(overlaps) } else { 2 };
+    let base = match stage {
+        Stage::Indivisible => 2,
+        _ if overlaps => 1,
+        _ => 0,
+    };
     let is_write = call.access() > Access::Read;
     let hold = match call.task {
         _ if overlaps && call.is_leaf && is_write => 0,
         _ if overlaps && call.is_leaf => 7,
         Task::Job(_) if is_write => 6,
-        _ => base + if is_write { 8 } else { 14 },
+        _ if is_write => base + 8,
+        _ => base + 14,
     };
-    let fail = if is_step && follows_step { base + u32::from(!call.access().may_commit()) } else { 2 };
-    let before = [(CallFault::Fail, fail), (CallFault::Hold, hold)];
+    let fail = match stage {
+        Stage::BetweenSteps if call.access().may_commit() => base,
+        Stage::BetweenSteps => base + 1,
+        Stage::Indivisible | Stage::BeforeFirstStep => 2,
+    };
     // After the first step of a request, a lost response is much like a failure of the next call.
-    let lose = base + u32::from(is_step && follows_step && !call.is_in_job());
-    let after = [(CallFault::LoseResponse, lose), (CallFault::KillCaller, 2 * base + 3)];
+    let lose = if stage == Stage::BetweenSteps && !call.is_in_job() { base + 1 } else { base };
+    let before_callee = [(CallFault::Fail, fail), (CallFault::Hold, hold)];
+    let after_callee = [(CallFault::LoseResponse, lose), (CallFault::KillCaller, 2 * base + 3)];
     match call.access() {
-        Access::Delivery => after.map(|(fault, rank)| (fault, rank + 1)).to_vec(),
+        Access::Delivery => after_callee.map(|(fault, rank)| (fault, rank + 1)).to_vec(),
         // The callee keeps nothing of these, so a later fault is like a failure, or like a kill after the last write.
-        Access::Read | Access::Uncommitted => before.to_vec(),
-        Access::Unknown | Access::Write => [after, before].concat(),
+        Access::Read | Access::Uncommitted => before_callee.to_vec(),
+        Access::Unknown | Access::Write => [after_callee, before_callee].concat(),
     }
 }
 

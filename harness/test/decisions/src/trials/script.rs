@@ -3,37 +3,57 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::FaultStep;
+use ordeal_core::internal::Marks;
+use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
 
 use crate::observation::request::Request;
-use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
 
 /// A request that took less time is not delayed in a control.
 const DELAY_MS_MIN: u64 = 20;
-const PATIENCE_MS: u64 = 10_000;
+/// For how long a request is retried, unless the plan leaves less time.
+const RETRY_MS: u64 = 10_000;
 
 /// A fault and its place.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlacedFault {
-    /// With only the fault's own arguments. `for_ms` is the longest that a request waits under it.
+    /// It has only the fault's own arguments. `for_ms` is the longest that a request waits under it.
     pub step: FaultStep,
     pub placement: Placement,
 }
 
-/// What a fault has done to a request, apart from its effect on the stack.
+impl PlacedFault {
+    pub(crate) fn is_at_call(&self) -> bool {
+        self.placement.at_call().is_some()
+    }
+}
+
+/// The steps by which a plan repeats these faults. Steps with the same `at_ms` belong to one repetition.
+pub(crate) fn plan_steps(faults: &[PlacedFault], at_ms: u64) -> Vec<FaultStep> {
+    let plan_step = |fault: &PlacedFault| {
+        let mut step = FaultStep { at_ms, ..fault.step.clone() };
+        Marks::edit(&mut step.args, |marks| marks.placement = Some(fault.placement.clone()));
+        step
+    };
+    faults.iter().map(plan_step).collect()
+}
+
+/// What a fault has done to a request, apart from its effect on the stack. A control does the same without the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Echo {
-    /// The time from its arrival until it was sent for the last time, and until the suite got the answer.
+    /// The time from its arrival until it was sent for the last time.
     pub sent_ms: u64,
+    /// The time from its arrival until the suite got the answer.
     pub ended_ms: u64,
     /// If it was sent more than once: the status that the suite got.
     pub repeated: Option<u16>,
 }
 
+/// The faults, retries and waits of one repetition.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Script {
     pub purpose: Purpose,
     pub strikes: Vec<PlacedFault>,
-    /// No further fault strikes once faults have held up the suite for this long.
+    /// No further fault is injected once faults have held up the suite for this long.
     pub budget_ms: u64,
     /// Whether faults spare a route once the suite has got no answer there, so that later tests get further.
     pub spares_unanswered: bool,
@@ -41,21 +61,21 @@ pub struct Script {
     pub patience_ms: u64,
     pub echoes: BTreeMap<Call, Echo>,
     pub probe: Option<Probe>,
-    /// Whether to measure which nodes work for each request.
+    /// Whether to measure what the nodes send for each request.
     pub measures_work: bool,
-    /// How much longer than usual the suite may take, if that is what is tested.
+    /// How much longer than in the baseline the suite may take, if that is what is tested.
     pub recovery_ms: Option<u64>,
     pub on_error: OnError,
     /// How the suite waits after a fault at a call, and until how many milliseconds after it.
     pub wait: Option<(Wait, u64)>,
-    /// A write that gets its usual answer without any fault, to see whether the suite can go on with that.
+    /// A write that gets its answer from the baseline, without any fault, to see whether the suite can go on with that.
     pub substituted: Option<Call>,
 }
 
 /// How a stack gets time for compensation and redelivery, the cheapest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// Each read is repeated until its answer is the usual one, and a write that was sent again until it is accepted.
+    /// Each read is repeated until its answer is that of the baseline, and a write that was sent again until it is accepted.
     AtReads,
     /// The suite stands still until the services have written something.
     UntilWork,
@@ -71,13 +91,13 @@ pub struct Probe {
 }
 
 impl Script {
-    pub fn new(purpose: Purpose, strikes: &[PlacedFault]) -> Self {
+    pub fn new(purpose: Purpose, faults: &[PlacedFault]) -> Self {
         Script {
             purpose,
-            strikes: strikes.to_vec(),
+            strikes: faults.to_vec(),
             budget_ms: u64::MAX,
             spares_unanswered: false,
-            patience_ms: PATIENCE_MS,
+            patience_ms: RETRY_MS,
             echoes: BTreeMap::new(),
             probe: None,
             measures_work: false,
@@ -88,6 +108,15 @@ impl Script {
         }
     }
 
+    pub(crate) fn without_faults(purpose: Purpose) -> Self {
+        Script::new(purpose, &[])
+    }
+
+    /// The same script, in which the suite waits until this long after its fault at a call.
+    pub(crate) fn with_wait(&self, wait: Wait, for_ms: u64) -> Self {
+        Script { wait: Some((wait, for_ms)), ..self.clone() }
+    }
+
     /// Its fault at a call, which is then its only one.
     pub fn at_call(&self) -> Option<(&Point, CallFault)> {
         self.strikes.first()?.placement.at_call()
@@ -96,13 +125,13 @@ impl Script {
     /// A repetition without faults, whose requests are delayed and repeated like these. A test that fails because a token
     /// has expired meanwhile, or because it cannot take the answer to a retry, fails in it too.
     pub(crate) fn control(failed: Vec<(Call, &Request)>) -> Self {
-        let mut script = Script::new(Purpose::Control, &[]);
+        let mut script = Script::without_faults(Purpose::Control);
         for (call, request) in failed.into_iter().filter(|(_, request)| !request.is_stream()) {
             // The time spent on a refusal that never ended is not why a test fails.
             if request.is_unanswered() && request.attempts > 1 {
                 continue;
             }
-            let repeated = request.status.filter(|_| request.attempts > 1);
+            let repeated = if request.attempts > 1 { request.status } else { None };
             if repeated.is_some() || request.took_ms() >= DELAY_MS_MIN {
                 let sent_ms = request.sent_ms.saturating_sub(request.began_ms);
                 script.echoes.entry(call).or_insert(Echo { sent_ms, ended_ms: request.took_ms(), repeated });

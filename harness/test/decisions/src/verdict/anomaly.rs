@@ -1,69 +1,42 @@
-//! Puts a confirmed failure into words.
+//! Turns a confirmed failure into an anomaly, if it breaks a rule that applies, and puts it into words.
 
 use ordeal_core::Anomaly;
 use ordeal_core::internal::KNOWN_AS;
 use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Repetition, Sequence};
 use serde_json::json;
 
-use super::{Course, headline};
+use super::history::SuiteHistory;
+use super::wording::{answer_after_wait, call_fault_clause, headline, route};
 use crate::baseline::trace::job_of;
 use crate::evidence::reconnect::breaks_promise;
 
-struct Account<'a> {
+/// The parts of an anomaly that depend on its kind.
+struct Violation<'a> {
     name: &'static str,
     /// The repetition that shows it.
-    failed: &'a Repetition,
+    shown_by: &'a Repetition,
     /// What happens; its first line is one sentence.
     claim: String,
     proof: String,
 }
 
-/// What follows "if", for a fault at a call.
-pub(super) fn clause(repetition: &Repetition) -> Option<String> {
-    let (point, fault) = repetition.faults.first()?.placement.at_call()?;
-    Some(fault.clause(point))
-}
+impl SuiteHistory {
+    pub(super) fn anomalies(&self) -> Vec<Anomaly> {
+        self.examined.iter().filter_map(|&(number, result)| self.anomaly(number, result)).collect()
+    }
 
-/// For how long the suite has waited, and what it then got.
-fn after_wait(last: &Repetition) -> String {
-    let got = last.difference.as_ref().map_or_else(|| "the suite failed".to_owned(), ToString::to_string);
-    format!("{got} even after {} s", last.waited_ms.unwrap_or(0) / 1_000)
-}
-
-/// The repetition whose output says most. During a wait, tests may only time out.
-fn quoted<'a>(first: &'a Repetition, last: &'a Repetition) -> &'a Repetition {
-    if last.waited_ms.is_some() && !first.has_passed() { first } else { last }
-}
-
-/// How a stack that does not recover fails the suite.
-fn symptom(repetition: &Repetition) -> String {
-    if repetition.exit_code.is_none() { "the suite hangs".to_owned() } else { headline(repetition) }
-}
-
-fn route(repetition: &Repetition) -> &str {
-    repetition.sequence.as_ref().map_or("a request", |sequence| &sequence.route)
-}
-
-/// What the failures of one cause share.
-fn cause(repetition: &Repetition, sequence: Option<&Sequence>) -> Option<String> {
-    Some(match sequence {
-        Some(sequence) => sequence.job.first().map_or(sequence.route.clone(), |first| job_of(&first.caller)),
-        None => repetition.faults.first()?.fault.clone(),
-    })
-}
-
-impl Course {
+    /// The anomaly of the trial with this number; `None` if this result is no violation.
     pub(super) fn anomaly(&self, number: u32, result: Examination) -> Option<Anomaly> {
-        let (suspect, index) = self.repetitions.get(&number)?;
-        let Account { name, failed, claim, proof } = self.account(suspect, result)?;
-        let sequence = failed.sequence.as_deref().or(suspect.sequence.as_deref());
-        let quoted = quoted(suspect, failed);
-        // A suite that hangs has not printed why.
-        let reasons = quoted.failure.iter().skip(1).filter(|_| quoted.exit_code.is_some());
-        let reasons: String = reasons.map(|line| format!("{line}\n")).collect();
-        let same = self.examined.iter().filter(|(_, it)| *it == Examination::SameCause { first: number });
-        let same = Vec::from_iter(same.filter_map(|(other, _)| self.get(*other)?.fault_words()));
-        let also = match &same[..] {
+        let (trial, event_index) = self.repetitions.get(&number)?;
+        if trial.faults.is_empty() {
+            return None;
+        }
+        let Violation { name, shown_by, claim, proof } = self.violation(trial, result)?;
+        let sequence = shown_by.sequence.as_deref().or(trial.sequence.as_deref());
+        let quoted = most_telling(trial, shown_by);
+        let reasons = reasons(quoted);
+        let also_with = self.faults_with_same_cause(number);
+        let also = match &also_with[..] {
             [] => String::new(),
             [one] => format!(" It also fails with {one}."),
             [one, more @ ..] => format!(" It also fails with {one}, and {} more.", more.len()),
@@ -72,108 +45,153 @@ impl Course {
             name: name.to_owned(),
             message: format!("{claim}.\n{reasons}{proof}{also} The suite's output is in {}.", quoted.output),
             key: None,
-            events: vec![*index],
+            events: vec![*event_index],
             details: json!({
                 "repetition": number,
-                "faults": suspect.faults,
+                "faults": trial.faults,
                 "output": quoted.output,
-                "difference": failed.difference,
-                "also_with": same,
+                "difference": shown_by.difference,
+                "also_with": also_with,
                 (Sequence::FIELD): sequence,
-                KNOWN_AS: format!("`{}`", cause(suspect, sequence)?),
+                KNOWN_AS: format!("`{}`", known_as(trial, sequence)),
             }),
         })
     }
 
-    fn account<'a>(&'a self, suspect: &'a Repetition, result: Examination) -> Option<Account<'a>> {
-        let faults = suspect.fault_words()?;
-        Some(match result {
-            Examination::WrongAnswer { recurred } => self.wrong_answer(suspect, recurred)?,
-            Examination::HalfApplied { resent, answered } => Account {
-                name: "half-applied",
-                failed: self.get(answered)?,
-                claim: format!(
-                    "`{}` is half-applied if {}.\nThe request gets an error. If the client retries it, {}.\nIf the \
-                     client takes it for done, {}.\nThe suite says {}",
-                    route(suspect), clause(suspect)?, after_wait(self.get(resent)?), after_wait(self.get(answered)?), headline(suspect)
-                ),
-                proof: "Both recurred on a fresh stack. If the stack needs longer to complete or undo a write, say so with \
-                        `--completes-within`.".to_owned(),
-            },
-            Examination::NeverCompleted { last } if self.settings.suite_completes_ms.is_some() => Account {
-                name: "never-completed",
-                failed: self.get(last)?,
-                claim: format!(
-                    "`{}` is answered but never completed if {}.\n{}.\nThe suite says {}",
-                    route(suspect), clause(suspect)?, after_wait(self.get(last)?), headline(suspect)
-                ),
-                proof: "That is longer than `--completes-within`, and it recurred on a fresh stack.".to_owned(),
-            },
-            Examination::Stuck { recurred } if breaks_promise(&self.settings, suspect.reconnection) => Account {
-                name: "no-recovery",
-                failed: suspect,
-                claim: format!("{} after {faults}.\nThe suite says {}", suspect.reconnection?, headline(suspect)),
-                proof: format!("Recovery was promised. {}", recurrence(recurred)),
-            },
-            Examination::NoRecovery { last } => Account {
-                name: "no-recovery",
-                failed: self.get(last)?,
-                claim: match clause(suspect) {
-                    Some(clause) => format!("{} for good once {clause}", symptom(self.get(last)?)),
-                    None => format!("{} although {} is healed", symptom(self.get(last)?), suspect.faults[0].fault),
-                },
-                proof: "On a fresh stack, the suite kept failing after this fault, and passed without it.".to_owned(),
-            },
-            _ => return None,
-        })
+    fn violation<'a>(&'a self, trial: &'a Repetition, result: Examination) -> Option<Violation<'a>> {
+        match result {
+            Examination::WrongAnswer { recurred } => {
+                wrong_answer(trial, self.last_recurrence_of(trial)?, recurred)
+            }
+            Examination::HalfApplied { resent, answered } => {
+                half_applied(trial, self.repetition(resent)?, self.repetition(answered)?)
+            }
+            Examination::NeverCompleted { last } if self.settings.suite_completes_ms.is_some() => {
+                never_completed(trial, self.repetition(last)?)
+            }
+            Examination::Stuck { recurred } if breaks_promise(&self.settings, trial.reconnection) => {
+                stuck_process(trial, recurred)
+            }
+            Examination::NoRecovery { last } => Some(no_recovery(trial, self.repetition(last)?)),
+            _ => None,
+        }
     }
 
-    fn wrong_answer<'a>(&'a self, suspect: &'a Repetition, recurred: u32) -> Option<Account<'a>> {
-        // By the last recurrence, more is known about what varies anyway, and needless faults are gone.
-        let examination = suspect.number..=*self.examined_until.get(&suspect.number)?;
-        let recurrences = self.of(Purpose::Recurrence).filter(|it| examination.contains(&it.number));
-        let last = recurrences.last().unwrap_or(suspect);
-        let condition =
-            clause(last).map_or(format!("with {}", last.fault_words()?), |clause| format!("if {clause}"));
-        let claim = match &last.difference {
-            Some(difference) => {
-                format!("{difference}, {condition}.\nThe suite says {}", headline(quoted(suspect, last)))
-            }
-            None => format!("{} {condition}", headline(quoted(suspect, last))),
-        };
-        let basis = match (&last.difference, &last.inconclusive) {
-            (None, _) => "Every request was answered.",
-            (Some(_), _) if last.waited_ms.is_some() => {
-                "Ordeal let the test wait for the stack's work before that answer."
-            }
-            (Some(_), Some(InconclusiveReason::Unanswered { .. })) => {
-                "That refusal outlasted the time for the recovery."
-            }
-            (Some(_), _) => {
-                "That is the first difference from the runs without faults; if it is an honest error, name it with `--refusal`."
-            }
-        };
-        Some(Account {
-            name: "wrong-answer",
-            failed: last,
-            claim,
-            proof: format!("{basis} {}", recurrence(recurred)),
-        })
+    /// By the last recurrence, more is known about what varies anyway, and needless faults are gone.
+    fn last_recurrence_of<'a>(&'a self, trial: &'a Repetition) -> Option<&'a Repetition> {
+        let examination = trial.number..=*self.examined_until.get(&trial.number)?;
+        let recurrences = self.with_purpose(Purpose::Recurrence);
+        Some(
+            recurrences.filter(|recurrence| examination.contains(&recurrence.number)).last().unwrap_or(trial),
+        )
     }
 
-    /// Why a write whose effect is missing leaves the run undecided.
-    pub(super) fn incomplete(&self, suspect: &Repetition, last: &Repetition) -> Option<String> {
-        Some(format!(
-            "`{}` is answered but not completed if {}: {}. A redelivery may take longer still; promise a time with \
-             `--completes-within`, which makes this a violation. See {}",
-            route(suspect),
-            clause(suspect)?,
-            after_wait(last),
-            last.output
-        ))
+    /// Describes the faults of the later trials that have failed like this one.
+    fn faults_with_same_cause(&self, first: u32) -> Vec<String> {
+        let same = self.examined.iter().filter(|(_, result)| *result == Examination::SameCause { first });
+        same.filter_map(|(number, _)| self.repetition(*number)?.fault_words()).collect()
     }
 }
 
-fn recurrence(times: u32) -> String {
+fn wrong_answer<'a>(trial: &'a Repetition, last: &'a Repetition, recurred: u32) -> Option<Violation<'a>> {
+    let condition = match call_fault_clause(last) {
+        Some(clause) => format!("if {clause}"),
+        None => format!("with {}", last.fault_words()?),
+    };
+    let headline = headline(most_telling(trial, last));
+    let claim = match &last.difference {
+        Some(difference) => format!("{difference}, {condition}.\nThe suite says {headline}"),
+        None => format!("{headline} {condition}"),
+    };
+    let basis = if last.difference.is_none() {
+        "Every request was answered."
+    } else if last.waited_ms.is_some() {
+        "Ordeal let the test wait for the stack's work before that answer."
+    } else if let Some(InconclusiveReason::Unanswered { .. }) = last.inconclusive {
+        "That refusal outlasted the time for the recovery."
+    } else {
+        "That is the first difference from the runs without faults; if it is an honest error, name it with `--refusal`."
+    };
+    let proof = format!("{basis} {}", describe_recurrences(recurred));
+    Some(Violation { name: "wrong-answer", shown_by: last, claim, proof })
+}
+
+/// Describes what `tester/half_applied.rs` has decided.
+fn half_applied<'a>(
+    trial: &Repetition,
+    resent: &Repetition,
+    answered: &'a Repetition,
+) -> Option<Violation<'a>> {
+    let claim = format!(
+        "`{}` is half-applied if {}.\nThe request gets an error. If the client retries it, {}.\nIf the client takes it \
+         for done, {}.\nThe suite says {}",
+        route(trial),
+        call_fault_clause(trial)?,
+        answer_after_wait(resent),
+        answer_after_wait(answered),
+        headline(trial)
+    );
+    let proof = "Both recurred on a fresh stack. If the stack needs longer to complete or undo a write, say so with \
+                 `--completes-within`.";
+    Some(Violation { name: "half-applied", shown_by: answered, claim, proof: proof.to_owned() })
+}
+
+fn never_completed<'a>(trial: &Repetition, last: &'a Repetition) -> Option<Violation<'a>> {
+    let claim = format!(
+        "`{}` is answered but never completed if {}.\n{}.\nThe suite says {}",
+        route(trial),
+        call_fault_clause(trial)?,
+        answer_after_wait(last),
+        headline(trial)
+    );
+    let proof = "That is longer than `--completes-within`, and it recurred on a fresh stack.".to_owned();
+    Some(Violation { name: "never-completed", shown_by: last, claim, proof })
+}
+
+fn stuck_process(trial: &Repetition, recurred: u32) -> Option<Violation<'_>> {
+    let claim = format!(
+        "{} after {}.\nThe suite says {}",
+        trial.reconnection?,
+        trial.fault_words()?,
+        headline(trial)
+    );
+    let proof = format!("Recovery was promised. {}", describe_recurrences(recurred));
+    Some(Violation { name: "no-recovery", shown_by: trial, claim, proof })
+}
+
+fn no_recovery<'a>(trial: &Repetition, last: &'a Repetition) -> Violation<'a> {
+    let symptom = if last.exit_code.is_none() { "the suite hangs".to_owned() } else { headline(last) };
+    let claim = match call_fault_clause(trial) {
+        Some(clause) => format!("{symptom} for good once {clause}"),
+        None => format!("{symptom} although {} is healed", trial.faults[0].fault),
+    };
+    let proof =
+        "On a fresh stack, the suite kept failing after this fault, and passed without it.".to_owned();
+    Violation { name: "no-recovery", shown_by: last, claim, proof }
+}
+
+fn describe_recurrences(times: u32) -> String {
     format!("On a fresh stack, it failed {times} more times with this fault, and passed without it.")
+}
+
+/// The repetition whose output says most. During a wait, tests may only time out.
+fn most_telling<'a>(trial: &'a Repetition, last: &'a Repetition) -> &'a Repetition {
+    if last.waited_ms.is_some() && !trial.has_passed() { trial } else { last }
+}
+
+/// The lines of the suite's output that follow its headline. A suite that hangs has not printed why.
+fn reasons(failed: &Repetition) -> String {
+    if failed.exit_code.is_none() {
+        return String::new();
+    }
+    failed.failure.iter().skip(1).map(|line| format!("{line}\n")).collect()
+}
+
+/// What the failures of one cause share, and `--known` matches: a job, a route, or else the fault.
+fn known_as(trial: &Repetition, sequence: Option<&Sequence>) -> String {
+    let Some(sequence) = sequence else { return trial.faults[0].fault.clone() };
+    match sequence.job.first() {
+        Some(first) => job_of(&first.caller),
+        None => sequence.route.clone(),
+    }
 }

@@ -2,7 +2,10 @@
 
 use ordeal_core::Finding;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::suite::WORKLOAD;
+use ordeal_core::internal::suite::{Repetition, WORKLOAD};
+
+use super::history::SuiteHistory;
+use crate::baseline::recording::Visibility;
 
 const RIGHT_ANSWERS: Rule = Rule {
     sentence: "A fault may cause errors, but no wrong answers",
@@ -29,7 +32,7 @@ const RECOVERY: Rule = Rule {
     evidence: "repetition(s) with faults",
 };
 
-/// A suite that cannot be used tests none of them.
+/// The rules of `ordeal test`. A suite that cannot be used tests none of them.
 pub const RULES: CheckerRules = CheckerRules {
     checker: WORKLOAD,
     always: &[],
@@ -37,19 +40,35 @@ pub const RULES: CheckerRules = CheckerRules {
 };
 
 /// How much could have broken each rule.
-pub(super) struct Tested {
+pub(super) struct RuleCoverage {
     /// The repetitions with faults whose answers were judged; `None` if answers cannot be read.
-    pub(super) answers: Option<usize>,
+    answers: Option<usize>,
     /// The repetitions with faults after which the suite has passed.
-    pub(super) recoveries: usize,
+    recoveries: usize,
     /// The faults at calls that were judged.
-    pub(super) calls: usize,
+    calls: usize,
     /// Whether the user has promised a time in which writes are completed.
-    pub(super) has_deadline: bool,
+    has_deadline: bool,
 }
 
-impl Tested {
-    pub(super) fn note(&self, finding: Finding) -> Finding {
+impl RuleCoverage {
+    pub(super) fn of(history: &SuiteHistory, conclusive: usize) -> Self {
+        let passes = history.all_repetitions().filter(|repetition| repetition.has_passed());
+        let last_pass = passes.map(|repetition| repetition.number).max().unwrap_or(0);
+        let has_recovered = |trial: &&Repetition| !trial.faults.is_empty() && trial.number <= last_pass;
+        RuleCoverage {
+            answers: match history.visibility {
+                Visibility::Answers => Some(conclusive),
+                Visibility::ConnectionsOnly => None,
+            },
+            recoveries: history.trials().filter(has_recovered).count(),
+            calls: history.calls.judged(),
+            has_deadline: history.settings.suite_completes_ms.is_some(),
+        }
+    }
+
+    /// Notes for each rule how often it was tested, or why it was not.
+    pub(super) fn add_to(&self, finding: Finding) -> Finding {
         let note = |finding: Finding, rule: &Rule, count: usize, otherwise: &str| {
             if count > 0 { finding.tested(rule, count) } else { finding.not_tested(rule, otherwise) }
         };

@@ -1,4 +1,4 @@
-//! How many calls were tried.
+//! Counts the faults at calls: how many there are, and what has come of them.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +12,11 @@ const LITTLE_ONE_IN: u64 = 4;
 #[derive(Clone, Debug, Default)]
 pub struct CallTally {
     calls: u64,
+    /// The number of pairs of a call and a fault.
     trials: u64,
+    /// The number of calls that were made in only one repetition without faults.
     irregular: u64,
-    /// Ids.
+    /// The ids of the calls that a fault has hit. The other sets hold ids of trials.
     tried_calls: BTreeSet<u64>,
     reached: BTreeSet<u64>,
     missed: BTreeSet<u64>,
@@ -22,6 +24,7 @@ pub struct CallTally {
 }
 
 impl CallTally {
+    /// Counts an event about calls, and ignores any other.
     pub fn add(&mut self, event: &SuiteEvent) {
         match event {
             SuiteEvent::Calls { calls, trials, irregular } => {
@@ -30,24 +33,26 @@ impl CallTally {
                 self.irregular = self.irregular.saturating_add(*irregular);
             }
             SuiteEvent::CallTried { trial, result: CallResult::NotReached, .. } => {
-                _ = self.missed.insert(*trial);
+                self.missed.insert(*trial);
             }
             SuiteEvent::CallTried { call, trial, result, .. } => {
                 self.tried_calls.insert(*call);
                 self.reached.insert(*trial);
-                self.not_judged.extend(matches!(result, CallResult::NotJudged { .. }).then_some(trial));
+                if let CallResult::NotJudged { .. } = result {
+                    self.not_judged.insert(*trial);
+                }
             }
             _ => {}
         }
     }
 
-    /// The ids of the faults that have struck their calls.
+    /// The ids of the faults that have hit their calls.
     pub fn reached(&self) -> &BTreeSet<u64> {
         &self.reached
     }
 
     /// The number of possible faults at calls.
-    pub(super) fn faults(&self) -> u64 {
+    pub(super) fn possible(&self) -> u64 {
         self.trials.max(self.reached.len() as u64)
     }
 
@@ -59,29 +64,34 @@ impl CallTally {
     /// `20 of 300 faults at 12 of 90 calls`; `None` if there are no calls.
     pub fn summary(&self) -> Option<String> {
         let tried = self.tried_calls.len() as u64;
-        let faults = format!("{} of {} faults", self.reached.len(), self.faults());
+        let faults = format!("{} of {} faults", self.reached.len(), self.possible());
         (self.calls > 0).then(|| format!("{faults} at {tried} of {} calls", self.calls.max(tried)))
     }
 
+    /// The faults at calls that have shown nothing, by reason.
     pub fn left_out(&self) -> Vec<String> {
         let missed = self.missed.difference(&self.reached).count() as u64;
         let untried = self.trials.saturating_sub(self.reached.len() as u64 + missed);
-        let of_all = |count, why| {
-            (count > 0).then(|| format!("{count} of {} faults at calls ({why})", self.trials.max(count)))
-        };
-        let phrases = [
-            of_all(untried, "no time; a longer `--for` or `--jobs` tries more"),
-            of_all(missed, "the call was not made again"),
-            of_all(self.not_judged.len() as u64, "not judged"),
+        let reasons = [
+            (untried, "out of time; raise `--for` or `--jobs`"),
+            (missed, "the call was not made again"),
+            (self.not_judged.len() as u64, "not judged"),
         ];
-        phrases.into_iter().flatten().collect()
+        let phrase = |(count, why)| format!("{count} of {} faults at calls ({why})", self.trials.max(count));
+        reasons.into_iter().filter(|(count, _)| *count > 0).map(phrase).collect()
     }
 
-    pub(super) fn measure(&self, finding: Finding) -> Finding {
-        let is_little =
-            finding.verdict == Verdict::Valid && (self.tried_calls.len() as u64) < self.calls / LITTLE_ONE_IN;
-        let caveat = self.summary().filter(|_| is_little).map(|calls| format!("only {calls} were tried"));
-        finding.with(CAVEATS, caveat.as_slice()).with(
+    /// Adds the counts to a finding, and a caveat if it is valid but has tested little.
+    pub(super) fn add_to(&self, finding: Finding) -> Finding {
+        let has_tried_little = (self.tried_calls.len() as u64) < self.calls / LITTLE_ONE_IN;
+        let mut caveats = Vec::new();
+        if finding.verdict == Verdict::Valid
+            && has_tried_little
+            && let Some(summary) = self.summary()
+        {
+            caveats.push(format!("only {summary} were tried"));
+        }
+        finding.with(CAVEATS, caveats).with(
             "calls",
             serde_json::json!({
                 "all": self.calls,

@@ -1,10 +1,13 @@
-use super::*;
 use ordeal_core::internal::rules::{RuleOutcome, rule_results};
-use ordeal_core::internal::suite::{Call, InconclusiveReason, Placement, Struck};
+use ordeal_core::internal::suite::{
+    Call, Examination, InconclusiveReason, Placement, Purpose, Reconnection, Repetition, Struck, SuiteEvent,
+};
+
+use super::*;
 
 fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<InconclusiveReason>) -> SuiteEvent {
     let placement = Placement::After { call: Call { route: "PUT /a".to_owned(), nth: 1 } };
-    let struck = Struck { fault: "kill db".to_owned(), placement };
+    let fault = Struck { fault: "kill db".to_owned(), placement };
     SuiteEvent::Repetition(Repetition {
         number: 0,
         purpose,
@@ -18,7 +21,7 @@ fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<Inconclusiv
         on_error: None,
         waited_ms: None,
         sequence: None,
-        faults: Vec::from_iter((purpose == Purpose::Faults).then_some(struck)),
+        faults: if purpose == Purpose::Faults { vec![fault] } else { Vec::new() },
         failure: vec!["FAILED sum".to_owned()],
         inconclusive,
         output: "suite/3.log".to_owned(),
@@ -40,7 +43,8 @@ fn judged(later: &[SuiteEvent]) -> Finding {
 
 #[test]
 fn only_a_confirmed_failure_is_a_violation() {
-    let (wrong, healed) = (repetition(Purpose::Faults, 1, None), repetition(Purpose::Healed, 0, None));
+    let wrong = repetition(Purpose::Faults, 1, None);
+    let healed = repetition(Purpose::Healed, 0, None);
     let examined =
         |result| judged(&[wrong.clone(), healed.clone(), SuiteEvent::Examined { repetition: 3, result }]);
     let found = examined(Examination::WrongAnswer { recurred: 3 });
@@ -57,7 +61,7 @@ fn only_a_confirmed_failure_is_a_violation() {
 #[test]
 fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
     let healed = repetition(Purpose::Healed, 0, None);
-    let failed = |doubt| repetition(Purpose::Faults, 1, Some(doubt));
+    let failed = |reason| repetition(Purpose::Faults, 1, Some(reason));
     assert_eq!(judged(&[]).verdict, Verdict::Unknown);
     assert_eq!(judged(&[failed(InconclusiveReason::TimedOut), healed.clone()]).verdict, Verdict::Unknown);
     assert_eq!(

@@ -10,16 +10,20 @@ use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::{Event, Events};
-use ordeal_nemesis::internal::{Registry, Targets};
+use ordeal_nemesis::internal::{Registry, Spec, Targets};
 use ordeal_os::beneath;
 use ordeal_os::threads;
+use ordeal_planner::internal::requested_step;
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_proxy::relay::{Handler, Proxy};
 use ordeal_runner::internal::{
     SuiteHost, connections, crashes, enter, has_finished, is_progressing, renew, revive,
 };
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
-use ordeal_test_decisions::{Baseline, IDLE_MS, Ran, Script, ServiceCall, Services, Stack, Work, conduct};
+use ordeal_test_decisions::{
+    Baseline, FaultSpec, IDLE_MS, PlacedFault, Ran, Script, ServiceCall, Services, Stack, UnavailableFault,
+    Work, conduct,
+};
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
 use super::network::{Kernel, with_new_ports};
@@ -28,7 +32,7 @@ use crate::observer::{Observer, Reading, Tracer};
 use crate::reply::Refusal;
 
 const CALLS_FILE: &str = "suite/calls.jsonl";
-/// The longest time of a repetition without faults.
+/// The baseline_time time of a repetition without faults.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A later one may take this many times as long as they did, and this much more, and the time of its faults.
 const TIMEOUT_FACTOR: u32 = 5;
@@ -43,7 +47,7 @@ const KILLED: i32 = 137;
 const IDLE_MS_MIN: u64 = 500;
 const IDLE_AFTER_MS: u64 = 100;
 
-/// Carries out the plan of a suite, and saves the plan that repeats what was done.
+/// Tests one stack as the plan says, and saves the plan that repeats what was done.
 pub(crate) async fn drive(
     config: RunConfig,
     share: &FaultShare,
@@ -54,17 +58,19 @@ pub(crate) async fn drive(
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
     let phases = async {
         let tracer = Tracer::new(service_names(&cluster).into_iter().map(Arc::from).collect());
-        switch(&cluster).inspect(|switch| switch.tap(Arc::new(tracer.clone())));
+        if let Some(switch) = switch(&cluster) {
+            switch.tap(Arc::new(tracer.clone()));
+        }
         let started = cluster.start().await;
         if started.is_err() && *interrupt.borrow() {
             return Ok(cluster.journal().note(&HarnessEvent::Interrupted).await?);
         }
         started?;
-        let mut live = Live::new(&cluster, tracer, resolved, events)?;
+        let mut stack = LiveStack::new(&cluster, tracer, resolved, events)?;
         enter(&cluster, Phase::WarmUp).await?;
-        let steps = match conduct(&mut live, plan, share).await {
-            Err(Stop::Failed(error)) => return Err(error),
-            Err(Stop::Interrupted) => std::mem::take(&mut live.confirmed),
+        let steps = match conduct(&mut stack, plan, share).await {
+            Err(StackError::Failed(error)) => return Err(error),
+            Err(StackError::Interrupted) => std::mem::take(&mut stack.confirmed),
             Ok(steps) => steps,
         };
         if !steps.is_empty() {
@@ -72,21 +78,18 @@ pub(crate) async fn drive(
         }
         cluster.finish().await
     };
-    let outcome = tokio::select! {
-        outcome = phases => outcome,
+    let result = tokio::select! {
+        result = phases => result,
         error = cluster.failed() => Err(error),
     };
-    cluster.stop(outcome).await?;
+    cluster.stop(result).await?;
     ordeal_runner::checks::run_finished(plan, dir, interrupt).await;
     Ok(())
 }
 
 /// Saves the plan of a run with only these steps.
-fn save_plan(
-    RunConfig { plan, dir, .. }: &RunConfig,
-    file: &Path,
-    faults: Vec<FaultStep>,
-) -> Result<(), RunError> {
+fn save_plan(config: &RunConfig, file: &Path, faults: Vec<FaultStep>) -> Result<(), RunError> {
+    let RunConfig { plan, dir, .. } = config;
     let duration_ms = faults.iter().map(FaultStep::end_ms).max().unwrap_or_default();
     let mut plan = Plan { faults, duration_ms, fault_kinds: Vec::new(), ..plan.clone() };
     plan.fault_kinds = plan.all_fault_kinds();
@@ -102,40 +105,48 @@ fn service_names(cluster: &LiveCluster) -> Vec<String> {
     let service = |node| {
         let name = known.get(&names::node(node)).to_owned();
         let is_replica = topology.role_of(node).is_some_and(|role| role.nodes.len() > 1);
-        name.rsplit_once('-').filter(|_| is_replica).map_or(&*name, |(service, _)| service).to_owned()
+        match name.rsplit_once('-') {
+            Some((service, _number)) if is_replica => service.to_owned(),
+            _ => name,
+        }
     };
     (0..cluster.spec().nodes.len()).map(service).collect()
 }
 
-enum Stop {
+/// Why the test of a stack ends early.
+enum StackError {
     Interrupted,
     Failed(RunError),
 }
 
-impl<E: Into<RunError>> From<E> for Stop {
+impl<E: Into<RunError>> From<E> for StackError {
     fn from(error: E) -> Self {
-        Stop::Failed(error.into())
+        StackError::Failed(error.into())
     }
 }
 
-struct Live<'a> {
+/// A running cluster with the suite, and the proxy between them.
+struct LiveStack<'a> {
     cluster: Arc<LiveCluster>,
     observer: Arc<Observer>,
     host: Arc<SuiteHost>,
     proxy: Proxy,
+    /// The command of `--setup`.
     setup: Option<String>,
-    parser: Option<FaultParser>,
+    /// It builds the steps of faults for this cluster.
+    planner: Option<FaultParser>,
+    /// The nodes of the services, each with its published ports.
     nodes: Vec<(usize, Vec<u16>)>,
     events: &'a Events,
-    /// The time of the suite without faults.
-    longest: Duration,
+    /// The longest time of the suite without faults.
+    baseline_time: Duration,
     /// Whether services have called each other then.
     has_calls: bool,
-    /// The steps of the failures so far.
+    /// The steps of the failures that are confirmed so far. They are saved after an interrupt.
     confirmed: Vec<FaultStep>,
 }
 
-impl<'a> Live<'a> {
+impl<'a> LiveStack<'a> {
     fn new(
         cluster: &Arc<LiveCluster>,
         tracer: Tracer,
@@ -148,16 +159,16 @@ impl<'a> Live<'a> {
         let refusals = settings.suite_refusals.iter().flatten().map(|form| Refusal::parse(form)).collect();
         let observer = Arc::new(Observer::new(tracer, Arc::new(Kernel(Arc::clone(&host))), refusals));
         let proxy = Proxy::start(&stack.published, Some(&(Arc::clone(&observer) as Arc<dyn Handler>)));
-        Ok(Live {
+        Ok(LiveStack {
             cluster: Arc::clone(cluster),
             observer,
             host,
             proxy: proxy.map_err(|e| RunError::Harness(e.to_string()))?,
             setup: settings.suite_setup,
-            parser: resolved.on_request.take(),
+            planner: resolved.on_request.take(),
             nodes: stack.services,
             events,
-            longest: Duration::ZERO,
+            baseline_time: Duration::ZERO,
             has_calls: false,
             confirmed: Vec::new(),
         })
@@ -176,89 +187,121 @@ impl<'a> Live<'a> {
         if observed.has_calls() {
             self.sleep(IDLE_MS / 2).await;
         }
-        (Reading::new(self.host.segments_sent()).since(&before), self.observer.end(observed).await.calls)
+        let traffic = Reading::new(self.host.segments_sent()).since(&before);
+        (traffic, self.observer.end(observed).await.calls)
     }
 
-    fn go_on(&self) -> Result<(), Stop> {
-        if *self.cluster.config().interrupt.borrow() { Err(Stop::Interrupted) } else { Ok(()) }
+    /// How long a repetition may take once the time of the baseline is known, apart from its waits.
+    fn timeout(&self, script: &Script) -> Duration {
+        let of_fault = |fault: &PlacedFault| Duration::from_millis(fault.step.for_ms) + 2 * READY_TIMEOUT;
+        let of_faults: Duration = script.strikes.iter().map(of_fault).sum();
+        match script.recovery_ms {
+            Some(recovery_ms) => {
+                self.baseline_time * HANG_FACTOR + Duration::from_millis(recovery_ms) + of_faults
+            }
+            None => self.baseline_time * TIMEOUT_FACTOR + TIMEOUT_EXTRA + of_faults,
+        }
+    }
+
+    /// Whether the service of `--in` was down or has exited since it had this process.
+    fn has_lost_home(&self, pid_before: Option<i32>, exit_code: Option<i32>) -> bool {
+        if self.host.home().is_none() {
+            return false;
+        }
+        // The end of a node kills what runs in it, a moment before the harness learns of that.
+        exit_code == Some(KILLED) || pid_before.is_none() || pid_before != self.host.home_pid()
+    }
+
+    /// The kinds of fault in the plan that have this property.
+    fn fault_kinds(&self, has_property: fn(Spec) -> bool) -> Vec<String> {
+        let kinds = self.cluster.config().plan.fault_kinds.iter();
+        kinds.filter(|kind| has_property(Registry::BUILT_IN.spec(kind))).cloned().collect()
+    }
+
+    fn check_interrupt(&self) -> Result<(), StackError> {
+        if *self.cluster.config().interrupt.borrow() { Err(StackError::Interrupted) } else { Ok(()) }
     }
 }
 
-impl Stack for Live<'_> {
-    type Error = Stop;
+impl Stack for LiveStack<'_> {
+    type Error = StackError;
 
-    async fn repeat(&mut self, number: u32, script: Script, usual: Option<&Baseline>) -> Result<Ran, Stop> {
-        self.go_on()?;
+    async fn repeat(
+        &mut self,
+        number: u32,
+        script: Script,
+        baseline: Option<&Baseline>,
+    ) -> Result<Ran, StackError> {
+        self.check_interrupt()?;
         let cluster = &self.cluster;
         let purpose = script.purpose;
-        let of_faults =
-            script.strikes.iter().map(|strike| Duration::from_millis(strike.step.for_ms) + 2 * READY_TIMEOUT);
-        let timeout = match script.recovery_ms {
-            _ if usual.is_none() => BASELINE_TIMEOUT,
-            Some(ms) => self.longest * HANG_FACTOR + Duration::from_millis(ms) + of_faults.sum::<Duration>(),
-            _ => self.longest * TIMEOUT_FACTOR + TIMEOUT_EXTRA + of_faults.sum::<Duration>(),
-        };
-        let wait_ms =
-            script.probe.as_ref().map(|probe| probe.for_ms).or(script.wait.map(|(_, ms)| ms)).unwrap_or(0);
+        let wait_ms = wait_ms(&script);
         if wait_ms >= ANNOUNCED_WAIT_MS {
             self.events.send(Event::Note(&format!(
                 "giving the stack up to {} s to recover or finish its work",
                 wait_ms / 1_000
             )));
         }
-        let timeout = timeout + Duration::from_millis(wait_ms);
+        let without_wait = if baseline.is_some() { self.timeout(&script) } else { BASELINE_TIMEOUT };
+        let timeout = without_wait + Duration::from_millis(wait_ms);
         let home_pid = self.host.home_pid();
         let earlier_crashes = crashes(cluster);
         let began_ns = cluster.journal().now();
         let faults = Faults::on(cluster, script.recovery_ms.is_some());
-        let observed = self.observer.begin(script, usual, Arc::new(faults)).await;
-        let setup = self.setup.as_deref().filter(|_| purpose == Purpose::Setup);
+        let observed = self.observer.begin(script, baseline, Arc::new(faults)).await;
+        let setup = if purpose == Purpose::Setup { self.setup.as_deref() } else { None };
         let suite = command::run(cluster.config(), &self.host, setup, timeout);
-        let ended = if usual.is_none() {
+        let ended = if baseline.is_none() {
             with_new_ports(&self.host, &mut self.proxy, suite).await
         } else {
             suite.await
         };
-        // The end of a node kills what runs in it, a moment before the harness learns of that.
-        let is_killed = matches!(ended, Ok((Some(KILLED), _)));
-        let has_lost_service = self.host.home().is_some()
-            && (is_killed || home_pid.is_none() || home_pid != self.host.home_pid());
-        if self.go_on().is_err() {
+        let exit_code = ended.as_ref().ok().and_then(|(exit_code, _)| *exit_code);
+        let has_lost_service = self.has_lost_home(home_pid, exit_code);
+        if self.check_interrupt().is_err() {
             observed.stop_waiting();
         }
-        let ran = self.observer.end(observed).await;
-        let ran = Ran { began_ns, has_lost_service, has_crash: crashes(cluster) > earlier_crashes, ..ran };
-        let ran = command::save(&cluster.config().dir, number, ended, ran)?;
-        self.go_on()?;
+        let traffic = self.observer.end(observed).await;
+        let has_crash = crashes(cluster) > earlier_crashes;
+        let unsaved = Ran { began_ns, has_lost_service, has_crash, ..traffic };
+        let observation = command::save(&cluster.config().dir, number, ended, unsaved)?;
+        self.check_interrupt()?;
         if purpose == Purpose::Baseline {
-            self.has_calls |= !ran.calls.is_empty();
-            self.longest = self.longest.max(Duration::from_millis(ran.took_ms));
-        } else if ran.exit_code != Some(0) {
+            self.has_calls |= !observation.calls.is_empty();
+            self.baseline_time = self.baseline_time.max(Duration::from_millis(observation.took_ms));
+        } else if observation.exit_code != Some(0) {
             revive(cluster, READY_TIMEOUT).await?;
         }
-        Ok(ran)
+        Ok(observation)
     }
 
-    async fn renew(&mut self) -> Result<(), Stop> {
+    async fn renew(&mut self) -> Result<(), StackError> {
         let renewed = renew(&self.cluster).await;
-        self.go_on()?;
+        self.check_interrupt()?;
         Ok(renewed?)
     }
 
-    async fn record(&mut self, event: SuiteEvent) -> Result<(), Stop> {
-        progress::line(&event).inspect(|line| self.events.send(Event::Note(line)));
+    async fn record(&mut self, event: SuiteEvent) -> Result<(), StackError> {
+        if let Some(line) = progress::line(&event) {
+            self.events.send(Event::Note(&line));
+        }
         let journal = self.cluster.journal();
         Ok(journal.record(event.at(journal.now())).await?)
     }
 
-    fn save_plan(&mut self, repetition: u32, steps: Vec<FaultStep>) -> Result<(), Stop> {
+    async fn record_left_out(&mut self, fault: UnavailableFault) -> Result<(), StackError> {
+        let journal = self.cluster.journal();
+        Ok(journal.record(fault.at(journal.now())).await?)
+    }
+
+    fn save_plan(&mut self, repetition: u32, steps: Vec<FaultStep>) -> Result<(), StackError> {
         let at_ms = repetition.into();
         self.confirmed.extend(steps.iter().map(|step| FaultStep { at_ms, ..step.clone() }));
         let config = self.cluster.config();
         Ok(save_plan(config, &config.dir.path().join(plan_file(repetition)), steps)?)
     }
 
-    fn save_calls(&mut self, calls: Vec<&Point>) -> Result<(), Stop> {
+    fn save_calls(&mut self, calls: Vec<&Point>) -> Result<(), StackError> {
         let root = self.cluster.config().dir.path();
         let lines: String = calls.iter().map(|call| format!("{}\n", serde_json::json!(call))).collect();
         let saved = beneath::replace(root, &root.join(CALLS_FILE), lines.as_bytes());
@@ -274,32 +317,23 @@ impl Stack for Live<'_> {
         is_progressing(&self.cluster).await
     }
 
-    async fn begin_faults(&mut self) -> Result<Services, Stop> {
-        let (idle, idle_calls) = self.watch_idle().await;
+    async fn begin_faults(&mut self) -> Result<Services, StackError> {
+        let (idle_traffic, idle_calls) = self.watch_idle().await;
         // The kernel takes a while to list sockets.
         let cluster = Arc::clone(&self.cluster);
         let connections = threads::blocking(move || connections(&cluster)).await;
         self.cluster.begin_faults().await?;
-        let kinds = |has: fn(&str) -> bool| {
-            self.cluster.config().plan.fault_kinds.iter().filter(|it| has(it)).cloned().collect()
-        };
+        let running = self.nodes.iter().filter(|(node, _)| !has_finished(&self.cluster, *node));
         Ok(Services {
             home: self.host.home(),
-            idle,
+            idle_traffic,
             idle_calls,
             names: service_names(&self.cluster),
             topology: self.cluster.topology().clone(),
-            nodes: self
-                .nodes
-                .iter()
-                .filter(|(node, _)| !has_finished(&self.cluster, *node))
-                .cloned()
-                .collect(),
+            nodes: running.cloned().collect(),
             connections: connections.map_err(|e| RunError::Harness(e.to_string()))?,
-            stopping: kinds(|kind| Registry::BUILT_IN.spec(kind).effects.contains(&Effect::Stopped)),
-            of_links: kinds(|kind| {
-                matches!(Registry::BUILT_IN.spec(kind).targets, Targets::Links | Targets::Sides)
-            }),
+            stopping_kinds: self.fault_kinds(|spec| spec.effects.contains(&Effect::Stopped)),
+            link_kinds: self.fault_kinds(|spec| matches!(spec.targets, Targets::Links | Targets::Sides)),
         })
     }
 
@@ -307,7 +341,20 @@ impl Stack for Live<'_> {
         self.cluster.load_ms()
     }
 
-    fn fault(&self, text: &str) -> Option<FaultStep> {
-        self.parser.as_ref()?.parse(text).inspect_err(|error| tracing::info!(text, %error, "not tried")).ok()
+    fn build_step(&self, fault: &FaultSpec) -> Result<FaultStep, UnavailableFault> {
+        let Some(planner) = &self.planner else {
+            return Err(UnavailableFault::new(fault, &"this run was not prepared for faults on request"));
+        };
+        requested_step(planner, &fault.kind, fault.arguments())
+            .map_err(|why| UnavailableFault::new(fault, &why))
+    }
+}
+
+/// The longest that a script lets the suite wait for the stack.
+fn wait_ms(script: &Script) -> u64 {
+    match (&script.probe, script.wait) {
+        (Some(probe), _) => probe.for_ms,
+        (None, Some((_, wait_ms))) => wait_ms,
+        (None, None) => 0,
     }
 }

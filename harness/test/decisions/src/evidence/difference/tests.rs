@@ -1,12 +1,12 @@
 use super::*;
-use crate::testing::{ran, strike};
+use crate::testing::{kill_during, ran};
 
-/// The kind of doubt about a failure of a suite that usually sends the first requests.
-fn kind(usual: &str, failed: &str) -> String {
-    let usual = Baseline::of(&ran(usual), &ran(usual));
-    let struck = Vec::from_iter(failed.contains("struck").then(|| strike("")));
-    match first_difference(&usual, &Ran { struck, ..ran(failed) }) {
-        Cause::Excused(doubt) => serde_json::json!(doubt)["why"].as_str().unwrap().to_owned(),
+/// What a failure means if the suite sends the first requests without faults.
+fn kind(baseline: &str, failed: &str) -> String {
+    let baseline = Baseline::of(&ran(baseline), &ran(baseline));
+    let faults = if failed.contains("hit") { vec![kill_during("")] } else { Vec::new() };
+    match first_difference(&baseline, &Ran { struck: faults, ..ran(failed) }) {
+        Cause::Excused(reason) => serde_json::json!(reason)["why"].as_str().unwrap().to_owned(),
         Cause::Refused(_) => "refused".to_owned(),
         Cause::Suspect(it) => if it.is_provable { "none" } else { "unproven" }.to_owned(),
     }
@@ -14,7 +14,7 @@ fn kind(usual: &str, failed: &str) -> String {
 
 #[test]
 fn a_wrong_answer_is_conclusive_and_a_missing_one_is_not() {
-    let usual = "POST /a 200 key; GET /a 200 =1";
+    let baseline = "POST /a 200 key; GET /a 200 =1";
     for (failed, expected) in [
         ("POST /a 200 key; GET /a 200 =2", "none"),
         ("POST /a 200 key twice; GET /a 200 =2", "none"),
@@ -28,27 +28,27 @@ fn a_wrong_answer_is_conclusive_and_a_missing_one_is_not() {
         ("POST /a none", "unanswered"),
         ("POST /a 200; GET /a 200 cut", "unanswered"),
         (r#"POST /graphql 200 ={"errors":[{}]}"#, "unanswered"),
-        ("POST /a 400 struck", "unanswered"),
+        ("POST /a 400 hit", "unanswered"),
         ("POST /a 400 key twice", "retry-refused"),
-        ("POST /a 200 struck; GET /a 400", "refused"),
+        ("POST /a 200 hit; GET /a 400", "refused"),
     ] {
-        assert_eq!(kind(usual, failed), expected, "{failed}");
+        assert_eq!(kind(baseline, failed), expected, "{failed}");
     }
 }
 
 #[test]
 fn an_error_that_a_test_expects_raises_no_doubt() {
-    let usual = "GET /limited 429; GET /a 200 =1";
-    assert_eq!(kind(usual, "GET /limited 429; GET /a 200 =2"), "none");
-    assert_eq!(kind(usual, "GET /limited 429; GET /a 429"), "unanswered");
+    let baseline = "GET /limited 429; GET /a 200 =1";
+    assert_eq!(kind(baseline, "GET /limited 429; GET /a 200 =2"), "none");
+    assert_eq!(kind(baseline, "GET /limited 429; GET /a 429"), "unanswered");
     // After a failed test, it has another number.
-    let usual = "POST /a 201; POST /a 201; GET /b 404; POST /a 400";
-    assert_eq!(kind(usual, "POST /a 201; GET /b 404; POST /a 400"), "none");
+    let baseline = "POST /a 201; POST /a 201; GET /b 404; POST /a 400";
+    assert_eq!(kind(baseline, "POST /a 201; GET /b 404; POST /a 400"), "none");
 }
 
 #[test]
 fn polling_that_ends_without_a_change_is_inconclusive() {
-    for (usual, failed, expected) in [
+    for (baseline, failed, expected) in [
         ("GET /j 200 =no; GET /j 200 =yes", "GET /j 200 =no; GET /j 200 =no", "polling"),
         ("GET /j 200 =yes", "GET /j 404; GET /j 404", "polling"),
         ("GET /j 200 =yes", "GET /j 200 =no; GET /k 200; GET /j 200 =no; GET /k 200", "polling"),
@@ -62,26 +62,26 @@ fn polling_that_ends_without_a_change_is_inconclusive() {
             "none",
         ),
     ] {
-        assert_eq!(kind(usual, failed), expected, "{failed}");
+        assert_eq!(kind(baseline, failed), expected, "{failed}");
     }
 }
 
 #[test]
 fn polling_is_seen_among_the_requests_of_parallel_tests() {
-    let usual = "POST /a 200; GET /j 200 =yes overlaps";
-    assert_eq!(kind(usual, "GET /j 200 =no; POST /a 200; GET /j 200 =no; POST /b 200"), "polling");
+    let baseline = "POST /a 200; GET /j 200 =yes overlaps";
+    assert_eq!(kind(baseline, "GET /j 200 =no; POST /a 200; GET /j 200 =no; POST /b 200"), "polling");
 }
 
 #[test]
 fn an_unusual_answer_after_a_sleep_or_a_delay_may_be_late() {
-    let usual = "POST /j 200; GET /j 200 =yes sleep; POST /a 200; GET /a 200 =1";
+    let baseline = "POST /j 200; GET /j 200 =yes sleep; POST /a 200; GET /a 200 =1";
     for (failed, expected) in [
         ("POST /j 200; GET /j 200 =no sleep; POST /a 200; GET /a 200 =1", "polling"),
         ("POST /j 200; GET /j 200 =yes sleep; POST /a 200; GET /a 200 =2", "none"),
         ("POST /j 200; GET /j 200 =yes sleep; POST /a 200; GET /a 200 =2 slow", "polling"),
         ("POST /j 200; GET /j 200 =yes sleep slow; POST /a 200 slow; GET /a 200 =2", "none"),
     ] {
-        assert_eq!(kind(usual, failed), expected, "{failed}");
+        assert_eq!(kind(baseline, failed), expected, "{failed}");
     }
 }
 
@@ -93,29 +93,29 @@ fn the_first_read_after_a_sleep_may_be_late_even_after_a_write() {
 
 #[test]
 fn only_what_comes_first_decides() {
-    let usual = "TCP; PUT /a 200; GET /a 200 =1; POST /b 200; TCP";
+    let baseline = "TCP; PUT /a 200; GET /a 200 =1; POST /b 200; TCP";
     for (failed, expected) in [
-        ("TCP dropped; PUT /a 200 struck; GET /a 404; POST /b 503; TCP cut", "none"),
-        ("TCP cut; PUT /a 200 struck; GET /a 404", "connection"),
-        ("TCP slow; PUT /a 200 struck; GET /a 404", "none"),
-        ("PUT /a 200 struck; TCP slow; GET /a 404", "connection"),
-        ("TCP; PUT /a 503 struck; GET /a 404", "unanswered"),
-        ("TCP; PUT /a 200 struck; GET /a 200 =1; POST /b 200; TCP cut", "connection"),
+        ("TCP dropped; PUT /a 200 hit; GET /a 404; POST /b 503; TCP cut", "none"),
+        ("TCP cut; PUT /a 200 hit; GET /a 404", "connection"),
+        ("TCP slow; PUT /a 200 hit; GET /a 404", "none"),
+        ("PUT /a 200 hit; TCP slow; GET /a 404", "connection"),
+        ("TCP; PUT /a 503 hit; GET /a 404", "unanswered"),
+        ("TCP; PUT /a 200 hit; GET /a 200 =1; POST /b 200; TCP cut", "connection"),
         // The test may not care about that value.
-        ("TCP; PUT /a 200 struck; GET /a 200 =2; POST /b 503 struck", "unproven"),
+        ("TCP; PUT /a 200 hit; GET /a 200 =2; POST /b 503 hit", "unproven"),
         // It has failed before its teardown.
-        ("TCP; PUT /a 200 struck; POST /b 200; TCP cut", "unproven"),
-        ("TCP; PUT /a 200 struck; GET /a 200 =1; POST /b 200; TCP", "unproven"),
+        ("TCP; PUT /a 200 hit; POST /b 200; TCP cut", "unproven"),
+        ("TCP; PUT /a 200 hit; GET /a 200 =1; POST /b 200; TCP", "unproven"),
     ] {
-        assert_eq!(kind(usual, failed), expected, "{failed}");
+        assert_eq!(kind(baseline, failed), expected, "{failed}");
     }
 }
 
 #[test]
 fn a_heartbeat_that_fails_during_a_request_excuses_no_wrong_answer() {
-    let usual = ran("PUT /a 200; TCP; GET /a 200");
-    let mut failed = ran("PUT /a 200 struck; TCP cut; GET /a 404");
+    let baseline = ran("PUT /a 200; TCP; GET /a 200");
+    let mut failed = ran("PUT /a 200 hit; TCP cut; GET /a 404");
     failed.requests[0].ended_ms = Some(failed.requests[1].began_ms);
-    let cause = first_difference(&Baseline::of(&usual, &usual), &failed);
+    let cause = first_difference(&Baseline::of(&baseline, &baseline), &failed);
     assert!(matches!(cause, Cause::Suspect(Suspicion { is_provable: true, .. })), "{cause:?}");
 }

@@ -1,12 +1,12 @@
 //! A simulated payment of two writes, of which the second fails.
 
-use ordeal_core::internal::suite::{CallFault, OnError};
+use ordeal_core::internal::suite::{Call, CallFault, OnError};
 
 use super::*;
-use crate::testing::strike;
+use crate::testing::kill_during;
 use crate::{Aftermath, Wait};
 
-const USUAL: &str = "POST /pay 200 =ok; api>db SET a; api>db SET b; GET /sum 200 =5";
+const WITHOUT_FAULTS: &str = "POST /pay 200 =ok; api>db SET a; api>db SET b; GET /sum 200 =5";
 
 fn payment() -> Call {
     Call { route: "POST /pay".to_owned(), nth: 1 }
@@ -15,7 +15,7 @@ fn payment() -> Call {
 /// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain.
 pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
     Aftermath {
-        errors: Vec::from_iter(sent.contains("refused").then(payment)),
+        errors: if sent.contains("refused") { vec![payment()] } else { Vec::new() },
         waited_ms: script.wait.map(|(_, ms)| ms),
         is_waited_out: script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads)
             && sent.contains("unchanged"),
@@ -24,13 +24,14 @@ pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
 }
 
 /// `sum`: what the suite reads with the fault, and the calls before that. The fault is tried twice.
-fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> Conducted {
+fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> TestRun {
     let [caller, callee, label] = ["api", "db", "SET b"].map(str::to_owned);
     let point = Box::new(Point { request: Some(payment()), caller, callee, label, nth: 1 });
-    let strike = PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..strike("") };
-    run(steps(&[strike.clone(), strike], 0), |script, _| {
+    let fault =
+        PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..kill_during("") };
+    run(plan_steps(&[fault.clone(), fault], 0), |script, _| {
         if script.strikes.is_empty() {
-            return (0, USUAL.to_owned());
+            return (0, WITHOUT_FAULTS.to_owned());
         }
         let (sum, calls) = sum(script);
         let sent = format!(
@@ -56,8 +57,8 @@ fn a_write_is_half_applied_only_if_neither_nothing_nor_everything_has_happened()
         for after_ms in [None, Some(1_000), Some(15_000)] {
             let is_right =
                 |script: &Script| script.on_error == right && after_ms.is_none_or(|ms| waits(script, ms));
-            let conducted = tried("refused", |script| (if is_right(script) { "5" } else { "7" }, ""));
-            assert_eq!(conducted.verdict, Verdict::Valid, "{right:?} {after_ms:?}");
+            let tested = tried("refused", |script| (if is_right(script) { "5" } else { "7" }, ""));
+            assert_eq!(tested.verdict, Verdict::Valid, "{right:?} {after_ms:?}");
         }
     }
 }
@@ -87,10 +88,10 @@ fn a_saga_that_says_it_has_given_up_is_not_accused() {
 fn one_pass_at_any_time_ends_an_accusation() {
     for passing in 1..=12 {
         let mut count = 0;
-        let conducted = tried("refused", |_| {
+        let tested = tried("refused", |_| {
             count += 1;
             (if count % passing == 0 { "5" } else { "7" }, "")
         });
-        assert_eq!(conducted.results, [], "{passing}");
+        assert_eq!(tested.results, [], "{passing}");
     }
 }

@@ -1,16 +1,18 @@
 use super::*;
-use crate::testing::{ran, strike};
+use crate::testing::{kill_during, ran};
 
 const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
 
 /// The failures and lost responses for a suite in which `NAME` varies.
 fn listed(suite: &str, share: &FaultShare) -> Vec<PlacedFault> {
-    let baselines = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
-    let mut usual = Baseline::of(&baselines[0], &baselines[1]);
-    usual.learn_calls(&baselines, &ran(IDLE).calls);
-    let traces = baselines.each_ref().map(|ran| Trace::of(&usual, ran));
-    let steps = |_: &Point, fault| Vec::from_iter((fault <= CallFault::Fail).then(|| strike("").step));
-    CallQueue::new(&usual, &traces, share, 1, steps).0.0.into_iter().map(|trial| trial.strike).collect()
+    let repetitions = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
+    let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
+    baseline.learn_calls(&repetitions, &ran(IDLE).calls);
+    let traces = repetitions.each_ref().map(|observed| Trace::of(&baseline, observed));
+    let steps =
+        |_: &Point, fault| if fault <= CallFault::Fail { vec![kill_during("").step] } else { Vec::new() };
+    let (CallQueue(trials), _) = CallQueue::new(&baseline, &traces, share, 1, steps);
+    trials.into_iter().map(|trial| trial.fault).collect()
 }
 
 fn words(suite: &str) -> Vec<String> {
@@ -39,7 +41,7 @@ fn a_poll_counts_only_if_it_finds_work() {
 #[test]
 fn parts_and_continuations_try_each_fault_once() {
     let suite = "POST /b 200; api>db SET a; api>db SET b; ".repeat(10);
-    let trials = |share| Vec::from_iter(listed(&suite, &share).iter().map(|it| ids(it).1));
+    let trials = |share| Vec::from_iter(listed(&suite, &share).iter().map(trial_id));
     let mut all = trials(FaultShare::ALL);
     let mut tried = all[..7].to_vec();
     let earlier = BTreeSet::from_iter(tried.clone());

@@ -1,0 +1,163 @@
+//! Examines a fault at a call after which no write is left with an error: an answer is wrong, or an effect is late or lost.
+//!
+//! | the trial | further evidence | result |
+//! |---|---|---|
+//! | fails over an answer that no outstanding work can explain | `confirm_wrong_answer` | `WrongAnswer`, or why not |
+//! | fails, and work seems to be missing | it recurs on a fresh stack, and outlasts the whole wait | `NeverCompleted` |
+//! | fails, and no work is missing after the wait | the same | `WrongAnswer` |
+//! | passes, but the writes of a job are repeated or missing | it fails again and again if it looks later | `WrongAnswer` |
+//!
+//! `NeverCompleted` is a violation only with `--completes-within`. Without it, the run is undecided.
+
+use ordeal_core::internal::Settings;
+use ordeal_core::internal::suite::Examination;
+
+use super::attempts::{Attempt, Attempts, Reproduction};
+use super::recovery::WRONG_FOR_MS;
+use super::stack::Stack;
+use super::state::{RedeliveryWait, Tester};
+use super::waits::{CallFailure, EarlyEnd, OrEarlyEnd, PLAIN_WAIT_MS, SHORT_WAIT_MS};
+use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
+use crate::evidence::call_failure::{NotJudged, may_have_failed_over_wait};
+use crate::evidence::repetition::RepetitionResult;
+use crate::observation::Ran;
+use crate::observation::request::Request;
+use crate::trials::script::{Script, Wait};
+
+/// Whether time could make an unexpected answer right.
+#[derive(PartialEq, Eq)]
+enum Mismatch {
+    PlainlyWrong,
+    PossiblyLate,
+}
+
+impl<S: Stack> Tester<'_, S> {
+    /// Examines a trial that has failed.
+    pub(super) async fn examine_acknowledged(
+        &mut self,
+        trial: &RepetitionResult,
+    ) -> OrEarlyEnd<Examination, S> {
+        let failure = self.analyse(trial.recurrence(), trial.clone())?;
+        // Of the recurrences, the one with the short wait is not on a fresh stack.
+        let wrong_answer = Examination::WrongAnswer { recurred: self.recurrences.get() - 1 };
+        if self.classify_mismatch(&failure).await? == Mismatch::PlainlyWrong {
+            return match self.same_cause(trial, wrong_answer) {
+                Some(same) => Ok(same),
+                None => Ok(self.confirm_wrong_answer(trial, trial.injected()).await?),
+            };
+        }
+        let examination_after = |waited: &CallFailure| {
+            if waited.evidence.is_unfinished {
+                Examination::NeverCompleted { last: waited.result.number() }
+            } else {
+                wrong_answer
+            }
+        };
+        let waited = self.expect_failure_despite_wait(&failure, self.short_wait_ms()).await?;
+        for kind in [examination_after(&waited), Examination::Unproven] {
+            if let Some(same) = self.same_cause(trial, kind) {
+                return Ok(same);
+            }
+        }
+        self.expect_recurrence_on_fresh_stack(std::slice::from_ref(&failure), self.control_for(trial))
+            .await?;
+        let waited = self.expect_failure_despite_wait(&failure, self.whole_wait_ms()).await?;
+        Ok(examination_after(&waited))
+    }
+
+    /// Finds out whether outstanding work can explain the failure. That may take a repetition in which reads are retried.
+    async fn classify_mismatch(&mut self, failure: &CallFailure) -> OrEarlyEnd<Mismatch, S> {
+        let evidence = &failure.evidence;
+        if !evidence.is_final {
+            return Ok(Mismatch::PossiblyLate);
+        }
+        if evidence.is_direct && evidence.request().is_some_and(Request::is_read) {
+            return Ok(Mismatch::PlainlyWrong);
+        }
+        // What a refused write has done may be undone later.
+        let may_be_late = evidence.is_unfinished || has_only_refused_writes(&failure.result.observed);
+        if may_be_late && !evidence.is_direct {
+            return Ok(Mismatch::PossiblyLate);
+        }
+        let promised_ms = Settings::of(self.plan).suite_completes_ms;
+        let wait_ms = promised_ms.unwrap_or(WRONG_FOR_MS.max(self.short_wait_ms()));
+        self.ensure_working_stack().await?;
+        let waited = self.expect_failure(failure.script.with_wait(Wait::AtReads, wait_ms)).await?;
+        let is_waited_out = waited.observed.aftermath.is_waited_out;
+        if !is_waited_out && may_have_failed_over_wait(&waited.observed, &failure.result.observed) {
+            return Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUp));
+        }
+        Ok(if may_be_late && is_waited_out { Mismatch::PossiblyLate } else { Mismatch::PlainlyWrong })
+    }
+
+    /// Examines a trial that has passed. A test stops looking when a job has been done once, so if the job may come again,
+    /// this lets the test look only afterwards.
+    pub(super) async fn examine_redelivery(
+        &mut self,
+        trial: &RepetitionResult,
+    ) -> OrEarlyEnd<Examination, S> {
+        let Some(wait_ms) = self.redelivery_wait_ms(trial) else { return Err(EarlyEnd::Passed) };
+        let script = trial.recurrence().with_wait(Wait::UntilWork, wait_ms);
+        let failed = self.expect_wrong_answer_after_job(&script, trial).await?;
+        if let Some(same) = self.same_cause(trial, Examination::WrongAnswer { recurred: 0 }) {
+            return Ok(same);
+        }
+        self.expect_pass_on_fresh_stack(self.control_for(&failed)).await?;
+        let attempts = Attempts::with_one_miss(self.recurrences.get());
+        let reproduction = attempts.run::<S::Error>(async |attempts| {
+            self.ensure_working_stack().await?;
+            // That check may have shown the suite to be flaky.
+            attempts.needed = self.recurrences.get() + attempts.missed();
+            match self.expect_wrong_answer_after_job(&script, &failed).await {
+                Ok(_) => Ok(Attempt::Recurred),
+                Err(EarlyEnd::Passed | EarlyEnd::NotJudged(_)) => Ok(Attempt::Missed),
+                Err(EarlyEnd::StackError(error)) => Err(error),
+            }
+        });
+        Ok(match reproduction.await? {
+            Reproduction::Confirmed { recurred } => Examination::WrongAnswer { recurred },
+            Reproduction::TooRare { .. } => Examination::NotRecurring,
+            Reproduction::ControlFailed => Examination::AlsoWithout,
+        })
+    }
+
+    /// How long to wait for the job of this trial to come again, if there is a reason to.
+    fn redelivery_wait_ms(&self, trial: &RepetitionResult) -> Option<u64> {
+        let trace = Trace::of(&self.recording.baseline, &trial.observed);
+        if !trace.hit_call().is_some_and(TracedCall::is_in_job) {
+            return None;
+        }
+        match (trace.write_balance(&self.recording.traces, None)?, self.waits.redelivery) {
+            (WriteBalance::Repeated, _) => Some(SHORT_WAIT_MS / 2),
+            (WriteBalance::Missing, RedeliveryWait::Worthwhile) => {
+                Some(self.whole_wait_ms().min(PLAIN_WAIT_MS))
+            }
+            _ => None,
+        }
+    }
+
+    /// Runs the suite, which must get a wrong answer that no outstanding work explains, and fail like `earlier`.
+    async fn expect_wrong_answer_after_job(
+        &mut self,
+        script: &Script,
+        earlier: &RepetitionResult,
+    ) -> OrEarlyEnd<RepetitionResult, S> {
+        let failed = self.expect_failure(script.clone()).await?;
+        if may_have_failed_over_wait(&failed.observed, &earlier.observed) {
+            self.waits.redelivery = RedeliveryWait::Pointless;
+            return Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUp));
+        }
+        let CallFailure { result, evidence, .. } = self.analyse(script.clone(), failed)?;
+        if result.record.difference.is_none() || evidence.is_unfinished {
+            return Err(EarlyEnd::NotJudged(NotJudged::Unreadable));
+        }
+        Ok(result)
+    }
+}
+
+/// Whether writes were open during the fault, and all of them got an error.
+fn has_only_refused_writes(observed: &Ran) -> bool {
+    let mut writes =
+        observed.requests.iter().filter(|request| request.is_struck && !request.is_read()).peekable();
+    writes.peek().is_some() && writes.all(|write| matches!(write.status, Some(400..)))
+}

@@ -1,0 +1,138 @@
+//! The state of a test once its baseline is recorded, and the steps of which all examinations consist.
+
+use ordeal_core::Plan;
+use ordeal_core::internal::Settings;
+use ordeal_core::internal::suite::{Examination, Purpose, SuiteEvent};
+
+use super::attempts::RecurrencesNeeded;
+use super::findings::{ConfirmedFailure, Findings};
+use super::health::StackHealth;
+use super::repeat::{needs_setup, run_suite};
+use super::stack::Stack;
+use crate::baseline::recording::{Recording, Visibility};
+use crate::evidence::repetition::RepetitionResult;
+use crate::trials::script::{PlacedFault, Script, plan_steps};
+
+pub(super) struct Tester<'a, S> {
+    pub(super) stack: &'a mut S,
+    pub(super) plan: &'a Plan,
+    pub(super) recording: Recording,
+    pub(super) health: StackHealth,
+    pub(super) findings: Findings,
+    pub(super) recurrences: RecurrencesNeeded,
+    pub(super) waits: WaitHistory,
+    /// The number of the last repetition.
+    repetitions: u32,
+}
+
+/// What earlier waits after a fault at a call have shown.
+#[derive(Default)]
+pub(super) struct WaitHistory {
+    /// The longest time that the stack has needed to complete or undo a write.
+    pub(super) settling_ms_max: u64,
+    pub(super) redelivery: RedeliveryWait,
+}
+
+/// Whether to wait for a job to be delivered again.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum RedeliveryWait {
+    #[default]
+    Worthwhile,
+    /// Such a wait has shown nothing, or was too long for the tests.
+    Pointless,
+}
+
+impl<'a, S: Stack> Tester<'a, S> {
+    pub(super) fn new(stack: &'a mut S, plan: &'a Plan, recording: Recording, repetitions: u32) -> Self {
+        Tester {
+            stack,
+            plan,
+            recording,
+            health: StackHealth::default(),
+            findings: Findings::default(),
+            recurrences: RecurrencesNeeded::default(),
+            waits: WaitHistory::default(),
+            repetitions,
+        }
+    }
+
+    pub(super) fn last_repetition(&self) -> u32 {
+        self.repetitions
+    }
+
+    /// Runs the suite once, compares it with the baseline, and adds the result to the history.
+    pub(super) async fn repeat(&mut self, mut script: Script) -> Result<RepetitionResult, S::Error> {
+        self.repetitions += 1;
+        if self.recording.visibility == Visibility::ConnectionsOnly {
+            script.recovery_ms = Some(self.recovery_ms());
+        }
+        let baseline = if script.purpose == Purpose::Setup { None } else { Some(&self.recording.baseline) };
+        let mut result = run_suite(self.stack, self.plan, self.repetitions, &script, baseline).await?;
+        result.compare(&script, &mut self.recording);
+        self.health.note_repetition(&result);
+        self.stack.record(SuiteEvent::Repetition(result.record.clone())).await?;
+        Ok(result)
+    }
+
+    /// Replaces the stack with a fresh one, and prepares that.
+    pub(super) async fn renew(&mut self) -> Result<(), S::Error> {
+        self.stack.record(SuiteEvent::FreshStack {}).await?;
+        self.stack.renew().await?;
+        self.health.note_fresh_stack();
+        if needs_setup(self.plan) {
+            // A failed setup is in the history, and the verdict reads it from there.
+            self.repeat(Script::without_faults(Purpose::Setup)).await?;
+        }
+        Ok(())
+    }
+
+    /// Renews the stack, and returns whether the suite then passes this many times without faults.
+    pub(super) async fn passes_on_fresh_stack(&mut self, times: u32) -> Result<bool, S::Error> {
+        self.renew().await?;
+        for _ in 0..times {
+            let control = self.repeat(Script::without_faults(Purpose::Control)).await?;
+            if !control.has_passed() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The script of a repetition with the delays and retries of this one, but without its faults.
+    pub(super) fn control_for(&self, failed: &RepetitionResult) -> Script {
+        Script::control(self.recording.baseline.named(&failed.observed.requests))
+    }
+
+    /// How long after the healing the stack may still fail.
+    pub(super) fn recovery_ms(&self) -> u64 {
+        Settings::of(self.plan).recovery_ms.unwrap_or(self.plan.ready_timeout_ms)
+    }
+
+    /// Whether a stack that has used up that time is still making progress, and the user has not promised the time.
+    pub(super) async fn is_only_slow(&mut self) -> bool {
+        let is_promised = Settings::of(self.plan).recovery_ms.is_some();
+        !is_promised && self.stack.is_progressing().await
+    }
+
+    /// Records a confirmed failure, and saves a plan that reproduces it with these faults.
+    pub(super) async fn record_confirmed(
+        &mut self,
+        failed: &RepetitionResult,
+        examination: Examination,
+        faults: Vec<PlacedFault>,
+    ) -> Result<(), S::Error> {
+        let repetition = failed.number();
+        self.stack.save_plan(repetition, plan_steps(&faults, 0))?;
+        let subject = self.recording.subject(failed.injected());
+        self.findings.add_confirmed(ConfirmedFailure { repetition, examination, faults, subject });
+        self.record_examined(repetition, examination).await
+    }
+
+    pub(super) async fn record_examined(
+        &mut self,
+        repetition: u32,
+        result: Examination,
+    ) -> Result<(), S::Error> {
+        self.stack.record(SuiteEvent::Examined { repetition, result }).await
+    }
+}

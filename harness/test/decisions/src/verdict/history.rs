@@ -1,0 +1,120 @@
+//! Collects the events of a run in the form in which the verdict asks for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ordeal_core::internal::Settings;
+use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::{Event, HarnessEvent, Plan};
+
+use super::tally::CallTally;
+use crate::baseline::recording::Visibility;
+use crate::trials::fault_spec::UnavailableFault;
+
+#[derive(Default)]
+pub(super) struct SuiteHistory {
+    pub(super) settings: Settings,
+    /// The repetitions by number, each with the index of its event.
+    pub(super) repetitions: BTreeMap<u32, (Repetition, u64)>,
+    /// The repetitions that were examined, each with the result.
+    pub(super) examined: Vec<(u32, Examination)>,
+    /// For each of those, the repetition with which its examination ended.
+    pub(super) examined_until: BTreeMap<u32, u32>,
+    /// The repetitions during which a service exited by itself.
+    pub(super) with_exit: BTreeSet<u32>,
+    pub(super) calls: CallTally,
+    pub(super) has_listed_calls: bool,
+    /// The results of the faults at calls, by the numbers of their trials.
+    pub(super) call_results: BTreeMap<u32, CallResult>,
+    pub(super) service_faults: ServiceFaultCounts,
+    pub(super) unavailable: Vec<UnavailableFault>,
+    pub(super) visibility: Visibility,
+    pub(super) opaque_ports: Vec<u16>,
+}
+
+/// How far the faults of whole services and links have come.
+#[derive(Default)]
+pub(super) struct ServiceFaultCounts {
+    /// The pairs of a fault and a request that were tried.
+    pub(super) tried: u64,
+    /// All such pairs; 0 if they were not counted.
+    pub(super) possible: u64,
+    /// The faults that were never injected.
+    pub(super) untried: Vec<String>,
+}
+
+impl SuiteHistory {
+    pub(super) fn of(plan: &Plan, events: &[Event]) -> Self {
+        let mut history = SuiteHistory { settings: Settings::of(plan), ..SuiteHistory::default() };
+        for event in events {
+            if let Some(suite_event) = SuiteEvent::of(event) {
+                history.add(suite_event, event.index);
+            } else if let Some(fault) = UnavailableFault::of(event) {
+                history.unavailable.push(fault);
+            } else if let Some(HarnessEvent::NodeExited(_)) = HarnessEvent::of(event) {
+                // A repetition is recorded when it ends, so the exit belongs to the next one.
+                let running = history.last_repetition().unwrap_or(0).saturating_add(1);
+                history.with_exit.insert(running);
+            }
+        }
+        history
+    }
+
+    fn add(&mut self, event: SuiteEvent, index: u64) {
+        self.calls.add(&event);
+        match event {
+            SuiteEvent::Repetition(repetition) => {
+                self.repetitions.insert(repetition.number, (repetition, index));
+            }
+            SuiteEvent::Examined { repetition, result } => {
+                self.examined.push((repetition, result));
+                if let Some(last) = self.last_repetition() {
+                    self.examined_until.insert(repetition, last);
+                }
+            }
+            SuiteEvent::Calls { .. } => self.has_listed_calls = true,
+            SuiteEvent::CallTried { repetition, result, .. } => {
+                self.call_results.insert(repetition, result);
+            }
+            SuiteEvent::Explored { tried, of, untried } => {
+                self.service_faults = ServiceFaultCounts { tried, possible: of, untried };
+            }
+            SuiteEvent::Traffic { sees_answers, opaque_ports } => {
+                self.visibility =
+                    if sees_answers { Visibility::Answers } else { Visibility::ConnectionsOnly };
+                self.opaque_ports = opaque_ports;
+            }
+            SuiteEvent::FreshStack {} => {}
+        }
+    }
+
+    fn last_repetition(&self) -> Option<u32> {
+        self.repetitions.keys().next_back().copied()
+    }
+
+    pub(super) fn repetition(&self, number: u32) -> Option<&Repetition> {
+        self.repetitions.get(&number).map(|(repetition, _)| repetition)
+    }
+
+    pub(super) fn all_repetitions(&self) -> impl Iterator<Item = &Repetition> {
+        self.repetitions.values().map(|(repetition, _)| repetition)
+    }
+
+    pub(super) fn with_purpose(&self, purpose: Purpose) -> impl Iterator<Item = &Repetition> {
+        self.all_repetitions().filter(move |repetition| repetition.purpose == purpose)
+    }
+
+    /// The repetitions that have tried new faults.
+    pub(super) fn trials(&self) -> impl Iterator<Item = &Repetition> {
+        self.with_purpose(Purpose::Faults)
+    }
+
+    /// The result of the first examination of this repetition.
+    pub(super) fn examination_of(&self, repetition: &Repetition) -> Option<Examination> {
+        self.examined.iter().find(|(number, _)| *number == repetition.number).map(|(_, result)| *result)
+    }
+
+    /// How many faults have met the suite's traffic; `None` if the run did not measure that.
+    pub(super) fn faults_met(&self) -> Option<u64> {
+        self.trials().filter(|trial| !trial.faults.is_empty()).map(|trial| trial.met).sum()
+    }
+}

@@ -1,0 +1,36 @@
+//! Phrases that several messages of the verdict share.
+
+use ordeal_core::internal::suite::Repetition;
+
+/// A number with its noun: `1 fault`, `2 faults`.
+pub(super) fn counted(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// The suite's own words for a failure.
+pub(super) fn headline(repetition: &Repetition) -> String {
+    match (repetition.failure.first(), repetition.exit_code) {
+        (_, None) => "it did not end".to_owned(),
+        (_, Some(0)) => "it skipped most of its requests".to_owned(),
+        (Some(line), _) => format!("`{}`", line.replace('`', "'")),
+        (None, Some(code)) => format!("it printed nothing, and exited with {code}"),
+    }
+}
+
+/// What follows "if", for a fault at a call.
+pub(super) fn call_fault_clause(repetition: &Repetition) -> Option<String> {
+    let (point, fault) = repetition.faults.first()?.placement.at_call()?;
+    Some(fault.clause(point))
+}
+
+/// For how long the suite has waited, and what it then got.
+pub(super) fn answer_after_wait(repetition: &Repetition) -> String {
+    let got =
+        repetition.difference.as_ref().map_or_else(|| "the suite failed".to_owned(), ToString::to_string);
+    format!("{got} even after {} s", repetition.waited_ms.unwrap_or(0) / 1_000)
+}
+
+/// The route of the request in which a fault has hit a call.
+pub(super) fn route(repetition: &Repetition) -> &str {
+    repetition.sequence.as_ref().map_or("a request", |sequence| &sequence.route)
+}
