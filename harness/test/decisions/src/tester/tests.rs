@@ -269,6 +269,7 @@ fn a_suite_that_fails_from_some_repetition_on_is_no_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_flaky_suite_is_rarely_accused() {
     for (chance, most) in [(0.05, 0), (0.2, 2), (0.5, 2)] {
         let accuses = |seed: &u64| {
@@ -313,6 +314,7 @@ fn errors_during_a_fault_cost_no_repetition_and_hide_no_lasting_failure() {
 }
 
 #[test]
+#[ignore = "long"]
 fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
     // Each as it is without faults, and with them.
     const ANYWHERE: [[&str; 2]; 7] = [

@@ -73,7 +73,7 @@ fn polling_is_seen_among_the_requests_of_parallel_tests() {
 }
 
 #[test]
-fn an_unusual_answer_after_a_sleep_or_a_delay_may_be_late() {
+fn an_unexpected_answer_after_a_sleep_or_a_delay_may_be_late() {
     let baseline = "POST /j 200; GET /j 200 =yes sleep; POST /a 200; GET /a 200 =1";
     for (failed, expected) in [
         ("POST /j 200; GET /j 200 =no sleep; POST /a 200; GET /a 200 =1", "polling"),
