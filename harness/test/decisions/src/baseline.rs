@@ -16,15 +16,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::{Call, Difference};
 
-use self::call_names::Points;
+use self::call_names::CallNamer;
 use self::pattern::Pattern;
-use self::request_names::Calls;
+use self::request_names::RequestNamer;
 use self::series::Series;
 use self::template::Template;
 use crate::counter::Counter;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::connection::ConnectionBaseline;
-use crate::observation::request::{Form, Request, Work};
+use crate::observation::request::{Form, NodeTraffic, Request};
 
 /// A gap between two requests is a pause of the suite if it exceeds twice the shortest gap by the first of these, and
 /// always if it reaches the second.
@@ -52,7 +52,7 @@ pub(crate) struct Site {
     /// Whether it is a write that is in progress together with its neighbour, at the same path.
     pub(crate) is_contended: bool,
     /// What the nodes sent for it in each repetition without faults.
-    pub(crate) traffic: [Vec<Work>; 2],
+    pub(crate) traffic: [Vec<NodeTraffic>; 2],
     /// For each node whose calls are known: whether it makes or gets one for this request.
     pub(crate) uses: BTreeMap<usize, bool>,
 }
@@ -67,8 +67,8 @@ impl Site {
 /// What was learnt from repetitions that passed.
 #[derive(Clone, Debug, Default)]
 pub struct Baseline {
-    request_namer: Calls,
-    call_namer: Points,
+    request_namer: RequestNamer,
+    call_namer: CallNamer,
     templates: BTreeMap<Call, Template>,
     /// The shortest gap between two requests that is a pause.
     pause_ms: u64,
@@ -96,10 +96,10 @@ pub struct Baseline {
 
 impl Baseline {
     /// Learns from two repetitions without faults.
-    pub(crate) fn of(first: &Ran, second: &Ran) -> Self {
+    pub(crate) fn of(first: &Observation, second: &Observation) -> Self {
         let requests = [&*first.requests, &*second.requests];
         let mut baseline =
-            Baseline { request_namer: Calls::of(requests[0], requests[1]), ..Baseline::default() };
+            Baseline { request_namer: RequestNamer::of(requests[0], requests[1]), ..Baseline::default() };
         baseline.learn_pauses(requests);
         for requests in requests {
             baseline.learn(requests);
@@ -191,7 +191,7 @@ impl Baseline {
         }
     }
 
-    fn learn_connections(&mut self, first: &Ran, second: &Ran) {
+    fn learn_connections(&mut self, first: &Observation, second: &Observation) {
         for connection in first.connections.iter().chain(&second.connections) {
             self.connections.learn(connection);
         }
@@ -212,13 +212,13 @@ impl Baseline {
     }
 
     /// What names the requests of a new repetition.
-    pub fn calls(&self) -> Calls {
+    pub fn request_namer(&self) -> RequestNamer {
         self.request_namer.clone()
     }
 
     /// The requests of a repetition with their names.
     pub(crate) fn named<'a>(&self, requests: &'a [Request]) -> Vec<(Call, &'a Request)> {
-        let mut namer = self.calls();
+        let mut namer = self.request_namer();
         requests.iter().map(|request| (namer.next(request).0, request)).collect()
     }
 

@@ -26,17 +26,17 @@ mod trials;
 pub mod verdict;
 
 pub use baseline::Baseline;
-pub use baseline::call_names::{IDLE_MS, Points};
-pub use baseline::request_names::Calls;
+pub use baseline::call_names::{CallNamer, IDLE_MS};
+pub use baseline::request_names::RequestNamer;
 pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};
 pub use observation::request::{
-    Form, Moment, Reply, Request, Work, asks_to_retry, is_idempotency_key, is_read_method,
+    Form, Moment, NodeTraffic, Reply, Request, asks_to_retry, is_idempotency_key, is_read_method,
 };
 pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 pub use observation::services::Services;
-pub use observation::{Aftermath, Injection, Probed, Ran};
-pub use tester::conduct;
+pub use observation::{Aftermath, Injection, Observation, ProbeResult};
 pub use tester::stack::Stack;
+pub use tester::test_stack;
 pub use trials::fault_spec::{FaultSpec, UnavailableFault};
-pub use trials::script::{Echo, PlacedFault, Probe, Script, Wait};
+pub use trials::script::{PlacedFault, Probe, Script, SideEffect, Wait};

@@ -17,7 +17,7 @@ use crate::trials::script::PlacedFault;
 
 /// All that happened in one repetition.
 #[derive(Clone, Debug, Default)]
-pub struct Ran {
+pub struct Observation {
     pub began_ns: u64,
     pub took_ms: u64,
     /// `None` if it did not end by itself.
@@ -35,23 +35,23 @@ pub struct Ran {
     /// How many further requests and connections were not kept.
     pub requests_left_out: u64,
     /// The script's faults, as far as they were injected.
-    pub struck: Vec<PlacedFault>,
+    pub injected: Vec<PlacedFault>,
     /// What each of them has done.
     pub injections: Vec<Injection>,
     /// When the first of them began.
-    pub struck_ms: u64,
+    pub first_fault_ms: u64,
     /// For how long they have held up the suite.
     pub held_ms: u64,
     /// What came of the script's probe, if its request was refused.
-    pub probed: Option<Probed>,
+    pub probed: Option<ProbeResult>,
     pub calls: Vec<ServiceCall>,
     pub aftermath: Aftermath,
 }
 
-impl Ran {
+impl Observation {
     /// The connection at one of whose turns a fault was placed.
     pub(crate) fn hit_connection(&self) -> Option<&Connection> {
-        self.connections.iter().find(|connection| connection.is_struck)
+        self.connections.iter().find(|connection| connection.is_hit)
     }
 
     /// The number of turns of its connections, by port and node.
@@ -104,7 +104,7 @@ pub struct Injection {
 
 /// What came of sending a refused request until the time for the recovery was over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Probed {
+pub enum ProbeResult {
     Answered,
     StillRefused,
     /// The same, but perhaps only because it is a write that was sent more than once.

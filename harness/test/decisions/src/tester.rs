@@ -35,7 +35,7 @@ use crate::trials::script::plan_steps;
 ///
 /// # Errors
 /// The first error of the stack.
-pub async fn conduct<S: Stack>(
+pub async fn test_stack<S: Stack>(
     stack: &mut S,
     plan: &Plan,
     share: &FaultShare,

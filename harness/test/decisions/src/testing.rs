@@ -3,29 +3,29 @@
 use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Call, CallFault, Placement};
 
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::connection::Connection;
-use crate::observation::request::{Moment, Reply, Request, Work};
+use crate::observation::request::{Moment, NodeTraffic, Reply, Request};
 use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 use crate::trials::script::PlacedFault;
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request.
-pub(super) fn ran(text: &str) -> Ran {
-    let mut observed = Ran { exit_code: Some(1), ..Ran::default() };
+pub(super) fn ran(text: &str) -> Observation {
+    let mut observed = Observation { exit_code: Some(1), ..Observation::default() };
     let mut now_ms = 0;
     for line in text.split(';').filter(|line| !line.trim().is_empty()) {
         let words: Vec<&str> = line.split_whitespace().collect();
         let has = |word| words.contains(&word);
         let began_ms = if has("overlaps") { now_ms - 1 } else { now_ms + if has("sleep") { 500 } else { 2 } };
         now_ms = began_ms + if has("slow") { 2_000 } else { 5 };
-        if has("hit") && observed.struck_ms == 0 {
-            observed.struck_ms = began_ms;
+        if has("hit") && observed.first_fault_ms == 0 {
+            observed.first_fault_ms = began_ms;
         }
         if has("TCP") {
             let [began, ended] = [began_ms, now_ms].map(|ms| Moment::after(observed.requests.len(), ms));
             let mut connection = Connection::new(5432, 1, Some(has("forked").into()), began, 0);
-            connection.is_struck = has("hit");
+            connection.is_hit = has("hit");
             connection.client_sent(began, 20);
             if !has("cut") {
                 connection.node_sent(ended);
@@ -76,10 +76,10 @@ pub(super) fn ran(text: &str) -> Ran {
             has_met_fault: has("hit"),
             status,
             reply: (status.is_some() && !has("cut")).then_some(reply),
-            work: if has("alone") {
+            traffic: if has("alone") {
                 Vec::new()
             } else {
-                vec![Work { node: 1, segments: 1, within_us: 5_000 }]
+                vec![NodeTraffic { node: 1, segments: 1, within_us: 5_000 }]
             },
             ..Request::default()
         });

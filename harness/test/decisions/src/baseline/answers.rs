@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::internal::suite::Call;
 
 use super::Baseline;
-use super::call_names::Points;
+use super::call_names::CallNamer;
 use super::pattern::mentions;
 use super::template::Template;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::request::{Form, Reply, Request};
 use crate::observation::service_call::ServiceCall;
 
@@ -23,11 +23,11 @@ const EMPTY: [&str; 7] = ["", "\"\"", "[]", "{}", "null", "0", "false"];
 
 impl Baseline {
     /// Learns how to name the calls between services, and how to predict the answers to writes.
-    pub(crate) fn learn_calls(&mut self, repetitions: &[Ran; 2], idle_calls: &[ServiceCall]) {
+    pub(crate) fn learn_calls(&mut self, repetitions: &[Observation; 2], idle_calls: &[ServiceCall]) {
         let [first, second] = repetitions.each_ref().map(|observed| self.named(&observed.requests));
         let overlapping = &overlapping(&first) | &overlapping(&second);
         let calls = repetitions.each_ref().map(|observed| &*observed.calls);
-        self.call_namer = Points::of(calls, idle_calls, overlapping);
+        self.call_namer = CallNamer::of(calls, idle_calls, overlapping);
 
         let places_in_second =
             BTreeMap::from_iter(second.iter().map(|(call, request)| (call, request.place)));
@@ -51,7 +51,7 @@ impl Baseline {
     }
 
     /// What names the calls of a new repetition.
-    pub fn points(&self) -> Points {
+    pub fn call_namer(&self) -> CallNamer {
         self.call_namer.clone()
     }
 
@@ -85,7 +85,7 @@ impl Baseline {
     }
 
     /// The status and the reply that the last of these requests would get without faults.
-    pub fn usual_answer(&self, requests: &[Request]) -> Option<(u16, Reply)> {
+    pub fn predict_answer(&self, requests: &[Request]) -> Option<(u16, Reply)> {
         let named = self.named(requests);
         let (call, _) = named.last()?;
         self.templates.get(call)?.answer(&named)

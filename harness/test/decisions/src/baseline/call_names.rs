@@ -16,7 +16,7 @@ const SEPARATORS: [char; 3] = [' ', '/', ':'];
 
 /// Gives the calls of one repetition their names, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Points {
+pub struct CallNamer {
     /// The polls, each with the size of its largest answer that has found no job.
     polling: BTreeMap<Origin, usize>,
     /// The calls that are made in jobs, even where a request seems to wait for them.
@@ -30,14 +30,14 @@ pub struct Points {
     counts: Counter<Point>,
 }
 
-impl Points {
+impl CallNamer {
     /// Learns from the calls of two repetitions without faults, and from those of the idle stack.
     pub(super) fn of(
         repetitions: [&[ServiceCall]; 2],
         idle_calls: &[ServiceCall],
         overlapping: BTreeSet<Call>,
     ) -> Self {
-        let mut namer = Points { overlapping, ..Points::default() };
+        let mut namer = CallNamer { overlapping, ..CallNamer::default() };
         namer.learn_polls(idle_calls);
         namer.learn_values(repetitions);
         for calls in repetitions {

@@ -6,7 +6,7 @@ use ordeal_core::internal::suite::SuiteEvent;
 
 use super::Baseline;
 use super::trace::{Trace, TracedCall};
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::services::Services;
 use crate::trials::script::PlacedFault;
 
@@ -33,7 +33,7 @@ pub(crate) struct Recording {
 
 impl Recording {
     /// Learns from two repetitions that have passed without faults.
-    pub(crate) fn new(repetitions: &[Ran; 2], mut services: Services) -> Self {
+    pub(crate) fn new(repetitions: &[Observation; 2], mut services: Services) -> Self {
         let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
         baseline.learn_calls(repetitions, &services.idle_calls);
         let traces = repetitions.each_ref().map(|observed| Trace::of(&baseline, observed));
@@ -69,7 +69,7 @@ impl Recording {
 
     /// How long after the end of the suite a job has made its last write, if one has.
     pub(crate) fn last_trailing_write_ms(&self) -> Option<u64> {
-        let namer = self.baseline.points();
+        let namer = self.baseline.call_namer();
         let mut calls = self.services.idle_calls.iter();
         let last_write = calls.rfind(|call| call.label.access.may_commit() && !namer.is_polling(call))?;
         Some(last_write.began_ms)

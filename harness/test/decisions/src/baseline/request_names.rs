@@ -9,7 +9,7 @@ use crate::observation::request::Request;
 
 /// Gives the requests of one repetition their names, in order.
 #[derive(Clone, Debug, Default)]
-pub struct Calls {
+pub struct RequestNamer {
     /// The segments of paths that are the same in every repetition.
     words: BTreeSet<String>,
     routes: Counter<String>,
@@ -17,7 +17,7 @@ pub struct Calls {
     reads: BTreeMap<(String, u64), Call>,
 }
 
-impl Calls {
+impl RequestNamer {
     /// Learns from the requests of two repetitions which parts of their paths vary.
     pub(super) fn of(first: &[Request], second: &[Request]) -> Self {
         let words = |requests: &[Request]| -> BTreeSet<String> {
@@ -25,7 +25,7 @@ impl Calls {
             // A number may be a counter of the database that happens to occur in both.
             segments.filter(|segment| segment.parse::<u64>().is_err()).map(str::to_owned).collect()
         };
-        Calls { words: &words(first) & &words(second), ..Calls::default() }
+        RequestNamer { words: &words(first) & &words(second), ..RequestNamer::default() }
     }
 
     /// The name of the next request, and whether it is new. A read that is repeated before the next write keeps its name,
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn names_depend_neither_on_ids_nor_on_the_number_of_polls() {
-        let mut namer = Calls::of(
+        let mut namer = RequestNamer::of(
             &requests("PUT /v1/users/anna 200; GET /v1/jobs/7 200"),
             &requests("PUT /v1/users/bert 200; GET /v1/jobs/7 200"),
         );

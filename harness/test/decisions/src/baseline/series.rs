@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::internal::suite::Call;
 
-use crate::observation::request::{Request, Work};
+use crate::observation::request::{NodeTraffic, Request};
 
 /// Equal requests of one repetition, in order. There is at least one.
 pub(crate) struct Series<'a> {
@@ -29,8 +29,8 @@ impl<'a> Series<'a> {
     }
 
     /// What the nodes sent for all its requests.
-    pub(super) fn traffic(&self) -> Vec<Work> {
-        self.requests.iter().flat_map(|request| request.work.iter().copied()).collect()
+    pub(super) fn traffic(&self) -> Vec<NodeTraffic> {
+        self.requests.iter().flat_map(|request| request.traffic.iter().copied()).collect()
     }
 }
 

@@ -120,7 +120,7 @@ mod tests {
         let suite = |n: u32, receipt: u32| {
             ran(&format!("POST /users 201 =u{n}; POST /orders/{n} 200 =[u{n},{n},1,10:00:0{n},{receipt}]"))
         };
-        let answer = |baseline: &Baseline| baseline.usual_answer(&suite(7, 0).requests)?.1.body;
+        let answer = |baseline: &Baseline| baseline.predict_answer(&suite(7, 0).requests)?.1.body;
         let learnt = |repetitions: [_; 2]| {
             let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
             baseline.learn_calls(&repetitions, &[]);

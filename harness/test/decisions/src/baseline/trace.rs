@@ -6,7 +6,7 @@ use ordeal_core::internal::suite::{Call, Point};
 
 use super::Baseline;
 use crate::counter::Counter;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::service_call::{Access, ServiceCall};
 
 /// What makes calls.
@@ -85,9 +85,9 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
-    pub(crate) fn of(baseline: &Baseline, observed: &Ran) -> Self {
+    pub(crate) fn of(baseline: &Baseline, observed: &Observation) -> Self {
         let requests = Vec::from_iter(baseline.named(&observed.requests).into_iter().map(|(call, _)| call));
-        let mut namer = baseline.points();
+        let mut namer = baseline.call_namer();
         let mut calls_by_place = BTreeMap::<usize, TracedCall>::new();
         let mut jobs_by_service = BTreeMap::new();
         for (place, call) in observed.calls.iter().enumerate() {

@@ -10,7 +10,7 @@ use crate::baseline::Baseline;
 use crate::baseline::recording::Recording;
 use crate::baseline::series::Series;
 use crate::baseline::trace::{Trace, WriteBalance};
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::output::{has_failed_assertion, has_timeout, is_same_failure};
 use crate::observation::request::{Request, asks_to_retry};
 
@@ -101,7 +101,7 @@ impl CallEvidence {
             is_in_sequence: baseline.is_ordered && in_sequence.iter().any(is_wrong),
             is_only_difference: others.all(|series| baseline.allows(&series.call, series.last())),
             is_final: matches!(&failed.cause, Some(Cause::Suspect(suspicion)) if suspicion.is_provable),
-            is_direct: !hit.is_in_job() && wrong.as_ref().is_some_and(|(_, request)| request.is_struck),
+            is_direct: !hit.is_in_job() && wrong.as_ref().is_some_and(|(_, request)| request.is_hit),
             is_unfinished: seems_unfinished(baseline, balance, wrong.as_ref()),
             wrong,
         })
@@ -120,12 +120,12 @@ impl CallEvidence {
 /// A stack is not accused if an answer after the fault says itself that the work has failed, or is not done yet.
 fn reject_admissions(
     baseline: &Baseline,
-    observed: &Ran,
+    observed: &Observation,
     in_sequence: &[Series<'_>],
 ) -> Result<(), NotJudged> {
     let unsettled = observed.aftermath.unsettled.iter().map(|(call, last)| (call, last));
     let answers = unsettled.chain(in_sequence.iter().map(|series| (&series.call, series.last())));
-    for (call, request) in answers.filter(|(_, request)| request.end().ms >= observed.struck_ms) {
+    for (call, request) in answers.filter(|(_, request)| request.end().ms >= observed.first_fault_ms) {
         if baseline.admits_failure(call, request) {
             return Err(NotJudged::AdmitsFailure(call.route.clone()));
         }
@@ -203,7 +203,7 @@ fn seems_unfinished(
 }
 
 /// Whether the suite may have failed only because Ordeal has made it wait.
-pub(crate) fn may_have_failed_over_wait(with_wait: &Ran, without_wait: &Ran) -> bool {
+pub(crate) fn may_have_failed_over_wait(with_wait: &Observation, without_wait: &Observation) -> bool {
     if with_wait.aftermath.waited_ms.is_none() {
         return false;
     }

@@ -9,7 +9,7 @@ use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
 use crate::baseline::Baseline;
 use crate::baseline::series::Series;
 use crate::counter::Counter;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::output::has_failed_assertion;
 use crate::observation::request::{Moment, Request};
 
@@ -58,7 +58,7 @@ struct Disruptions {
 }
 
 impl Disruptions {
-    fn of(baseline: &Baseline, observed: &Ran, all: &[Series<'_>]) -> Self {
+    fn of(baseline: &Baseline, observed: &Observation, all: &[Series<'_>]) -> Self {
         let mut of_requests = refusals(baseline, observed);
         of_requests.extend(delays(baseline, observed, all));
         let is_complete = observed.requests_left_out == 0 && observed.exit_code.is_some();
@@ -85,7 +85,7 @@ impl Disruptions {
     }
 }
 
-pub(crate) fn first_difference(baseline: &Baseline, observed: &Ran) -> Cause {
+pub(crate) fn first_difference(baseline: &Baseline, observed: &Observation) -> Cause {
     let all = baseline.series(&observed.requests);
     let (in_sequence, after_gap) = all.split_at(baseline.count_in_sequence(&all));
     let disruptions = Disruptions::of(baseline, observed, &all);
@@ -122,14 +122,14 @@ pub(crate) fn first_difference(baseline: &Baseline, observed: &Ran) -> Cause {
 /// Looks for an answer with other content between the first fault and the first disruption.
 fn first_wrong_answer(
     baseline: &Baseline,
-    observed: &Ran,
+    observed: &Observation,
     in_sequence: &[Series<'_>],
     disruptions: &Disruptions,
 ) -> Option<Suspicion> {
     let answered = Vec::from_iter(in_sequence.iter().filter(|series| {
         let last = series.last();
         !last.is_unanswered()
-            && last.end().ms >= observed.struck_ms
+            && last.end().ms >= observed.first_fault_ms
             && disruptions.is_before_first(last.end())
     }));
     let difference = answered.iter().find_map(|series| baseline.difference(&series.call, series.last()))?;
@@ -148,8 +148,8 @@ fn first_wrong_answer(
 }
 
 /// Whether the suite has got answers after the first fault that Ordeal cannot read. They may be refusals.
-fn has_unreadable_answers(observed: &Ran) -> bool {
-    let since_ms = observed.struck_ms;
+fn has_unreadable_answers(observed: &Observation) -> bool {
+    let since_ms = observed.first_fault_ms;
     observed.connections.iter().any(|connection| connection.active_ms >= since_ms)
         || observed.requests.iter().any(|request| request.body().is_none() && request.end().ms >= since_ms)
 }
@@ -174,9 +174,9 @@ pub(crate) fn unanswered<'a>(baseline: &Baseline, requests: &'a [Request]) -> Ve
     unexpected
 }
 
-fn connection_failures(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
+fn connection_failures(baseline: &Baseline, observed: &Observation) -> Vec<Disruption> {
     let failures = observed.connections.iter().filter_map(|connection| {
-        let at = connection.first_disruption(&baseline.connections, observed.struck_ms)?;
+        let at = connection.first_disruption(&baseline.connections, observed.first_fault_ms)?;
         Some(Disruption {
             at,
             cause: Cause::Excused(InconclusiveReason::Connection { port: connection.port }),
@@ -186,7 +186,7 @@ fn connection_failures(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
 }
 
 /// The requests that were refused, or got no answer.
-fn refusals(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
+fn refusals(baseline: &Baseline, observed: &Observation) -> Vec<Disruption> {
     let mut refusals = Vec::new();
     for (call, request) in baseline.named(&observed.requests) {
         if let Some(status) = request.status
@@ -206,8 +206,8 @@ fn refusals(baseline: &Baseline, observed: &Ran) -> Vec<Disruption> {
     refusals
 }
 
-fn cause_of_unanswered(baseline: &Baseline, observed: &Ran, call: Call, request: &Request) -> Cause {
-    let is_after_first_fault = !observed.struck.is_empty() && request.sent_ms >= observed.struck_ms;
+fn cause_of_unanswered(baseline: &Baseline, observed: &Observation, call: Call, request: &Request) -> Cause {
+    let is_after_first_fault = !observed.injected.is_empty() && request.sent_ms >= observed.first_fault_ms;
     let is_after_healing = is_after_first_fault && !request.has_met_fault;
     // An answer that broke off counts as none.
     let status = if request.reply.is_some() { request.status } else { None };
@@ -226,7 +226,7 @@ fn cause_of_unanswered(baseline: &Baseline, observed: &Ran, call: Call, request:
 }
 
 /// The requests whose expected answer may only have been late.
-fn delays(baseline: &Baseline, observed: &Ran, all: &[Series<'_>]) -> Vec<Disruption> {
+fn delays(baseline: &Baseline, observed: &Observation, all: &[Series<'_>]) -> Vec<Disruption> {
     let repeated = baseline.series_with_repeated_writes(&observed.requests);
     let given_up = repeated.iter().filter(|series| has_given_up_polling(baseline, series));
     let late = all.iter().filter(|series| !series.last().is_stream() && may_be_late(baseline, series));
@@ -237,7 +237,7 @@ fn delays(baseline: &Baseline, observed: &Ran, all: &[Series<'_>]) -> Vec<Disrup
 
     let mut delays = Vec::new();
     for (series, at) in polls.chain(streams) {
-        if series.last().end().ms >= observed.struck_ms {
+        if series.last().end().ms >= observed.first_fault_ms {
             let cause = Cause::Excused(InconclusiveReason::Polling { call: series.call.clone() });
             delays.push(Disruption { at, cause });
         }

@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 use ordeal_core::internal::suite::{Call, Placement};
 
 use crate::baseline::{Baseline, Site};
-use crate::observation::request::{Request, Work};
-use crate::observation::{Injection, Ran};
+use crate::observation::request::{NodeTraffic, Request};
+use crate::observation::{Injection, Observation};
 use crate::trials::script::PlacedFault;
 
 /// By how much a node must exceed its idle rate.
 const BUSY_FACTOR: f64 = 2.0;
 
 /// How many faults of a repetition have met its traffic. `idle` is what the nodes send without the suite.
-pub(super) fn faults_met(baseline: &Baseline, idle: &[Work], observed: &Ran) -> u64 {
+pub(super) fn faults_met(baseline: &Baseline, idle: &[NodeTraffic], observed: &Observation) -> u64 {
     let named = baseline.named(&observed.requests);
     let has_met = |(fault, injection): &(&PlacedFault, &Injection)| {
         let during = sites_during(baseline, &fault.placement);
@@ -26,7 +26,7 @@ pub(super) fn faults_met(baseline: &Baseline, idle: &[Work], observed: &Ran) -> 
             || exposed.iter().any(|site| is_on_path(injection, &used_nodes(site, idle)))
             || during.iter().any(|site| was_disturbed(site, &named))
     };
-    observed.struck.iter().zip(&observed.injections).filter(has_met).count() as u64
+    observed.injected.iter().zip(&observed.injections).filter(has_met).count() as u64
 }
 
 /// The requests during which a fault at this place is active.
@@ -41,13 +41,13 @@ fn sites_during<'a>(baseline: &'a Baseline, placement: &Placement) -> &'a [Site]
     &baseline.sites[first..baseline.sites.len().min(first + count)]
 }
 
-fn used_nodes(site: &Site, idle: &[Work]) -> BTreeSet<usize> {
-    let is_busy = |traffic: &&Work| {
+fn used_nodes(site: &Site, idle: &[NodeTraffic]) -> BTreeSet<usize> {
+    let is_busy = |traffic: &&NodeTraffic| {
         let mut of_node = idle.iter().filter(|idle| idle.node == traffic.node);
         of_node.all(|idle| traffic.rate() > BUSY_FACTOR * idle.rate())
     };
     let busy_nodes =
-        |all: &Vec<Work>| BTreeSet::from_iter(all.iter().filter(is_busy).map(|traffic| traffic.node));
+        |all: &Vec<NodeTraffic>| BTreeSet::from_iter(all.iter().filter(is_busy).map(|traffic| traffic.node));
     let [first, second] = site.traffic.each_ref().map(busy_nodes);
     first.intersection(&second).copied().chain([site.request.node]).collect()
 }
@@ -74,7 +74,7 @@ mod tests {
     fn a_fault_counts_only_where_the_suite_causes_traffic() {
         let suite = ran("PUT /a 200; GET /static 200 alone");
         let baseline = Baseline::of(&suite, &suite);
-        let polling = suite.requests[0].work.clone();
+        let polling = suite.requests[0].traffic.clone();
         for (route, node, stops, idle, expected) in [
             ("PUT /a", 1, false, &[][..], 1),
             ("PUT /a", 1, false, &polling, 0),
@@ -83,7 +83,7 @@ mod tests {
             ("GET /static", 1, true, &[], 1),
         ] {
             let injections = vec![Injection { stops, nodes: [node].into(), ..Injection::default() }];
-            let observed = Ran { struck: vec![kill_during(route)], injections, ..suite.clone() };
+            let observed = Observation { injected: vec![kill_during(route)], injections, ..suite.clone() };
             assert_eq!(faults_met(&baseline, idle, &observed), expected, "{route} {node} {stops}");
         }
     }

@@ -6,7 +6,7 @@ use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{InconclusiveReason, Reconnection};
 
 use crate::baseline::Baseline;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::connection::Connection;
 use crate::observation::output::{failed_tests, has_timeout};
 
@@ -21,15 +21,15 @@ pub(crate) fn breaks_promise(settings: &Settings, reconnection: Option<Reconnect
 }
 
 /// Whether the fault was at a node to which the suite had a connection.
-pub(super) fn has_met_connection(observed: &Ran) -> bool {
-    let mut hit = observed.connections.iter().filter(|connection| connection.is_struck);
+pub(super) fn has_met_connection(observed: &Observation) -> bool {
+    let mut hit = observed.connections.iter().filter(|connection| connection.is_hit);
     hit.any(|connection| observed.injections.iter().any(|fault| fault.nodes.contains(&connection.node)))
 }
 
 /// What the process did whose connection was hit; `Ok(None)` if the suite passed without showing a reconnection.
 pub(super) fn judge(
     baseline: &Baseline,
-    observed: &Ran,
+    observed: &Observation,
     hit: &Connection,
 ) -> Result<Option<Reconnection>, InconclusiveReason> {
     let Some(exit_code) = observed.exit_code else { return Ok(Some(Reconnection::Hung)) };
@@ -41,7 +41,7 @@ pub(super) fn judge(
         return shows_nothing(InconclusiveReason::Connection { port: hit.port });
     }
 
-    let fault_ms = observed.struck_ms;
+    let fault_ms = observed.first_fault_ms;
     let to_node = observed.connections.iter().filter(|connection| connection.node == hit.node);
     let (later, earlier): (Vec<&Connection>, Vec<_>) =
         to_node.partition(|connection| connection.began_ms > fault_ms);

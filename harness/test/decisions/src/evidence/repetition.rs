@@ -8,7 +8,7 @@ use super::difference::{Cause, first_difference, unanswered};
 use super::{reach, reconnect, sequence};
 use crate::baseline::Baseline;
 use crate::baseline::recording::{Recording, Visibility};
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::output::excerpt;
 use crate::observation::request::asks_to_retry;
 use crate::trials::script::{PlacedFault, Script};
@@ -17,14 +17,14 @@ use crate::trials::script::{PlacedFault, Script};
 pub(crate) struct RepetitionResult {
     /// What the history keeps of it.
     pub(crate) record: Repetition,
-    pub(crate) observed: Ran,
+    pub(crate) observed: Observation,
     /// What its failure means; `None` if it has passed, or its answers were not judged.
     pub(crate) cause: Option<Cause>,
 }
 
 impl RepetitionResult {
     /// A result that is not compared with the baseline yet.
-    pub(crate) fn new(number: u32, script: &Script, observed: Ran) -> Self {
+    pub(crate) fn new(number: u32, script: &Script, observed: Observation) -> Self {
         let inconclusive = if observed.has_lost_service {
             Some(InconclusiveReason::ServiceExited)
         } else if observed.exit_code.is_none() {
@@ -34,7 +34,7 @@ impl RepetitionResult {
         } else {
             None
         };
-        let faults = observed.struck.iter().zip(&observed.injections).map(|(fault, injection)| Struck {
+        let faults = observed.injected.iter().zip(&observed.injections).map(|(fault, injection)| Struck {
             fault: injection.words.clone(),
             placement: fault.placement.clone(),
         });
@@ -47,7 +47,7 @@ impl RepetitionResult {
                 + observed.requests_left_out,
             repeated: observed.requests.iter().filter(|request| request.attempts > 1).count() as u64,
             faults: faults.collect(),
-            met: if observed.struck.is_empty() { None } else { Some(0) },
+            met: if observed.injected.is_empty() { None } else { Some(0) },
             difference: None,
             reconnection: None,
             on_error: if observed.aftermath.errors.is_empty() { None } else { Some(script.on_error) },
@@ -123,7 +123,7 @@ impl RepetitionResult {
 
     fn compare_connections(&mut self, baseline: &Baseline) {
         let RepetitionResult { record, observed, .. } = self;
-        if !observed.struck.is_empty() {
+        if !observed.injected.is_empty() {
             record.met = Some(u64::from(reconnect::has_met_connection(observed)));
         }
         let mut connections = observed.connections.iter();
@@ -171,7 +171,7 @@ impl RepetitionResult {
 
     /// The faults of its script, as far as they were injected.
     pub(crate) fn injected(&self) -> &[PlacedFault] {
-        &self.observed.struck
+        &self.observed.injected
     }
 
     /// The script that injects those again.
@@ -203,8 +203,8 @@ impl RepetitionResult {
 }
 
 /// Whether the script has faults, and none of them was injected.
-fn has_missed_its_faults(script: &Script, observed: &Ran) -> bool {
-    !script.strikes.is_empty() && observed.struck.is_empty()
+fn has_missed_its_faults(script: &Script, observed: &Observation) -> bool {
+    !script.faults.is_empty() && observed.injected.is_empty()
 }
 
 /// Whether this failure without faults may come from what an earlier test has left behind, such as a name that is taken.

@@ -4,14 +4,14 @@ use ordeal_core::internal::suite::{Arrow, Sequence};
 
 use crate::baseline::recording::Recording;
 use crate::baseline::trace::{Task, Trace, TracedCall};
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::service_call::Access;
 
 /// The most arrows before the call with the fault, and after it.
 const AROUND_MAX: usize = 20;
 
 /// The calls of the request or job in which a fault has hit a call; `None` if none was hit.
-pub(super) fn around_fault(recording: &Recording, observed: &Ran) -> Option<Sequence> {
+pub(super) fn around_fault(recording: &Recording, observed: &Observation) -> Option<Sequence> {
     let trace = Trace::of(&recording.baseline, observed);
     let hit = trace.hit_call()?;
     let made = Vec::from_iter(trace.calls.iter().filter(|call| is_shown_with(call, hit, observed)));
@@ -37,13 +37,13 @@ pub(super) fn around_fault(recording: &Recording, observed: &Ran) -> Option<Sequ
     Some(Sequence {
         route: trace.requests[hit.cause].route.clone(),
         service: recording.services.names.get(request.node)?.clone(),
-        status: if request.is_struck { request.first_status } else { request.status },
+        status: if request.is_hit { request.first_status } else { request.status },
         job,
         calls,
     })
 }
 
-fn is_shown_with(call: &TracedCall, hit: &TracedCall, observed: &Ran) -> bool {
+fn is_shown_with(call: &TracedCall, hit: &TracedCall, observed: &Observation) -> bool {
     let request = &observed.requests[hit.cause];
     if hit.is_in_job() {
         // The job is shown with the attempts that follow it.

@@ -35,7 +35,8 @@ pub struct Connection {
     /// Whether the node ended it before the client did.
     pub is_ended_by_node: bool,
     /// Whether a fault was placed at one of its turns.
-    pub is_struck: bool,
+    #[serde(rename = "is_struck")]
+    pub is_hit: bool,
     /// When the turn began that has no answer yet, and how many bytes the client has sent in it.
     #[serde(skip)]
     open: Option<(Moment, usize)>,

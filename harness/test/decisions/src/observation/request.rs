@@ -39,7 +39,7 @@ pub struct Request {
     pub has_met_fault: bool,
     /// Whether it was open during a fault at a call.
     #[serde(skip)]
-    pub is_struck: bool,
+    pub is_hit: bool,
     /// The status that the stack then gave it.
     #[serde(skip)]
     pub first_status: Option<u16>,
@@ -50,7 +50,7 @@ pub struct Request {
     pub reply: Option<Reply>,
     /// What the nodes sent meanwhile, if that was measured.
     #[serde(skip)]
-    pub work: Vec<Work>,
+    pub traffic: Vec<NodeTraffic>,
 }
 
 /// The body of an answer.
@@ -77,13 +77,13 @@ pub enum Form {
 
 /// The segments of TCP with data that a node has sent in some time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Work {
+pub struct NodeTraffic {
     pub node: usize,
     pub segments: u64,
     pub within_us: u64,
 }
 
-impl Work {
+impl NodeTraffic {
     pub(crate) fn rate(&self) -> f64 {
         self.segments as f64 / self.within_us.max(1) as f64
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Topology, names};
 
-use super::request::Work;
+use super::request::NodeTraffic;
 use super::service_call::ServiceCall;
 
 /// What the driver knows about a stack once the suite has passed without faults.
@@ -22,7 +22,7 @@ pub struct Services {
     /// The node in which the suite runs. Only its links can fail.
     pub home: Option<usize>,
     /// What the nodes sent while no suite ran.
-    pub idle_traffic: Vec<Work>,
+    pub idle_traffic: Vec<NodeTraffic>,
     /// The calls that they made then.
     pub idle_calls: Vec<ServiceCall>,
     /// The service of each node, as calls name it.

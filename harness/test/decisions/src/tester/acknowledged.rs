@@ -20,7 +20,7 @@ use super::waits::{CallFailure, EarlyEnd, OrEarlyEnd, PLAIN_WAIT_MS, SHORT_WAIT_
 use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
 use crate::evidence::call_failure::{NotJudged, may_have_failed_over_wait};
 use crate::evidence::repetition::RepetitionResult;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::request::Request;
 use crate::trials::script::{Script, Wait};
 
@@ -156,8 +156,8 @@ impl<S: Stack> Tester<'_, S> {
 }
 
 /// Whether writes were open during the fault, and all of them got an error.
-fn has_only_refused_writes(observed: &Ran) -> bool {
+fn has_only_refused_writes(observed: &Observation) -> bool {
     let mut writes =
-        observed.requests.iter().filter(|request| request.is_struck && !request.is_read()).peekable();
+        observed.requests.iter().filter(|request| request.is_hit && !request.is_read()).peekable();
     writes.peek().is_some() && writes.all(|write| matches!(write.status, Some(400..)))
 }

@@ -15,7 +15,7 @@ use super::state::Tester;
 use super::waits::{EarlyEnd, OrEarlyEnd};
 use crate::evidence::call_failure::NotJudged;
 use crate::evidence::repetition::RepetitionResult;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::trials::call_queue::{call_id, trial_id};
 use crate::trials::script::Script;
 
@@ -23,7 +23,7 @@ impl<S: Stack> Tester<'_, S> {
     /// Runs the trial, examines it, and records the result for its call. Returns the trial's own repetition.
     pub(super) async fn try_call(&mut self, script: Script) -> Result<RepetitionResult, S::Error> {
         self.ensure_working_stack().await?;
-        let fault = script.strikes[0].clone();
+        let fault = script.faults[0].clone();
         let trial = self.repeat_at_call(script).await?;
         let result = match fault.placement.at_call() {
             _ if trial.injected().is_empty() => CallResult::NotReached,
@@ -86,13 +86,13 @@ impl<S: Stack> Tester<'_, S> {
 }
 
 /// What holding a call for long has shown about the timeout of its caller.
-fn timeout_result(observed: &Ran) -> CallResult {
-    let waited_ms = observed.struck[0].step.for_ms;
+fn timeout_result(observed: &Observation) -> CallResult {
+    let waited_ms = observed.injected[0].step.for_ms;
     if observed.aftermath.has_caller_left {
         CallResult::TimedOut
     } else if observed.held_ms >= waited_ms {
         CallResult::NoTimeout { waited_ms }
-    } else if observed.requests.iter().any(|request| request.is_struck && request.first_status.is_some()) {
+    } else if observed.requests.iter().any(|request| request.is_hit && request.first_status.is_some()) {
         CallResult::TimedOut
     } else {
         CallResult::NotJudged { why: "the tests gave up before the call timed out".to_owned() }

@@ -51,7 +51,7 @@ impl<S: Stack> Tester<'_, S> {
         let mut script = Script::new(Purpose::Recurrence, faults);
         if let Some(Cause::Refused(_)) = wrong.cause {
             // The probe has shown that waiting does not help.
-            script.patience_ms = RECOVERY_PAUSE_MS;
+            script.retry_ms = RECOVERY_PAUSE_MS;
         }
         self.renew().await?;
         let mut proved = 0;

@@ -36,7 +36,7 @@ use super::stack::Stack;
 use super::state::Tester;
 use crate::evidence::difference::Cause;
 use crate::evidence::repetition::{RepetitionResult, may_be_leftovers};
-use crate::observation::Probed;
+use crate::observation::ProbeResult;
 use crate::trials::script::{PlacedFault, Probe, Script};
 
 /// Whether an examination has found what causes a failure.
@@ -183,12 +183,12 @@ impl<S: Stack> Tester<'_, S> {
             Some(Cause::Refused(refusal)) => {
                 self.end_faults_at(&refusal.call, &mut faults);
                 match self.probe(failed, &faults, &refusal.call, recovery).await? {
-                    None | Some(Probed::Answered) => return Ok(Blame::Unassigned),
-                    Some(Probed::Unclear) => Examination::Unproven,
-                    Some(Probed::StillRefused) if self.is_only_slow().await => {
+                    None | Some(ProbeResult::Answered) => return Ok(Blame::Unassigned),
+                    Some(ProbeResult::Unclear) => Examination::Unproven,
+                    Some(ProbeResult::StillRefused) if self.is_only_slow().await => {
                         Examination::StillRecovering { last: self.last_repetition() }
                     }
-                    Some(Probed::StillRefused) => self.confirm_wrong_answer(failed, &faults).await?,
+                    Some(ProbeResult::StillRefused) => self.confirm_wrong_answer(failed, &faults).await?,
                 }
             }
             Some(Cause::Excused(_)) | None => return Ok(Blame::Unassigned),
@@ -230,7 +230,7 @@ impl<S: Stack> Tester<'_, S> {
         faults: &[PlacedFault],
         refused: &Call,
         recovery: &Recovery,
-    ) -> Result<Option<Probed>, S::Error> {
+    ) -> Result<Option<ProbeResult>, S::Error> {
         let refusal = (failed.observed.injections[0].words.clone(), refused.clone());
         if self.findings.probed_refusals.contains(&refusal) {
             return Ok(None);

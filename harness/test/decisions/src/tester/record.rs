@@ -42,7 +42,7 @@ impl<S: Stack> Recorder<'_, S> {
             }
         }
         let has_faults = !self.plan.all_fault_kinds().is_empty();
-        let script = Script { measures_work: has_faults, ..Script::without_faults(Purpose::Baseline) };
+        let script = Script { measures_traffic: has_faults, ..Script::without_faults(Purpose::Baseline) };
         let first = self.repeat(&script).await?;
         if !first.has_passed() {
             return Ok(None);

@@ -21,7 +21,7 @@ pub(super) async fn run_suite<S: Stack>(
 ) -> Result<RepetitionResult, S::Error> {
     // The retries of one repetition must not use up the time of the others in which the stack may recover.
     let retry_ms_max = plan.ready_timeout_ms / u64::from(RECOVERY_REPETITIONS_MIN);
-    let limited = Script { patience_ms: script.patience_ms.min(retry_ms_max), ..script.clone() };
+    let limited = Script { retry_ms: script.retry_ms.min(retry_ms_max), ..script.clone() };
     let observed = stack.repeat(number, limited, baseline).await?;
     Ok(RepetitionResult::new(number, script, observed))
 }

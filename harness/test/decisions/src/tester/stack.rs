@@ -4,7 +4,7 @@ use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Point, SuiteEvent};
 
 use crate::baseline::Baseline;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::services::Services;
 use crate::trials::fault_spec::{FaultSpec, UnavailableFault};
 use crate::trials::script::Script;
@@ -21,7 +21,7 @@ pub trait Stack {
         number: u32,
         script: Script,
         baseline: Option<&Baseline>,
-    ) -> Result<Ran, Self::Error>;
+    ) -> Result<Observation, Self::Error>;
 
     /// Replaces the stack with a fresh one.
     async fn renew(&mut self) -> Result<(), Self::Error>;

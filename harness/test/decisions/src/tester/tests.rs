@@ -10,7 +10,9 @@ use serde_json::json;
 
 use super::*;
 use crate::testing::ran;
-use crate::{Baseline, FaultSpec, Injection, PlacedFault, Probed, Ran, Script, Services, UnavailableFault};
+use crate::{
+    Baseline, FaultSpec, Injection, Observation, PlacedFault, ProbeResult, Script, Services, UnavailableFault,
+};
 
 const PASSES: (i32, &str) = (0, "PUT /a 200; GET /a 200 =1");
 const WRONG: (i32, &str) = (1, "PUT /a 200; GET /a 200 =0");
@@ -35,9 +37,9 @@ struct Simulated<F> {
 impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simulated<F> {
     type Error = ();
 
-    async fn repeat(&mut self, _: u32, script: Script, _: Option<&Baseline>) -> Result<Ran, ()> {
+    async fn repeat(&mut self, _: u32, script: Script, _: Option<&Baseline>) -> Result<Observation, ()> {
         self.history.repetitions += 1;
-        self.history.faults += script.strikes.len() as u32;
+        self.history.faults += script.faults.len() as u32;
         self.now_ms += 1_000;
         let (code, sent) = (self.answer)(&script, &self.history);
         self.is_progressing = sent.as_ref().contains("replaying");
@@ -47,16 +49,20 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
             nodes: [1].into(),
             ..Injection::default()
         };
-        Ok(Ran {
+        Ok(Observation {
             aftermath: at_call::aftermath(&script, sent.as_ref()),
             exit_code: Some(code),
             has_crash: sent.as_ref().contains("crash"),
             output: "AssertionError".to_owned(),
-            injections: script.strikes.iter().map(injection).collect(),
+            injections: script.faults.iter().map(injection).collect(),
             probed: script.probe.map(|_| {
-                if sent.as_ref().contains("forever") { Probed::StillRefused } else { Probed::Answered }
+                if sent.as_ref().contains("forever") {
+                    ProbeResult::StillRefused
+                } else {
+                    ProbeResult::Answered
+                }
             }),
-            struck: script.strikes,
+            injected: script.faults,
             ..ran(sent.as_ref())
         })
     }
@@ -158,7 +164,7 @@ fn run_with_kinds<T: AsRef<str>>(
         events: Vec::new(),
     };
     let share = FaultShare::ALL;
-    let ended = pin!(conduct(&mut stack, &plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
+    let ended = pin!(test_stack(&mut stack, &plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
     let finding = crate::verdict::finding(&plan, &stack.events);
     let mut tested =
@@ -175,7 +181,7 @@ fn run_with_kinds<T: AsRef<str>>(
 
 fn restarts_the_store(script: &Script) -> bool {
     script
-        .strikes
+        .faults
         .iter()
         .any(|it| it.step.fault == "kill(n2)" && matches!(it.placement, Placement::After { .. }))
 }
@@ -234,7 +240,7 @@ fn a_stack_that_never_recovers_is_a_violation_and_a_slow_one_is_not() {
     assert!(matches!(broken.results[..], [Examination::NoRecovery { .. }, ..]));
     let mut down = 0_u32;
     let slow = run(Vec::new(), |script, _| {
-        down = if script.strikes.is_empty() { down.saturating_sub(1) } else { 5 };
+        down = if script.faults.is_empty() { down.saturating_sub(1) } else { 5 };
         if down > 0 { DOWN } else { PASSES }
     });
     assert_eq!(slow.results, []);
@@ -244,7 +250,7 @@ fn a_stack_that_never_recovers_is_a_violation_and_a_slow_one_is_not() {
 fn what_an_interrupted_test_leaves_behind_is_no_violation() {
     let mut has_leftovers = false;
     let tested = run(Vec::new(), |script, history| {
-        let is_cut_short = script.strikes.iter().any(|it| matches!(it.placement, Placement::During { .. }));
+        let is_cut_short = script.faults.iter().any(|it| matches!(it.placement, Placement::During { .. }));
         has_leftovers = (has_leftovers && history.repetitions > 1) || is_cut_short;
         [PASSES, WRONG, DOWN][usize::from(has_leftovers) + usize::from(is_cut_short)]
     });
@@ -254,7 +260,7 @@ fn what_an_interrupted_test_leaves_behind_is_no_violation() {
 #[test]
 fn a_failure_that_the_delay_alone_causes_is_no_violation() {
     let tested = run(Vec::new(), |script, _| {
-        let is_delayed = restarts_the_store(script) || !script.echoes.is_empty();
+        let is_delayed = restarts_the_store(script) || !script.side_effects.is_empty();
         if is_delayed { (1, "PUT /a 200 slow; GET /a 401") } else { PASSES }
     });
     assert!(!tested.accuses() && tested.results.contains(&Examination::AlsoWithout));
@@ -301,14 +307,14 @@ fn a_suite_that_skips_its_tests_does_not_show_a_recovery() {
 fn errors_during_a_fault_cost_no_repetition_and_hide_no_lasting_failure() {
     const DURING_FAULT: (i32, &str) = (1, "PUT /a 503 hit");
     let TestRun { purposes, .. } =
-        run(Vec::new(), |script, _| if script.strikes.is_empty() { PASSES } else { DURING_FAULT });
+        run(Vec::new(), |script, _| if script.faults.is_empty() { PASSES } else { DURING_FAULT });
     assert_eq!((&purposes[2..4], purposes.last()), (&[Purpose::Faults; 2][..], Some(&Purpose::Healed)));
 
     let mut is_broken = false;
     let broken = run(Vec::new(), |script, history| {
         is_broken =
-            (is_broken && history.faults > 0) || script.strikes.iter().any(|it| it.step.fault == "kill(n2)");
-        if script.strikes.is_empty() { [PASSES, DOWN][usize::from(is_broken)] } else { DURING_FAULT }
+            (is_broken && history.faults > 0) || script.faults.iter().any(|it| it.step.fault == "kill(n2)");
+        if script.faults.is_empty() { [PASSES, DOWN][usize::from(is_broken)] } else { DURING_FAULT }
     });
     assert!(broken.accuses() && broken.steps[0].fault == "kill(n2)", "{:?}", broken.results);
 }

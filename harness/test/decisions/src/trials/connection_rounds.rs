@@ -12,7 +12,7 @@ use ordeal_core::{FaultStep, Rng};
 use super::candidates::{Candidate, Impact};
 use super::script::{PlacedFault, Script};
 use crate::baseline::Baseline;
-use crate::observation::Ran;
+use crate::observation::Observation;
 use crate::observation::connection::turns_at;
 use crate::observation::services::Services;
 
@@ -109,9 +109,13 @@ fn draw_turn(port: u16, turns: u32, rng: &mut Rng) -> Placement {
 }
 
 /// The fault of this repetition at another turn. One that hits a fixture fails all tests that share it, but only there.
-pub(crate) fn at_another_turn(baseline: &Baseline, observed: &Ran, rng: &mut Rng) -> Option<PlacedFault> {
+pub(crate) fn at_another_turn(
+    baseline: &Baseline,
+    observed: &Observation,
+    rng: &mut Rng,
+) -> Option<PlacedFault> {
     let hit = observed.hit_connection()?;
     let turns = *baseline.turns.get(&(hit.port, hit.node))?;
     let placement = draw_turn(hit.port, turns, rng);
-    Some(PlacedFault { placement, ..observed.struck.first()?.clone() })
+    Some(PlacedFault { placement, ..observed.injected.first()?.clone() })
 }

@@ -39,7 +39,7 @@ pub(crate) fn plan_steps(faults: &[PlacedFault], at_ms: u64) -> Vec<FaultStep> {
 
 /// What a fault has done to a request, apart from its effect on the stack. A control does the same without the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Echo {
+pub struct SideEffect {
     /// The time from its arrival until it was sent for the last time.
     pub sent_ms: u64,
     /// The time from its arrival until the suite got the answer.
@@ -52,17 +52,17 @@ pub struct Echo {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Script {
     pub purpose: Purpose,
-    pub strikes: Vec<PlacedFault>,
+    pub faults: Vec<PlacedFault>,
     /// No further fault is injected once faults have held up the suite for this long.
     pub budget_ms: u64,
     /// Whether faults spare a route once the suite has got no answer there, so that later tests get further.
     pub spares_unanswered: bool,
     /// Requests are repeated until this long after the last healing, or the start of the repetition.
-    pub patience_ms: u64,
-    pub echoes: BTreeMap<Call, Echo>,
+    pub retry_ms: u64,
+    pub side_effects: BTreeMap<Call, SideEffect>,
     pub probe: Option<Probe>,
     /// Whether to measure what the nodes send for each request.
-    pub measures_work: bool,
+    pub measures_traffic: bool,
     /// How much longer than in the baseline the suite may take, if that is what is tested.
     pub recovery_ms: Option<u64>,
     pub on_error: OnError,
@@ -94,13 +94,13 @@ impl Script {
     pub fn new(purpose: Purpose, faults: &[PlacedFault]) -> Self {
         Script {
             purpose,
-            strikes: faults.to_vec(),
+            faults: faults.to_vec(),
             budget_ms: u64::MAX,
             spares_unanswered: false,
-            patience_ms: RETRY_MS,
-            echoes: BTreeMap::new(),
+            retry_ms: RETRY_MS,
+            side_effects: BTreeMap::new(),
             probe: None,
-            measures_work: false,
+            measures_traffic: false,
             recovery_ms: None,
             on_error: OnError::Resend,
             wait: None,
@@ -119,7 +119,7 @@ impl Script {
 
     /// Its fault at a call, which is then its only one.
     pub fn at_call(&self) -> Option<(&Point, CallFault)> {
-        self.strikes.first()?.placement.at_call()
+        self.faults.first()?.placement.at_call()
     }
 
     /// A repetition without faults, whose requests are delayed and repeated like these. A test that fails because a token
@@ -134,7 +134,11 @@ impl Script {
             let repeated = if request.attempts > 1 { request.status } else { None };
             if repeated.is_some() || request.took_ms() >= DELAY_MS_MIN {
                 let sent_ms = request.sent_ms.saturating_sub(request.began_ms);
-                script.echoes.entry(call).or_insert(Echo { sent_ms, ended_ms: request.took_ms(), repeated });
+                script.side_effects.entry(call).or_insert(SideEffect {
+                    sent_ms,
+                    ended_ms: request.took_ms(),
+                    repeated,
+                });
             }
         }
         script

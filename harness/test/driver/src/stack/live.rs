@@ -21,8 +21,8 @@ use ordeal_runner::internal::{
 };
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 use ordeal_test_decisions::{
-    Baseline, FaultSpec, IDLE_MS, PlacedFault, Ran, Script, ServiceCall, Services, Stack, UnavailableFault,
-    Work, conduct,
+    Baseline, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script, ServiceCall, Services,
+    Stack, UnavailableFault, test_stack,
 };
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
@@ -68,7 +68,7 @@ pub(crate) async fn drive(
         started?;
         let mut stack = LiveStack::new(&cluster, tracer, resolved, events)?;
         enter(&cluster, Phase::WarmUp).await?;
-        let steps = match conduct(&mut stack, plan, share).await {
+        let steps = match test_stack(&mut stack, plan, share).await {
             Err(StackError::Failed(error)) => return Err(error),
             Err(StackError::Interrupted) => std::mem::take(&mut stack.confirmed),
             Ok(steps) => steps,
@@ -175,7 +175,7 @@ impl<'a> LiveStack<'a> {
     }
 
     /// What the nodes do while no suite runs.
-    async fn watch_idle(&mut self) -> (Vec<Work>, Vec<ServiceCall>) {
+    async fn watch_idle(&mut self) -> (Vec<NodeTraffic>, Vec<ServiceCall>) {
         if self.cluster.config().plan.all_fault_kinds().is_empty() {
             return Default::default();
         }
@@ -194,7 +194,7 @@ impl<'a> LiveStack<'a> {
     /// How long a repetition may take once the time of the baseline is known, apart from its waits.
     fn timeout(&self, script: &Script) -> Duration {
         let of_fault = |fault: &PlacedFault| Duration::from_millis(fault.step.for_ms) + 2 * READY_TIMEOUT;
-        let of_faults: Duration = script.strikes.iter().map(of_fault).sum();
+        let of_faults: Duration = script.faults.iter().map(of_fault).sum();
         match script.recovery_ms {
             Some(recovery_ms) => {
                 self.baseline_time * HANG_FACTOR + Duration::from_millis(recovery_ms) + of_faults
@@ -231,7 +231,7 @@ impl Stack for LiveStack<'_> {
         number: u32,
         script: Script,
         baseline: Option<&Baseline>,
-    ) -> Result<Ran, StackError> {
+    ) -> Result<Observation, StackError> {
         self.check_interrupt()?;
         let cluster = &self.cluster;
         let purpose = script.purpose;
@@ -263,7 +263,7 @@ impl Stack for LiveStack<'_> {
         }
         let traffic = self.observer.end(observed).await;
         let has_crash = crashes(cluster) > earlier_crashes;
-        let unsaved = Ran { began_ns, has_lost_service, has_crash, ..traffic };
+        let unsaved = Observation { began_ns, has_lost_service, has_crash, ..traffic };
         let observation = command::save(&cluster.config().dir, number, ended, unsaved)?;
         self.check_interrupt()?;
         if purpose == Purpose::Baseline {

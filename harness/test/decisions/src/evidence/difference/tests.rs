@@ -5,7 +5,7 @@ use crate::testing::{kill_during, ran};
 fn kind(baseline: &str, failed: &str) -> String {
     let baseline = Baseline::of(&ran(baseline), &ran(baseline));
     let faults = if failed.contains("hit") { vec![kill_during("")] } else { Vec::new() };
-    match first_difference(&baseline, &Ran { struck: faults, ..ran(failed) }) {
+    match first_difference(&baseline, &Observation { injected: faults, ..ran(failed) }) {
         Cause::Excused(reason) => serde_json::json!(reason)["why"].as_str().unwrap().to_owned(),
         Cause::Refused(_) => "refused".to_owned(),
         Cause::Suspect(it) => if it.is_provable { "none" } else { "unproven" }.to_owned(),

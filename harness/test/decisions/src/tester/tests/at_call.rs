@@ -30,7 +30,7 @@ fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str
     let fault =
         PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..kill_during("") };
     run(plan_steps(&[fault.clone(), fault], 0), |script, _| {
-        if script.strikes.is_empty() {
+        if script.faults.is_empty() {
             return (0, WITHOUT_FAULTS.to_owned());
         }
         let (sum, calls) = sum(script);

@@ -24,7 +24,7 @@ fn queues_for(suite: &str, faults: &[(&str, TimingWeights)]) -> RequestQueues {
 }
 
 fn places(script: &Script) -> Vec<String> {
-    script.strikes.iter().map(|fault| fault.placement.to_string().replace('`', "")).collect()
+    script.faults.iter().map(|fault| fault.placement.to_string().replace('`', "")).collect()
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn a_fault_is_injected_inside_what_takes_time() {
     for (weights, route, within_ms) in
         [(&[(Timing::Inside, 1)], "PUT /long", 2_000), (&[(Timing::InJob, 1)], "POST /j", 510)]
     {
-        let faults = queues_for(suite, &[("kill", weights)]).next_or_repeat().unwrap().strikes;
+        let faults = queues_for(suite, &[("kill", weights)]).next_or_repeat().unwrap().faults;
         let [PlacedFault { placement: Placement::Inside { call, after_ms }, .. }] = &faults[..] else {
             panic!("{faults:?}")
         };
@@ -73,14 +73,14 @@ fn every_fault_meets_every_request_in_the_order_of_their_weights() {
     for turn in 0..6 {
         assert_eq!(queues.untried().concat(), ["ab", "a", "a", "", "", ""][turn]);
         let mut script = queues.next_or_repeat().unwrap();
-        order.push(script.strikes[0].step.fault.clone());
+        order.push(script.faults[0].step.fault.clone());
         // The budget ends after one request.
-        script.strikes.truncate(1);
-        if let Placement::During { requests, .. } = &mut script.strikes[0].placement {
+        script.faults.truncate(1);
+        if let Placement::During { requests, .. } = &mut script.faults[0].placement {
             *requests = 1;
         }
         queues.take_feedback(&Feedback {
-            injected: &script.strikes,
+            injected: &script.faults,
             has_passed: true,
             held_ms: 3_000,
             cost_ms: 6_000,
@@ -98,12 +98,12 @@ fn an_inconclusive_repetition_is_tried_again_in_parts_or_without_its_cause() {
         let mut queues = queues_for(suite, &[("kill", WRITES)]);
         let script = queues.next_or_repeat().unwrap();
         queues.take_feedback(&Feedback {
-            injected: &script.strikes,
+            injected: &script.faults,
             unanswered,
             timeout_ms: Some(1_000),
             ..Feedback::default()
         });
-        let faults = queues.next_or_repeat().unwrap().strikes;
+        let faults = queues.next_or_repeat().unwrap().faults;
         assert_eq!((faults.len(), faults[0].step.for_ms), (left, 500));
     }
 }
@@ -113,13 +113,13 @@ fn concurrent_writes_are_held_together_and_for_long() {
     let suite = "POST /e 201; POST /s 201; POST /s 409 overlaps; POST /s 409 overlaps; GET /s 200 overlaps";
     let script = queues_for(suite, &[("pause", &[(Timing::Contention, 1)])]).next_or_repeat().unwrap();
     assert_eq!(places(&script), ["during 3 requests from POST /s #1"]);
-    assert_eq!(script.strikes[0].step.for_ms, HOLD_MS[1]);
+    assert_eq!(script.faults[0].step.for_ms, HOLD_MS[1]);
 }
 
 #[test]
 fn each_kind_of_fault_is_owed_one_turn() {
     let mut queues = queues_for("PUT /a 200", &[("kill", WRITES), ("kill", WRITES), ("pause", WRITES)]);
-    let owed = std::iter::from_fn(|| Some(queues.next_owed()?.strikes.remove(0).step.fault));
+    let owed = std::iter::from_fn(|| Some(queues.next_owed()?.faults.remove(0).step.fault));
     let mut owed = Vec::from_iter(owed.take(3));
     owed.sort();
     assert_eq!(owed, ["kill", "pause"]);
