@@ -22,7 +22,7 @@ use ordeal_core::BoxFuture;
 use ordeal_core::internal::suite::Placement;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
-use ordeal_test_decisions::{Baseline, Ran, Script, is_read_method};
+use ordeal_test_decisions::{Baseline, Observation, Script, is_read_method};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::meter::Reading;
@@ -73,7 +73,7 @@ impl Observer {
         injector: Arc<dyn Injector>,
     ) -> RunningRepetition {
         let faults = FaultController::new(injector, script.budget_ms);
-        for fault in script.strikes.iter().filter(|fault| fault.placement == Placement::BeforeSuite) {
+        for fault in script.faults.iter().filter(|fault| fault.placement == Placement::BeforeSuite) {
             if faults.inject(fault).await.is_some() {
                 sleep(Duration::from_millis(fault.step.for_ms)).await;
                 faults.heal_any().await;
@@ -81,8 +81,8 @@ impl Observer {
         }
         let mut observations = PartialObservation::default();
         if let Some(baseline) = baseline {
-            observations.namer = baseline.calls();
-            observations.call_log.points = baseline.points();
+            observations.namer = baseline.request_namer();
+            observations.call_log.points = baseline.call_namer();
         }
         let state = Arc::new(RepetitionState {
             script,
@@ -102,7 +102,7 @@ impl Observer {
     }
 
     /// Ends a repetition, and heals its faults. The caller fills in what the suite's process did.
-    pub(crate) async fn end(&self, RunningRepetition(state): RunningRepetition) -> Ran {
+    pub(crate) async fn end(&self, RunningRepetition(state): RunningRepetition) -> Observation {
         let took_ms = state.now_ms();
         // A probe and a wait for the stack may both outlast the suite.
         let probed = *state.probe_result.lock().await;
@@ -124,19 +124,19 @@ impl Observer {
             observations.meter.close(&reading, &mut observations.requests);
         }
         let first_injected_at = log.first_injected_at.unwrap_or(state.began);
-        Ran {
+        Observation {
             took_ms,
             requests: observations.requests,
             requests_left_out: observations.left_out,
-            struck: log.faults,
+            injected: log.faults,
             injections: log.injections,
             connections: observations.connections,
             probed,
             calls: observations.call_log.calls,
             aftermath: observations.aftermath,
-            struck_ms: first_injected_at.saturating_duration_since(state.began).as_millis() as u64,
+            first_fault_ms: first_injected_at.saturating_duration_since(state.began).as_millis() as u64,
             held_ms: log.active_ms,
-            ..Ran::default()
+            ..Observation::default()
         }
     }
 }

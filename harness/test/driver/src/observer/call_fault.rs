@@ -30,7 +30,7 @@ async fn until_hit(state: &RepetitionState) -> Option<CallHit> {
 }
 
 async fn complete(state: &RepetitionState, hit: CallHit, kind: CallFault) {
-    let fault = &state.script.strikes[0];
+    let fault = &state.script.faults[0];
     match kind {
         CallFault::Hold | CallFault::Silence => {
             let held = timeout(Duration::from_millis(fault.step.for_ms), until_overtaken(state, hit));

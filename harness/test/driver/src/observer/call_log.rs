@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_test_decisions::{Points, ServiceCall};
+use ordeal_test_decisions::{CallNamer, ServiceCall};
 use tokio::time::Instant;
 
 #[derive(Default)]
 pub(super) struct CallLog {
     /// Gives each call the name that it had in the baseline.
-    pub(super) points: Points,
+    pub(super) points: CallNamer,
     pub(super) calls: Vec<ServiceCall>,
     /// The indices of the calls without an answer, each with the node that owes it.
     pub(super) unanswered: BTreeMap<usize, usize>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_test_decisions::{Request, Work};
+use ordeal_test_decisions::{NodeTraffic, Request};
 use tokio::time::Instant;
 
 /// How many TCP segments with data each node had sent at some time.
@@ -19,12 +19,12 @@ impl Reading {
     }
 
     /// The nodes that have sent something since an earlier reading.
-    pub(crate) fn since(&self, earlier: &Reading) -> Vec<Work> {
+    pub(crate) fn since(&self, earlier: &Reading) -> Vec<NodeTraffic> {
         let within_us = self.at.saturating_duration_since(earlier.at).as_micros() as u64;
         let mut active = Vec::new();
         for (node, (now, then)) in self.segments.iter().zip(&earlier.segments).enumerate() {
             if now > then {
-                active.push(Work { node, segments: now - then, within_us });
+                active.push(NodeTraffic { node, segments: now - then, within_us });
             }
         }
         active
@@ -51,7 +51,7 @@ impl ActivityMeter {
 
     pub(super) fn note_answer(&self, now: &Reading, request: &mut Request) {
         if let Some(start) = self.starts.get(&request.place) {
-            request.work.extend(now.since(start));
+            request.traffic.extend(now.since(start));
         }
     }
 
@@ -62,7 +62,7 @@ impl ActivityMeter {
             if is_pending(request) {
                 self.starts.insert(index, start);
             } else {
-                request.work.extend(now.since(&start));
+                request.traffic.extend(now.since(&start));
             }
         }
     }

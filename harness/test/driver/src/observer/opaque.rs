@@ -24,7 +24,7 @@ impl OpaqueConnection {
     pub(super) fn record(state: Arc<RepetitionState>, route: &Route, caller: Caller) -> Self {
         // Finding the process is slow, and only matters where a fault is placed.
         let route_name = turns_at(route.port);
-        let mut fault_places = state.script.strikes.iter().filter_map(|fault| fault.placement.call());
+        let mut fault_places = state.script.faults.iter().filter_map(|fault| fault.placement.call());
         let has_fault = fault_places.any(|place| place.route == route_name);
         let pid = if has_fault { state.sensors.owner(caller) } else { None };
 
@@ -71,7 +71,7 @@ impl OpaqueConnection {
     async fn inject(&self, fault: &PlacedFault) {
         // A node that is stopped comes back before the suite goes on, or all its tests would fail meanwhile.
         let Some(id) = self.state.faults.inject_or_restart(fault).await else { return };
-        self.update(|connection, _| connection.is_struck = true);
+        self.update(|connection, _| connection.is_hit = true);
         let state = Arc::clone(&self.state);
         let duration = Duration::from_millis(fault.step.for_ms);
         tokio::spawn(async move {

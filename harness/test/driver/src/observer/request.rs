@@ -11,7 +11,7 @@ use std::time::Duration;
 use ordeal_core::internal::suite::{Call, Placement};
 use ordeal_proxy::relay::{Answer, Ending, Exchange, NoAnswer};
 use ordeal_test_decisions::{
-    Echo, Form, PlacedFault, Probed, Reply, Request, asks_to_retry, is_idempotency_key,
+    Form, PlacedFault, ProbeResult, Reply, Request, SideEffect, asks_to_retry, is_idempotency_key,
 };
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -34,7 +34,7 @@ pub(super) struct ProxiedRequest<'a> {
     is_safe_to_repeat: bool,
     fault: Option<PlacedFault>,
     /// In a control: the delays and retries that a fault has caused at this request.
-    echo: Option<Echo>,
+    echo: Option<SideEffect>,
     /// Whether the suite gets the answer of the baseline, whatever the stack has said.
     gets_baseline_answer: bool,
 }
@@ -50,7 +50,7 @@ impl<'a> ProxiedRequest<'a> {
         let mut echo = None;
         if is_first_of_name {
             fault = state.fault_at(&name).cloned();
-            echo = state.script.echoes.get(&name).copied();
+            echo = state.script.side_effects.get(&name).copied();
         }
         let gets_baseline_answer = state.script.substituted.as_ref() == Some(&name);
         ProxiedRequest {
@@ -132,7 +132,7 @@ impl<'a> ProxiedRequest<'a> {
         }
         let baseline = self.state.baseline.as_ref()?;
         let observations = self.state.observations();
-        let (status, reply) = baseline.usual_answer(observations.requests.get(..=self.index)?)?;
+        let (status, reply) = baseline.predict_answer(observations.requests.get(..=self.index)?)?;
         Some(BaselineAnswer { status, head: reply.head.clone()?, body: reply.body.clone()?, reply })
     }
 
@@ -193,7 +193,10 @@ impl<'a> ProxiedRequest<'a> {
     }
 
     /// Delays and repeats the request as a fault has done, but without the fault.
-    async fn send_with_echo(&mut self, Echo { sent_ms, ended_ms, repeated }: Echo) -> Option<Answer> {
+    async fn send_with_echo(
+        &mut self,
+        SideEffect { sent_ms, ended_ms, repeated }: SideEffect,
+    ) -> Option<Answer> {
         let arrived = Instant::now();
         let mut first = None;
         if repeated.is_some() && self.can_repeat() {
@@ -245,7 +248,7 @@ impl<'a> ProxiedRequest<'a> {
                 return Some(self.probe(first, probe.for_ms).await);
             }
             let may_retry = !was_sent || self.can_repeat();
-            let is_too_late = self.has_waited(self.state.script.patience_ms) || self.exchange.is_abandoned();
+            let is_too_late = self.has_waited(self.state.script.retry_ms) || self.exchange.is_abandoned();
             if !may_retry || is_too_late {
                 return refusal;
             }
@@ -277,7 +280,7 @@ impl<'a> ProxiedRequest<'a> {
         let result = loop {
             sleep(RETRY_DELAY_MAX).await;
             if !self.exchange.can_be_sent() {
-                break Probed::Unclear;
+                break ProbeResult::Unclear;
             }
             let is_last_attempt = self.has_waited(for_ms);
             if let Ok(Ok(answer)) = timeout(Duration::from_millis(for_ms), self.exchange.send()).await {
@@ -285,13 +288,17 @@ impl<'a> ProxiedRequest<'a> {
                 last.gather().await;
             }
             if !self.is_failure(Some(&last)) {
-                break Probed::Answered;
+                break ProbeResult::Answered;
             }
             if is_last_attempt {
                 // A write may have taken effect in spite of its error, and now be refused as a duplicate.
                 let is_same = last.status() == first_status && last.message().content().len() == first_length;
                 let may_be_duplicate = !is_same || (!self.is_safe_to_repeat && asks_to_retry(first_status));
-                break if self.is_read || !may_be_duplicate { Probed::StillRefused } else { Probed::Unclear };
+                break if self.is_read || !may_be_duplicate {
+                    ProbeResult::StillRefused
+                } else {
+                    ProbeResult::Unclear
+                };
             }
         };
         *probe_result = Some(result);
@@ -326,7 +333,7 @@ impl<'a> ProxiedRequest<'a> {
             state.update_request(self.index, |request| {
                 request.sent_ms = sent_ms;
                 request.attempts += 1;
-                let has_met_call_fault = request.is_struck && request.attempts == 1;
+                let has_met_call_fault = request.is_hit && request.attempts == 1;
                 request.has_met_fault =
                     active_fault.is_some() || was_injected_meanwhile || has_met_call_fault;
             });

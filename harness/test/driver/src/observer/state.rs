@@ -7,7 +7,7 @@ use ordeal_core::internal::suite::Call;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::Caller;
 use ordeal_test_decisions::{
-    Aftermath, Baseline, Calls, Connection, PlacedFault, Probed, Reply, Request, Script,
+    Aftermath, Baseline, Connection, PlacedFault, ProbeResult, Reply, Request, RequestNamer, Script,
 };
 use tokio::time::Instant;
 
@@ -40,7 +40,7 @@ pub(super) struct RepetitionState {
     pub(super) refusals: Arc<[Refusal]>,
     pub(super) observations: Mutex<PartialObservation>,
     /// It is locked while the probe goes on.
-    pub(super) probe_result: tokio::sync::Mutex<Option<Probed>>,
+    pub(super) probe_result: tokio::sync::Mutex<Option<ProbeResult>>,
     pub(super) call_fault: tokio::sync::watch::Sender<CallFaultProgress>,
     /// It is locked while the suite waits for the stack after a fault at a call, and then stops all its traffic.
     pub(super) suite_gate: tokio::sync::Mutex<()>,
@@ -50,7 +50,7 @@ pub(super) struct RepetitionState {
 #[derive(Default)]
 pub(super) struct PartialObservation {
     /// Gives each request the name that it had in the baseline.
-    pub(super) namer: Calls,
+    pub(super) namer: RequestNamer,
     pub(super) requests: Vec<Request>,
     /// The name of each of the requests.
     pub(super) request_names: Vec<Call>,
@@ -90,12 +90,12 @@ impl RepetitionState {
 
     /// Reads the nodes' counters, if the script asks for that.
     pub(super) fn reading(&self) -> Option<Reading> {
-        if self.script.measures_work { Some(self.sensors.reading()) } else { None }
+        if self.script.measures_traffic { Some(self.sensors.reading()) } else { None }
     }
 
     /// The fault that the script places at this request or turn.
     pub(super) fn fault_at(&self, name: &Call) -> Option<&PlacedFault> {
-        self.script.strikes.iter().find(|fault| fault.placement.call() == Some(name))
+        self.script.faults.iter().find(|fault| fault.placement.call() == Some(name))
     }
 
     /// Waits while the suite is held back.

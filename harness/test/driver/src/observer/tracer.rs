@@ -264,7 +264,7 @@ impl TracedConnection {
             let is_awaited = !call_log.points.is_in_job(call);
             let hit = CallHit { at: Instant::now(), link: (self.caller, self.callee), is_awaited };
             for open in open_requests.iter() {
-                requests[*open].is_struck = true;
+                requests[*open].is_hit = true;
             }
             if fault == CallFault::Fail {
                 call_log.failing = Some(FailingCall { index, retries_left: FAILED_RETRIES });

@@ -11,7 +11,7 @@ use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
 use ordeal_runner::internal::{Group, SuiteHost};
 use ordeal_runner::{RunConfig, RunDir, RunError, checks};
-use ordeal_test_decisions::Ran;
+use ordeal_test_decisions::Observation;
 use tokio::process::{Child, Command};
 
 use super::fault_log;
@@ -135,16 +135,16 @@ pub(super) fn save(
     dir: &RunDir,
     number: u32,
     exit: io::Result<SuiteExit>,
-    ran: Ran,
-) -> Result<Ran, RunError> {
+    ran: Observation,
+) -> Result<Observation, RunError> {
     let (exit_code, output) = exit.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
-    let ran = Ran { exit_code, output, file: format!("{FOLDER}/{number}.log"), ..ran };
+    let ran = Observation { exit_code, output, file: format!("{FOLDER}/{number}.log"), ..ran };
     write_files(dir.path(), number, &ran)
         .map_err(|e| RunError::Harness(format!("cannot write {}: {e}", ran.file)))?;
     Ok(ran)
 }
 
-fn write_files(run: &Path, number: u32, ran: &Ran) -> io::Result<()> {
+fn write_files(run: &Path, number: u32, ran: &Observation) -> io::Result<()> {
     let requests = ran.requests.iter().map(|request| serde_json::json!(request));
     let connections = ran.connections.iter().map(|connection| serde_json::json!(connection));
     let traffic: String = requests.chain(connections).map(|line| format!("{line}\n")).collect();
@@ -152,7 +152,7 @@ fn write_files(run: &Path, number: u32, ran: &Ran) -> io::Result<()> {
     beneath::create_dir_all(run, &folder)?;
     let traffic_file = folder.join(format!("{number}.requests.jsonl"));
     beneath::replace(run, &traffic_file, secrets::mask(&traffic).as_bytes())?;
-    fault_log::append(run, number, &ran.struck)?;
+    fault_log::append(run, number, &ran.injected)?;
     beneath::replace(run, &run.join(&ran.file), ran.output.as_bytes())
 }
 

@@ -28,11 +28,11 @@ impl ProxiedRequest<'_> {
         if before.hit.is_some() && !self.is_read {
             state.observations().has_written_since_fault = true;
         }
-        state.update_request(self.index, |request| request.is_struck = before.is_active());
+        state.update_request(self.index, |request| request.is_hit = before.is_active());
 
         let first = self.send_once().await;
         let request = self.record_with(first.as_ref().ok());
-        let is_affected = request.is_struck;
+        let is_affected = request.is_hit;
         let is_error = self.is_error(&request);
         if is_affected {
             state.update_request(self.index, |record| record.first_status = request.status);
