@@ -11,9 +11,9 @@ mod recovery;
 use std::time::{Duration, Instant};
 
 use ordeal_core::internal::NodeNames;
-use ordeal_core::{Plan, Workload, names};
+use ordeal_core::{Plan, Words, Workload, names};
 use ordeal_engine::error::Result;
-use ordeal_planner::internal::survives_kill;
+use ordeal_planner::internal::{requested_step, survives_kill};
 use ordeal_planner::{FaultParser, Resolved};
 use ordeal_runner::{CallError, LiveCluster};
 
@@ -132,7 +132,8 @@ impl Course<'_> {
             return Ok(false);
         }
         report(Report::Begun(step));
-        let fault = parser.parse(&format!("kill({}, SIGKILL, on-heal)", names::list(nodes)))?;
+        let arguments = Words::parse(&names::list(nodes)).and(Words::parse("SIGKILL, on-heal"));
+        let fault = requested_step(parser, "kill", arguments)?;
         match cluster.inject(fault).await {
             Ok(_) => Ok(true),
             Err(CallError::Run(error)) => Err(error.into()),

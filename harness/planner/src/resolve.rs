@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::Plan;
 use ordeal_core::internal::suite::{WORKLOAD as SUITE, is_suite};
 use ordeal_core::internal::{Damage, Settings};
+use ordeal_core::{Plan, Words};
 use ordeal_nemesis::{Clause, When};
 use ordeal_os::secrets;
 use ordeal_targets::internal::disk_of;
@@ -247,9 +247,14 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         let [from, to] = [&upgrade.from, &upgrade.to]
             .map(|version| stored_version(name, version).map_err(PlanError::io(version)));
         plan.options.insert(name.to_owned(), from?);
-        let (to, back) = (to?, if request.roll_back { ", roll-back" } else { "" });
-        let whole = ordeal_nemesis::parse(&format!("{}(to={to}{back})", ordeal_nemesis::UPGRADE));
-        asked.extend(whole.map_err(|why| PlanError::Invalid(format!("--upgrade: {why}")))?);
+        let mut words = Words::parse(&format!("to={}", to?));
+        if request.roll_back {
+            words = words.and(Words::parse("roll-back"));
+        }
+        let Some(kind) = ordeal_nemesis::find(ordeal_nemesis::UPGRADE) else {
+            return invalid("--upgrade: this build has no such fault");
+        };
+        asked.push(Clause { kind, words, when: When::Drawn, trigger: None, by_name: true });
     }
     Ok((plan, system, asked))
 }

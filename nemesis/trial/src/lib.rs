@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng};
+use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng, Words};
 use ordeal_nemesis::{Clause, FaultContext};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
@@ -64,9 +64,7 @@ pub fn choose(asked: Option<&str>, nodes: usize) -> Result<Vec<Trial>, String> {
     let mut asked = ordeal_nemesis::parse(asked.unwrap_or(&all))?;
     // Some kinds cannot do without arguments.
     for clause in asked.iter_mut().filter(|clause| clause.by_name && clause.words.is_empty()) {
-        let example =
-            ordeal_nemesis::parse(&format!("{}({})", clause.kind.name, clause.kind.example_args()))?;
-        example.into_iter().for_each(|example| clause.words = example.words);
+        clause.words = Words::parse(&clause.kind.example_args());
     }
     let trial = |clause: Clause| {
         let fault = clause.kind.usable(&context, nodes);
