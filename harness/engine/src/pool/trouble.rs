@@ -4,9 +4,12 @@ use std::path::Path;
 
 use nix::sys::signal::Signal;
 use ordeal_campaign::internal::Impact;
+use ordeal_core::HarnessEvent;
+use ordeal_runner::RunDir;
 use ordeal_runner::internal::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
 
 use crate::pool::backend::{Backend, Failure, Outcome};
+use crate::stored::saved;
 
 /// With more free space, a complaint about a full disk has another reason, which a retry would not remove.
 const PLENTY_BYTES: u128 = 1 << 30;
@@ -33,7 +36,7 @@ impl Trouble {
             Outcome::Passed => false,
             _ if disk_full(folder) => true,
             Outcome::Failed(failures) => failures.iter().any(lacked_space),
-            Outcome::Undecided(why) => why.contains(FAILED_ON_FULL_DISK),
+            Outcome::Undecided(why) => why.contains(FAILED_ON_FULL_DISK) || has_node_lacked_space(out),
             Outcome::NotRun(why) => names_full_disk(&[why]),
         };
         if is_spoiled { Some(Trouble::DiskFull) } else { None }
@@ -50,4 +53,11 @@ impl Trouble {
 /// Whether it complains of a full disk that no fault has injected.
 fn lacked_space(failure: &Failure) -> bool {
     !failure.impacts.contains(&Impact::DiskRefuses) && names_full_disk(std::slice::from_ref(&failure.message))
+}
+
+/// Whether a node has exited over a full disk. The space may be free again by now, so only the history tells.
+fn has_node_lacked_space(run: &Path) -> bool {
+    let history = saved::harness_events(&RunDir::open(run));
+    let mut events = history.events.iter().filter_map(HarnessEvent::of);
+    events.any(|event| matches!(event, HarnessEvent::NodeExited(exit) if exit.disk_full))
 }

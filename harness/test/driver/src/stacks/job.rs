@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use ordeal_core::Event;
 use ordeal_core::internal::suite::SuiteEvent;
-use ordeal_core::{Event, HarnessEvent};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::backend::{Backend, Outcome};
 use ordeal_engine::pool::run_backend::Run;
@@ -42,11 +42,8 @@ fn has_lacked_space(run: &Path) -> bool {
     saved::harness_events(&RunDir::open(run)).events.iter().any(shows_full_disk)
 }
 
-/// Whether a service has exited over a full disk, or the suite has failed over one that no fault explains.
+/// Whether the suite has failed over a full disk that no fault explains.
 fn shows_full_disk(event: &Event) -> bool {
-    if let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) {
-        return exit.disk_full;
-    }
     let Some(SuiteEvent::Repetition(repetition)) = SuiteEvent::of(event) else { return false };
     repetition.faults.is_empty() && names_full_disk(&repetition.failure)
 }
