@@ -30,7 +30,7 @@ const fn mergeable<R: Results>() -> StoredKind {
 static KINDS: [StoredKind; 6] = [
     mergeable::<Stacks>(),
     mergeable::<ordeal_search::SearchResults>(),
-    mergeable::<ordeal_crash_test::Found>(),
+    mergeable::<ordeal_crash_test::CrashResults>(),
     StoredKind { kind: shrink::KIND, merge: None },
     mergeable::<Audited>(),
     mergeable::<Repetitions>(),

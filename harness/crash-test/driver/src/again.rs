@@ -13,7 +13,7 @@ use ordeal_os::beneath;
 
 use super::call_text::sentence;
 use super::commands::CHECK_LOG;
-use super::found::Found;
+use super::found::CrashResults;
 use super::layout;
 use super::process::{self, Alone, Order};
 use super::sentence::capitalised;
@@ -24,7 +24,7 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
     let trial = saved.canonicalize().map_err(unusable(saved))?;
     let test = trial.ancestors().nth(2).unwrap_or(&trial);
     let disks = layout::read_state(&trial)?;
-    let order = match (Found::read(test)?, layout::read(&trial, layout::ORDER)) {
+    let order = match (CrashResults::read(test)?, layout::read(&trial, layout::ORDER)) {
         (Some(_), Ok(Order::Try(order))) if !disks.is_empty() || order.failing_call.is_some() => order,
         _ => {
             return usage(format!(

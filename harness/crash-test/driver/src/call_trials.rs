@@ -15,7 +15,7 @@ use ordeal_nemesis::internal::disk::{CallFault, Files};
 
 use super::call_results::{CallGroup, CallResults};
 use super::call_text::sentence;
-use super::found::{Entry, Found};
+use super::found::{CrashResults, Entry};
 use super::layout;
 use super::process::{self, Order, Reply};
 use super::results::RecordResults;
@@ -62,7 +62,7 @@ pub(super) struct CallQueue<'a> {
 /// One turn.
 pub(super) struct CallTrials<'a, 'q> {
     pub(super) queue: &'a mut CallQueue<'q>,
-    pub(super) campaign: &'a mut Campaign<Found>,
+    pub(super) campaign: &'a mut Campaign<CrashResults>,
     pub(super) timeouts: &'a mut Timeouts,
     pub(super) turn: &'a mut Turn,
 }

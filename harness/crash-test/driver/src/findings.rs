@@ -15,13 +15,13 @@ use ordeal_report::internal::ListedRule;
 use ordeal_report::internal::campaign::{Line, Section};
 
 use super::call_results::CallGroup;
-use super::found::{Failure, Found, Unexplained};
+use super::found::{CrashResults, Failure, Unexplained};
 use super::sentence::{capitalised, listed, needs, sentence, span};
 use super::status::{Mishap, Status};
 use super::system::Reaction;
 use super::{call_text, layout, printed};
 
-impl Found {
+impl CrashResults {
     pub(super) fn findings(&self, dir: &Path) -> Vec<Finding> {
         let causes = self.failures.iter().map(|failure| self.failure(failure, dir));
         let calls = self.call_findings(dir);

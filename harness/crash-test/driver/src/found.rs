@@ -26,7 +26,7 @@ const FORMAT: u64 = 2;
 const LAST_LINES_MAX: usize = 6;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Found {
+pub struct CrashResults {
     pub format: u64,
     /// The arguments that its parts and continuations must share.
     pub what: String,
@@ -139,17 +139,17 @@ pub struct Unexplained {
     pub saved: PathBuf,
 }
 
-impl Format for Found {
+impl Format for CrashResults {
     const KIND: Kind =
         Kind { command: "crash-test", noun: "crash test", file: "crash-test.json", subfolder: None };
     type Entry = Entry;
 
-    fn read(dir: &Path) -> Result<Option<Found>> {
+    fn read(dir: &Path) -> Result<Option<CrashResults>> {
         folder::read_versioned(dir, Self::KIND.file, FORMAT)
     }
 
     fn header(&self) -> Header {
-        let &Found { shard, seconds, is_finished, .. } = self;
+        let &CrashResults { shard, seconds, is_finished, .. } = self;
         Header { what: self.what.clone(), shard, seconds, is_finished, known: self.known.clone() }
     }
 
@@ -167,7 +167,7 @@ impl Format for Found {
     }
 }
 
-impl Found {
+impl CrashResults {
     pub fn states(&self) -> u64 {
         self.passed.saturating_add(self.failed).saturating_add(self.undecided)
     }
@@ -232,7 +232,7 @@ impl Found {
     }
 
     /// Makes its paths start at this directory.
-    pub fn located(mut self, dir: &Path) -> Found {
+    pub fn located(mut self, dir: &Path) -> CrashResults {
         let failures = self.failures.iter_mut().map(|it| &mut it.saved);
         failures
             .chain(self.unexplained.iter_mut().map(|it| &mut it.saved))
@@ -241,8 +241,8 @@ impl Found {
         self
     }
 
-    /// Adds another part. Both must be [located](Found::located).
-    pub fn joined(mut self, other: Found) -> Found {
+    /// Adds another part. Both must be [located](CrashResults::located).
+    pub fn joined(mut self, other: CrashResults) -> CrashResults {
         self.shard = None;
         self.seconds = self.seconds.max(other.seconds);
         self.is_finished &= other.is_finished;
@@ -298,7 +298,8 @@ mod tests {
     #[test]
     fn a_pass_needs_a_state_that_has_passed_after_a_write() {
         for coverage in [Coverage::SomeClasses, Coverage::AllStates] {
-            let mut found = Found { is_finished: true, is_vacuous: true, coverage, ..Found::default() };
+            let mut found =
+                CrashResults { is_finished: true, is_vacuous: true, coverage, ..CrashResults::default() };
             (0..20).for_each(|_| found.count(&Tried::Passed, false));
             assert!(!found.is_conclusive());
             found.count(&Tried::Undecided, true);

@@ -56,15 +56,15 @@ use ordeal_report::shell_word;
 pub use self::again::again;
 use self::call_results::CallResults;
 pub use self::commands::Commands;
+pub use self::found::CrashResults;
 use self::found::Entry;
-pub use self::found::Found;
 pub use self::process::{TRIAL_COMMAND, serve};
 pub use self::request::{CrashTestRequest, Subject};
 use self::results::RecordResults;
 pub use self::rules::RULES;
 
 pub struct CrashTested {
-    pub found: Found,
+    pub found: CrashResults,
     pub dir: PathBuf,
     pub conclusion: Conclusion,
 }
@@ -81,17 +81,17 @@ pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTe
     }
     let conclusion = campaign.finish(
         ended.map(|interrupted| if interrupted { Completion::Interrupted } else { Completion::Finished }),
-        Found::report,
+        CrashResults::report,
     )?;
     Ok(CrashTested { found: campaign.results, dir: campaign.dir, conclusion })
 }
 
-fn has_ended(Campaign { results: found, budget, .. }: &Campaign<Found>) -> bool {
+fn has_ended(Campaign { results: found, budget, .. }: &Campaign<CrashResults>) -> bool {
     found.is_exhausted() || (found.is_finished && budget.left().is_zero())
 }
 
 /// Begins a crash test in a new directory, or continues the same one. Also returns the lines of its journal.
-fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>, Vec<Entry>)> {
+fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<CrashResults>, Vec<Entry>)> {
     let plan = match &request.subject {
         Subject::Target(run) => Some(target::plan(run, request.seed, &engine.events)?),
         Subject::Commands(_) => None,
@@ -134,7 +134,7 @@ fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<Found>,
     Ok((campaign, entries))
 }
 
-fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
+fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> CrashResults {
     let mut disks = request.disks.clone();
     if disks.is_empty() {
         disks.push(plan.and_then(|plan| Settings::of(plan).disk).unwrap_or_default());
@@ -160,14 +160,14 @@ fn unstarted(request: &CrashTestRequest, plan: Option<&Plan>) -> Found {
         words.extend(commands.ends_within.map(|time| format!("--ends-within {}ms", time.as_millis())));
         words.extend(commands.data.iter().map(|folder| format!("--data {}", argument(folder))));
     }
-    Found {
+    CrashResults {
         what: words.join(" "),
         crash: request.crash,
         disks,
         is_short: request.begins_short(),
         failing_calls: CallResults { has_errors: request.io_errors, ..CallResults::default() },
         loads_again: request.commands().map(|commands| commands.loads_again),
-        ..Found::default()
+        ..CrashResults::default()
     }
 }
 

@@ -12,7 +12,7 @@ use ordeal_nemesis::internal::disk::Files;
 use ordeal_os::beneath;
 
 use super::call_results::CallGroup;
-use super::found::{Failure, Found, Unexplained};
+use super::found::{CrashResults, Failure, Unexplained};
 use super::layout;
 use super::process::{Order, Reply};
 use super::status::Status;
@@ -70,10 +70,10 @@ pub(super) trait RecordResults {
     fn doubt(&mut self, cause: &Cause, status: Status);
 }
 
-impl RecordResults for Campaign<Found> {
+impl RecordResults for Campaign<CrashResults> {
     fn checkpoint(&mut self) -> Result<()> {
         self.watch.check()?;
-        let Found { failures, unexplained, .. } = &mut self.results;
+        let CrashResults { failures, unexplained, .. } = &mut self.results;
         let is_obsolete = |it: &mut Unexplained| {
             it.status == Status::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
         };
@@ -208,7 +208,7 @@ impl RecordResults for Campaign<Found> {
 }
 
 fn keep(
-    campaign: &Campaign<Found>,
+    campaign: &Campaign<CrashResults>,
     folder: &str,
     &Evidence { out, state, timeout, .. }: &Evidence<'_>,
 ) -> Result<PathBuf> {
@@ -223,7 +223,7 @@ fn keep(
 
 /// Moves a trial into a folder, with its files as they were before it began.
 fn keep_trial(
-    campaign: &Campaign<Found>,
+    campaign: &Campaign<CrashResults>,
     folder: &str,
     out: &Path,
     files: &[Files],

@@ -8,7 +8,7 @@ use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_report::count;
 use ordeal_report::internal::ListedRule;
 
-use super::found::Found;
+use super::found::CrashResults;
 use super::layout;
 use super::status::{Mishap, Status};
 use super::system::HANG;
@@ -39,7 +39,7 @@ pub static RULES: &[CheckerRules] = &[
     CheckerRules::new("--target", &[SYSTEM_AFTER_CRASH, SYSTEM_AFTER_ERROR, SYSTEM_STARTS]),
 ];
 
-impl Found {
+impl CrashResults {
     fn is_of_commands(&self) -> bool {
         // Format 1 has only the arguments.
         self.loads_again.is_some() || ["--setup ", "--load "].iter().any(|first| self.what.starts_with(first))
@@ -179,15 +179,15 @@ mod tests {
 
     #[test]
     fn a_rule_holds_only_if_its_passing_states_mean_something() {
-        let passing = Found { loads_again: Some(false), passed: 151, ..Found::default() };
-        let first = |found: &Found| found.rule_results().remove(0);
+        let passing = CrashResults { loads_again: Some(false), passed: 151, ..CrashResults::default() };
+        let first = |found: &CrashResults| found.rule_results().remove(0);
         assert_eq!(first(&passing).rule, "After any crash, the check passes");
         assert_eq!(first(&passing).outcome, RuleOutcome::Held { evidence: "in 151 crash states".to_owned() });
         for doubtful in [
-            Found { is_blind: true, ..passing.clone() },
-            Found { is_vacuous: true, ..passing.clone() },
-            Found { failed: 1, ..passing.clone() },
-            Found { passed: 0, ..passing.clone() },
+            CrashResults { is_blind: true, ..passing.clone() },
+            CrashResults { is_vacuous: true, ..passing.clone() },
+            CrashResults { failed: 1, ..passing.clone() },
+            CrashResults { passed: 0, ..passing.clone() },
         ] {
             assert!(matches!(first(&doubtful).outcome, RuleOutcome::NotTested { .. }), "{doubtful:?}");
         }

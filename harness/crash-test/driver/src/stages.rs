@@ -15,7 +15,7 @@ use ordeal_nemesis::internal::disk::{CallKind, POINTS_MAX};
 use ordeal_report::{count, thousands};
 
 use super::call_trials::{CallAttempt, CallQueue, CallTrials};
-use super::found::{Coverage, Entry, Found};
+use super::found::{Coverage, CrashResults, Entry};
 use super::process::{self, Alone, Order};
 use super::recoveries::{Recoveries, Slots};
 use super::request::CrashTestRequest;
@@ -32,7 +32,7 @@ const RECORDING_TIME_MIN: Duration = Duration::from_secs(60);
 pub(super) fn execute(
     engine: &Engine,
     request: &CrashTestRequest,
-    campaign: &mut Campaign<Found>,
+    campaign: &mut Campaign<CrashResults>,
     mut journal: Vec<Entry>,
 ) -> Result<bool> {
     campaign.remove(layout::TRIALS);
@@ -64,7 +64,7 @@ pub(super) fn execute(
                 thousands(untried)
             ));
         }
-        *found = Found {
+        *found = CrashResults {
             is_short: false,
             coverage: Coverage::SomeClasses,
             calls: 0,
@@ -81,7 +81,7 @@ pub(super) fn execute(
 fn test_recording(
     engine: &Engine,
     request: &CrashTestRequest,
-    campaign: &mut Campaign<Found>,
+    campaign: &mut Campaign<CrashResults>,
     mut journal: Vec<Entry>,
 ) -> Result<bool> {
     let folder = layout::of_recording(&campaign.dir, campaign.results.is_short);
@@ -130,7 +130,11 @@ fn test_recording(
     try_all(engine, request, campaign, &recorded, journal)
 }
 
-fn record(engine: &Engine, request: &CrashTestRequest, campaign: &mut Campaign<Found>) -> Result<bool> {
+fn record(
+    engine: &Engine,
+    request: &CrashTestRequest,
+    campaign: &mut Campaign<CrashResults>,
+) -> Result<bool> {
     let is_short = campaign.results.is_short;
     let folder = layout::of_recording(&campaign.dir, is_short);
     engine.events.note(&format!("recording one run, in {}", folder.display()));
@@ -159,7 +163,7 @@ fn record(engine: &Engine, request: &CrashTestRequest, campaign: &mut Campaign<F
 fn try_all(
     engine: &Engine,
     request: &CrashTestRequest,
-    campaign: &mut Campaign<Found>,
+    campaign: &mut Campaign<CrashResults>,
     recorded: &Recorded,
     journal: Vec<Entry>,
 ) -> Result<bool> {
@@ -207,7 +211,7 @@ fn list_calls(
     done: &HashSet<usize>,
     queue: &mut CallQueue<'_>,
 ) -> Result<bool> {
-    let Found { failing_calls, shard, crash, disks, .. } = trials.campaign.results.clone();
+    let CrashResults { failing_calls, shard, crash, disks, .. } = trials.campaign.results.clone();
     let mut scope = CallScope {
         errors: failing_calls.has_errors,
         kills: failing_calls.has_kills,

@@ -10,12 +10,12 @@ use ordeal_engine::exit::Exit;
 use ordeal_report::{count, thousands};
 
 use super::call_results::CallResults;
-use super::found::{Coverage, Found};
+use super::found::{Coverage, CrashResults};
 use super::sentence::{capitalised, listed, listed_paths};
 use super::status::Status;
 use super::system::LEFT_OUT;
 
-impl Results for Found {
+impl Results for CrashResults {
     fn report(&self, dir: &Path) -> Report {
         let states = count(self.states(), "crash state");
         // States are listed as they are needed, so their number is only known in the end.
@@ -53,7 +53,7 @@ impl Results for Found {
     }
 }
 
-impl Found {
+impl CrashResults {
     fn call_unit(&self) -> &'static str {
         if self.failing_calls.has_errors { "failing call" } else { "real kill" }
     }
@@ -246,8 +246,8 @@ mod tests {
     #[test]
     fn what_the_budget_left_out_is_named_by_its_kind() {
         let failing_calls = CallResults { has_errors: true, passed: 3, left: 40, ..CallResults::default() };
-        let only_calls = Found { is_finished: true, failing_calls, ..Found::default() };
-        let all_states = Found { coverage: Coverage::AllStates, passed: 34, ..only_calls.clone() };
+        let only_calls = CrashResults { is_finished: true, failing_calls, ..CrashResults::default() };
+        let all_states = CrashResults { coverage: Coverage::AllStates, passed: 34, ..only_calls.clone() };
         for (found, expected) in
             [(only_calls, "the crash states and 40 failing calls"), (all_states, "40 failing calls")]
         {

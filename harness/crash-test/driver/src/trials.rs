@@ -22,7 +22,7 @@ use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Attempt, Confirmation, Purpose};
 use super::commands::{Commands, misplaced_file};
-use super::found::{Coverage, Entry, Found};
+use super::found::{Coverage, CrashResults, Entry};
 use super::hangs::Suspects;
 use super::layout;
 use super::process::{self, Order, Reply};
@@ -45,7 +45,7 @@ const OF_TARGETS: Threshold = Threshold { failures: 1, attempts: 3 };
 const SLICE: Duration = Duration::from_millis(20);
 
 pub(super) struct Trials<'a, 'r> {
-    pub(super) campaign: &'r mut Campaign<Found>,
+    pub(super) campaign: &'r mut Campaign<CrashResults>,
     /// `None` for a target.
     commands: Option<&'r Commands>,
     pub(super) explorer: Explorer<'a>,
@@ -65,7 +65,7 @@ pub(super) struct Trials<'a, 'r> {
 
 impl<'a, 'r> Trials<'a, 'r> {
     pub(super) fn new(
-        campaign: &'r mut Campaign<Found>,
+        campaign: &'r mut Campaign<CrashResults>,
         commands: Option<&'r Commands>,
         mut explorer: Explorer<'a>,
         recoveries: Recoveries<'a>,

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_crash_test::{CrashTestRequest, CrashTested, Found as CrashResults, Subject, crash_test};
+use ordeal_crash_test::{CrashResults, CrashTestRequest, CrashTested, Subject, crash_test};
 use ordeal_engine::campaign::Options;
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::exit::Exit;

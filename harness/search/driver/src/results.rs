@@ -6,7 +6,7 @@ use std::path::Path;
 use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, SweepProgress, Variant, Variants};
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
-use ordeal_crash_test::Found as CrashResults;
+use ordeal_crash_test::CrashResults;
 use ordeal_engine::campaign::rules::RuleTally;
 use serde::{Deserialize, Serialize};
 
