@@ -11,13 +11,13 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::stored::folder;
 use ordeal_os::beneath;
 
-use super::call_text::sentence;
-use super::commands::CHECK_LOG;
-use super::found::CrashResults;
-use super::layout;
-use super::process::{self, Alone, Order};
-use super::sentence::capitalised;
-use super::system::{TrialOrder, TrialResult};
+use crate::layout;
+use crate::results::CrashResults;
+use crate::text::call::sentence;
+use crate::text::cause::capitalised;
+use crate::worker::commands::CHECK_LOG;
+use crate::worker::system::{TrialOrder, TrialResult};
+use crate::worker::{self, Alone, Order};
 
 /// `check` replaces the stored one.
 pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Conclusion> {
@@ -41,8 +41,8 @@ pub fn again(engine: &Engine, saved: &Path, check: Option<String>) -> Result<Con
     let _ = lock.lock();
     let has_other_check = check.is_some();
     let fault = order.failing_call.as_ref().map(|call| call.fault.clone());
-    let job = process::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
-    let Alone::Ended(reply) = process::alone(engine, job, Duration::MAX)? else {
+    let job = worker::job((), out.clone(), Order::Try(TrialOrder { check, ..order }), disks);
+    let Alone::Ended(reply) = worker::alone(engine, job, Duration::MAX)? else {
         return Ok(Conclusion::new("Interrupted.\n".to_owned(), Exit::Undecided));
     };
     let story = match (&fault, &reply.observed.disruption) {

@@ -10,58 +10,58 @@ use ordeal_os::beneath;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::system::CLUSTER_BYTES_MAX;
+use crate::worker::system::CLUSTER_BYTES_MAX;
 
 /// One of these two says what is tested.
-pub(super) const COMMANDS: &str = "commands.json";
-pub(super) const PLAN: &str = "target-plan.json";
+pub(crate) const COMMANDS: &str = "commands.json";
+pub(crate) const PLAN: &str = "target-plan.json";
 /// The recorded calls, and what else the recorded run has left.
-pub(super) const CALLS: &str = "calls.json";
-pub(super) const RECORDING: &str = "recording";
+pub(crate) const CALLS: &str = "calls.json";
+pub(crate) const RECORDING: &str = "recording";
 /// The trials in progress.
-pub(super) const TRIALS: &str = "trials";
+pub(crate) const TRIALS: &str = "trials";
 /// A trial for each cause.
-pub(super) const FAILURES: &str = "failures";
+pub(crate) const FAILURES: &str = "failures";
 /// Trials that have not passed, and that no cause accounts for.
-pub(super) const UNEXPLAINED: &str = "unexplained";
+pub(crate) const UNEXPLAINED: &str = "unexplained";
 /// Saved trials that the user has repeated.
-pub(super) const AGAIN: &str = "again";
+pub(crate) const AGAIN: &str = "again";
 
 /// In the folder of a trial: what it is given,
-pub(super) const ORDER: &str = "order.json";
-pub(super) const STATE: &str = "state";
+pub(crate) const ORDER: &str = "order.json";
+pub(crate) const STATE: &str = "state";
 /// and what it leaves.
-pub(super) const RUN: &str = "run";
-pub(super) const REPLY: &str = "reply.json";
-pub(super) const RECOVERY: &str = "recovery.json";
+pub(crate) const RUN: &str = "run";
+pub(crate) const REPLY: &str = "reply.json";
+pub(crate) const RECOVERY: &str = "recovery.json";
 
 /// The folder of a recording, with its calls and recoveries. A target has a short one first.
-pub(super) fn of_recording(test: &Path, is_short: bool) -> PathBuf {
+pub(crate) fn of_recording(test: &Path, is_short: bool) -> PathBuf {
     if is_short { test.join("short") } else { test.to_owned() }
 }
 
 /// The file with the calls of a recovery that is crashed too.
-pub(super) fn recovery(number: usize) -> String {
+pub(crate) fn recovery(number: usize) -> String {
     format!("recovery-{number}.json")
 }
 
-pub(super) fn read<T: DeserializeOwned>(dir: &Path, name: &str) -> Result<T> {
+pub(crate) fn read<T: DeserializeOwned>(dir: &Path, name: &str) -> Result<T> {
     let file = dir.join(name);
     let bytes = beneath::read(dir, &file, 2 * CLUSTER_BYTES_MAX).map_err(unusable(&file))?;
     serde_json::from_slice(&bytes).map_err(|_| folder::damaged(&file))
 }
 
-pub(super) fn write(dir: &Path, name: &str, value: &impl Serialize) -> Result<()> {
+pub(crate) fn write(dir: &Path, name: &str, value: &impl Serialize) -> Result<()> {
     saved::replace(&dir.join(name), &serde_json::to_vec(value)?)
 }
 
 /// The same for a file that need not survive a crash of this machine.
-pub(super) fn write_unsynced(dir: &Path, name: &str, value: &impl Serialize) -> Result<()> {
+pub(crate) fn write_unsynced(dir: &Path, name: &str, value: &impl Serialize) -> Result<()> {
     std::fs::write(dir.join(name), serde_json::to_vec(value)?).at(dir)
 }
 
 /// Writes the files of each disk into the folder of a trial.
-pub(super) fn write_state(trial: &Path, disks: &[Files]) -> Result<()> {
+pub(crate) fn write_state(trial: &Path, disks: &[Files]) -> Result<()> {
     let state = trial.join(STATE);
     beneath::remove(trial, &state).and_then(|()| std::fs::create_dir(&state)).at(&state)?;
     disks
@@ -70,7 +70,7 @@ pub(super) fn write_state(trial: &Path, disks: &[Files]) -> Result<()> {
         .try_for_each(|(disk, files)| files.write_to(&state.join(names::node(disk))).at(&state))
 }
 
-pub(super) fn read_state(trial: &Path) -> Result<Vec<Files>> {
+pub(crate) fn read_state(trial: &Path) -> Result<Vec<Files>> {
     let folders = (0..).map(|disk| trial.join(STATE).join(names::node(disk)));
     let folders = folders.take_while(|folder| beneath::metadata(trial, folder).is_ok_and(|it| it.is_dir()));
     folders.map(|folder| Files::read(&folder, 2 * CLUSTER_BYTES_MAX).at(&folder)).collect()

@@ -6,32 +6,12 @@
 #![doc(hidden)]
 
 mod again;
-mod attempt;
-mod call_results;
-mod call_text;
-mod call_trials;
-mod commands;
-mod controls;
-mod findings;
-pub(crate) mod found;
-mod hangs;
 mod layout;
-mod outside;
-mod printed;
-mod process;
-mod recoveries;
 mod request;
 mod results;
-mod rules;
-pub mod sentence;
 mod stages;
-mod status;
-mod system;
-mod target;
 mod text;
-mod timeouts;
-mod trials;
-mod turn;
+mod worker;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -54,14 +34,14 @@ use ordeal_engine::stored::saved;
 use ordeal_report::shell_word;
 
 pub use self::again::again;
-use self::call_results::CallResults;
-pub use self::commands::Commands;
-pub use self::found::CrashResults;
-use self::found::Entry;
-pub use self::process::{TRIAL_COMMAND, serve};
 pub use self::request::{CrashTestRequest, Subject};
-use self::results::RecordResults;
-pub use self::rules::RULES;
+pub use self::results::CrashResults;
+use self::results::Entry;
+use self::results::calls::CallResults;
+use self::results::keep::RecordResults;
+pub use self::text::rules::RULES;
+pub use self::worker::commands::Commands;
+pub use self::worker::{TRIAL_COMMAND, serve};
 
 pub struct CrashTested {
     pub found: CrashResults,
@@ -93,7 +73,7 @@ fn has_ended(Campaign { results: found, budget, .. }: &Campaign<CrashResults>) -
 /// Begins a crash test in a new directory, or continues the same one. Also returns the lines of its journal.
 fn open(engine: &Engine, request: &CrashTestRequest) -> Result<(Campaign<CrashResults>, Vec<Entry>)> {
     let plan = match &request.subject {
-        Subject::Target(run) => Some(target::plan(run, request.seed, &engine.events)?),
+        Subject::Target(run) => Some(worker::target::plan(run, request.seed, &engine.events)?),
         Subject::Commands(_) => None,
     };
     if let Some(why) = ordeal_nemesis::machine().no_fuse {

@@ -7,7 +7,7 @@ use ordeal_crash_test_decisions::CrashKind;
 use ordeal_engine::campaign::Options;
 use ordeal_engine::pool::run_backend::RunCommand;
 
-use super::commands::Commands;
+use crate::worker::commands::Commands;
 
 #[derive(Clone, Debug)]
 #[allow(clippy::large_enum_variant, reason = "there is one")]
@@ -34,12 +34,12 @@ pub struct CrashTestRequest {
 }
 
 impl CrashTestRequest {
-    pub(super) fn commands(&self) -> Option<&Commands> {
+    pub(crate) fn commands(&self) -> Option<&Commands> {
         if let Subject::Commands(commands) = &self.subject { Some(commands) } else { None }
     }
 
     /// Whether a short recording comes first. A search has time for only one.
-    pub(super) fn begins_short(&self) -> bool {
+    pub(crate) fn begins_short(&self) -> bool {
         let Subject::Target(RunCommand { request, .. }) = &self.subject else { return false };
         request.duration.is_none() && request.rate.is_none() && self.deadline.is_none()
     }

@@ -1,240 +1,316 @@
-//! Keeps the results of a crash test in its folder. Only a few trials stay, however many there are.
+//! `crash-test.json`: what a crash test has found so far.
 
+pub(crate) mod calls;
+pub(crate) mod keep;
+pub(crate) mod outside;
+pub(crate) mod status;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use ordeal_crash_test_decisions::{Cause, State};
-use ordeal_engine::campaign::Campaign;
-use ordeal_engine::error::{Context, Error, Result};
-use ordeal_engine::event::Event;
+use ordeal_campaign::Shard;
+use ordeal_campaign::internal::{KnownCause, general_line};
+use ordeal_core::internal::DiskModel;
+use ordeal_crash_test_decisions::{Cause, Crash, CrashKind, StateId, Tried};
+use ordeal_engine::campaign::kind::Kind;
+use ordeal_engine::campaign::results::{Format, Header};
+use ordeal_engine::campaign::rules::RuleTally;
+use ordeal_engine::campaign::shard;
+use ordeal_engine::error::Result;
 use ordeal_engine::stored::folder;
-use ordeal_nemesis::internal::disk::Files;
-use ordeal_os::beneath;
+use serde::{Deserialize, Serialize};
 
-use super::call_results::CallGroup;
-use super::found::{CrashResults, Failure, Unexplained};
-use super::layout;
-use super::process::{Order, Reply};
-use super::status::Status;
-use super::system::{TrialOrder, TrialResult};
+use crate::results::calls::CallResults;
+use crate::results::outside::Outside;
+use crate::results::status::{Status, TRIALS_PER_UNDECIDED_MIN};
+use crate::worker::system::Observed;
 
-/// The most causes that are kept, the most further symptoms, and the most other states of each status.
-const FAILURES_MAX: usize = 20;
-const SYMPTOMS_MAX: usize = 20;
-const UNDECIDED_MAX: usize = 3;
+/// The version of the whole folder. What version 1 lacks has a default.
+const FORMAT: u64 = 2;
+/// How many last lines of the check are kept, and how many more that differ in more than numbers.
+const LAST_LINES_MAX: usize = 6;
 
-/// A trial that has not passed.
-pub(super) struct Evidence<'a> {
-    pub(super) out: &'a Path,
-    pub(super) state: &'a State,
-    pub(super) symptom: String,
-    pub(super) detail: String,
-    /// For trying it again.
-    pub(super) timeout: Duration,
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct CrashResults {
+    pub format: u64,
+    /// The arguments that its parts and continuations must share.
+    pub what: String,
+    #[serde(with = "shard")]
+    pub shard: Option<Shard>,
+    pub crash: CrashKind,
+    pub disks: Vec<DiskModel>,
+    pub seconds: u64,
+    /// Whether it has ended by itself.
+    pub is_finished: bool,
+    pub coverage: Coverage,
+    /// The calls and the disks of the recorded run.
+    pub calls: u64,
+    pub nodes: usize,
+    /// How many recoveries were recorded, to be crashed too.
+    pub recoveries: u64,
+    /// The distinct states, by result.
+    pub passed: u64,
+    pub failed: u64,
+    pub undecided: u64,
+    /// Further states, whose slow starts were not repeated alone.
+    pub suspected_hangs: u64,
+    /// Whether the run has acknowledged something, but no state from after that has passed.
+    pub is_vacuous: bool,
+    pub failures: Vec<Failure>,
+    pub unexplained: Vec<Unexplained>,
+    /// Why no crash was tried.
+    pub obstacle: Option<String>,
+    /// The files that were written through a mapping.
+    pub mapped: BTreeSet<String>,
+    pub notes: BTreeSet<String>,
+    /// Whether there were more symptoms or causes than are kept.
+    #[serde(default)]
+    pub has_overflowed: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub known: BTreeSet<KnownCause>,
+    /// After how many of the calls a crash was tried.
+    #[serde(default)]
+    pub(crate) crashed_calls: u64,
+    /// Whether it is still at the short recording of a target.
+    #[serde(default)]
+    pub(crate) is_short: bool,
+    #[serde(default)]
+    pub(crate) failing_calls: CallResults,
+    /// `None` for a target.
+    pub(crate) loads_again: Option<bool>,
+    /// In how many passing trials that load has failed.
+    #[serde(default)]
+    pub(crate) failed_loads: u64,
+    #[serde(default)]
+    pub(crate) outside: Outside,
+    /// What the check has printed last where it passed.
+    #[serde(default)]
+    pub(crate) last_lines: BTreeSet<String>,
+    /// Whether the check also passes on damaged files, although it is not meant to.
+    #[serde(default)]
+    pub(crate) is_blind: bool,
+    /// The rules of a target's checkers that held in the states that have passed.
+    #[serde(default, skip_serializing_if = "RuleTally::is_empty")]
+    pub(crate) held: RuleTally,
 }
 
-/// Adds what trials have shown to the results, and keeps their states.
-pub(super) trait RecordResults {
-    /// Saves the results. Fails if what is tested has changed: then nothing since the last call counts.
-    fn checkpoint(&mut self) -> Result<()>;
+/// A line of the journal.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Entry {
+    Tried(StateId, Tried),
+    Explained(StateId),
+    Recovery {
+        class: u64,
+        after: Crash,
+    },
+    /// The failing call with this number was tried.
+    Call(usize),
+    /// The earlier lines are of another recording.
+    Recording,
+}
 
-    /// Takes the reply of a trial. One that could not be run is undecided, unless that goes on.
-    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply>;
+/// Which states were tried.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Coverage {
+    #[default]
+    SomeClasses,
+    AllClasses,
+    AllStates,
+}
 
-    /// Adds a load with a failing call. It is kept if it is the first of its group, or a better example.
-    /// Returns the group in that case.
-    fn add_call(
+/// The failing states with one cause.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Failure {
+    pub cause: Cause,
+    pub states: u64,
+    pub after_s: u64,
+    /// How the saved state fails.
+    pub symptom: String,
+    pub detail: String,
+    /// Its folder, within that of the crash test.
+    pub saved: PathBuf,
+}
+
+/// The first state with a symptom that the state of no cause has, or the recorded run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Unexplained {
+    #[serde(rename = "standing")]
+    pub status: Status,
+    pub after_s: u64,
+    pub symptom: String,
+    pub detail: String,
+    pub saved: PathBuf,
+}
+
+impl Format for CrashResults {
+    const KIND: Kind =
+        Kind { command: "crash-test", noun: "crash test", file: "crash-test.json", subfolder: None };
+    type Entry = Entry;
+
+    fn read(dir: &Path) -> Result<Option<CrashResults>> {
+        folder::read_versioned(dir, Self::KIND.file, FORMAT)
+    }
+
+    fn header(&self) -> Header {
+        let &CrashResults { shard, seconds, is_finished, .. } = self;
+        Header { what: self.what.clone(), shard, seconds, is_finished, known: self.known.clone() }
+    }
+
+    fn set_header(&mut self, header: Header) {
+        self.format = FORMAT;
+        self.what = header.what;
+        self.shard = header.shard;
+        self.seconds = header.seconds;
+        self.is_finished = header.is_finished;
+        self.known = header.known;
+    }
+
+    fn has_cases(&self) -> bool {
+        self.states() > 0 || self.failing_calls.tried() > 0 || self.has(Status::Recorded)
+    }
+}
+
+impl CrashResults {
+    pub fn states(&self) -> u64 {
+        self.passed.saturating_add(self.failed).saturating_add(self.undecided)
+    }
+
+    /// `is_after_write`: whether the state had something to lose.
+    pub(crate) fn count(&mut self, tried: &Tried, is_after_write: bool) {
+        match tried {
+            Tried::Passed => self.passed += 1,
+            Tried::Failed(_) => self.failed += 1,
+            Tried::Undecided => self.undecided += 1,
+        }
+        self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
+    }
+
+    pub(crate) fn observe(
         &mut self,
-        new: CallGroup,
-        out: &Path,
-        files: &[Files],
-        order: TrialOrder,
-    ) -> Result<Option<CallGroup>>;
+        Observed { last_line, has_load_failed, outside, .. }: &Observed,
+        has_passed: bool,
+    ) {
+        self.failed_loads += u64::from(has_passed && *has_load_failed);
+        self.outside.add(outside, has_passed);
+        let Some(line) = last_line.as_ref().filter(|_| has_passed) else { return };
+        let is_new = self.last_lines.iter().all(|known| general_line(known) != general_line(line));
+        if self.last_lines.len() < if is_new { 2 * LAST_LINES_MAX } else { LAST_LINES_MAX } {
+            self.last_lines.insert(line.clone());
+        }
+    }
 
-    /// Saves the results, and tells the counts so far.
-    fn report_progress(&mut self) -> Result<()>;
+    pub(crate) fn has(&self, status: Status) -> bool {
+        self.unexplained.iter().any(|it| it.status == status)
+    }
 
-    /// Notes that the recorded run has a violation.
-    fn add_recorded(&mut self, symptom: String, detail: String);
+    /// Whether it has ended, and more time would change nothing.
+    pub fn is_exhausted(&self) -> bool {
+        self.is_finished
+            && self.failing_calls.is_complete()
+            && (self.coverage == Coverage::AllStates || (self.has(Status::Recorded) && self.calls == 0))
+    }
 
-    /// Keeps a trial if it is the first with its symptom.
-    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()>;
+    /// Whether a state with this symptom is kept.
+    pub(crate) fn has_example(&self, symptom: &str) -> bool {
+        self.failures.iter().any(|it| it.symptom == symptom)
+            || self.unexplained.iter().any(|it| it.symptom == symptom)
+    }
 
-    /// Counts a state with this cause. Returns the cause if it is worth keeping instead.
-    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>>;
+    pub(crate) fn has_failing_state(&self) -> bool {
+        !self.failures.is_empty() || self.has(Status::Failed)
+    }
 
-    /// Returns where the trial is saved.
-    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf>;
+    /// Whether the absence of other violations than those that it lists means something.
+    pub(crate) fn is_conclusive(&self) -> bool {
+        self.is_finished
+            && self.obstacle.is_none()
+            && (self.failed == 0 || self.has_failing_state())
+            && !self.has_overflowed && !self.is_blind && self.outside.decisive.is_empty() && self.failing_calls.is_conclusive()
+            && self.suspected_hangs == 0
+            && !self.has(Status::Flaky)
+            && !self.has(Status::Mapped)
+            && self.undecided <= self.states() / TRIALS_PER_UNDECIDED_MIN
+            // A part may have no class.
+            && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates))
+    }
 
-    /// Notes that the state of this cause has not failed again.
-    fn doubt(&mut self, cause: &Cause, status: Status);
-}
+    /// Makes its paths start at this directory.
+    pub fn located(mut self, dir: &Path) -> CrashResults {
+        let failures = self.failures.iter_mut().map(|it| &mut it.saved);
+        failures
+            .chain(self.unexplained.iter_mut().map(|it| &mut it.saved))
+            .chain(self.failing_calls.groups.iter_mut().map(|it| &mut it.saved))
+            .for_each(|it| *it = dir.join(&it));
+        self
+    }
 
-impl RecordResults for Campaign<CrashResults> {
-    fn checkpoint(&mut self) -> Result<()> {
-        self.watch.check()?;
-        let CrashResults { failures, unexplained, .. } = &mut self.results;
-        let is_obsolete = |it: &mut Unexplained| {
-            it.status == Status::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
+    /// Adds another part. Both must be [located](CrashResults::located).
+    pub fn joined(mut self, other: CrashResults) -> CrashResults {
+        self.shard = None;
+        self.seconds = self.seconds.max(other.seconds);
+        self.is_finished &= other.is_finished;
+        self.has_overflowed |= other.has_overflowed;
+        self.is_vacuous &= other.is_vacuous;
+        self.failed_loads = self.failed_loads.saturating_add(other.failed_loads);
+        self.is_blind &= other.is_blind;
+        self.crashed_calls = self.crashed_calls.max(other.crashed_calls);
+        self.held.merge(other.held);
+        self.failing_calls.join(other.failing_calls);
+        self.outside.changed.extend(other.outside.changed);
+        self.outside.decisive.extend(other.outside.decisive);
+        self.last_lines.extend(other.last_lines);
+        self.coverage = self.coverage.min(other.coverage);
+        self.calls = self.calls.max(other.calls);
+        self.recoveries = self.recoveries.saturating_add(other.recoveries);
+        self.passed = self.passed.saturating_add(other.passed);
+        self.failed = self.failed.saturating_add(other.failed);
+        self.undecided = self.undecided.saturating_add(other.undecided);
+        self.suspected_hangs = self.suspected_hangs.saturating_add(other.suspected_hangs);
+        other.failures.into_iter().for_each(|failure| self.add(failure));
+        self.unexplained.extend(other.unexplained);
+        self.obstacle = self.obstacle.or(other.obstacle);
+        self.mapped.extend(other.mapped);
+        self.notes.extend(other.notes);
+        self.notes
+            .insert("Each part has its own recording, and several may count the same state.".to_owned());
+        self
+    }
+
+    /// Adds a failure. Of two with like causes, the simpler one stands for both.
+    pub(crate) fn add(&mut self, mut new: Failure) {
+        let Some(known) = self.failures.iter_mut().find(|known| known.cause.is_like(&new.cause)) else {
+            return self.failures.push(new);
         };
-        let obsolete: Vec<Unexplained> = unexplained.extract_if(.., is_obsolete).collect();
-        self.save()?;
-        obsolete
-            .iter()
-            .filter(|it| it.saved.starts_with(layout::UNEXPLAINED))
-            .for_each(|it| self.remove(&it.saved));
-        Ok(())
-    }
-
-    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply> {
-        let reply = reply.map_err(|error: Error| error.with_causes());
-        self.count_error(reply.as_ref().err().map(String::as_str))?;
-        let reply = reply.unwrap_or_else(|why| Reply::of(TrialResult::Undecided { why }));
-        self.results.observe(&reply.observed, reply.result == TrialResult::Passed);
-        Ok(reply)
-    }
-
-    fn add_call(
-        &mut self,
-        mut new: CallGroup,
-        out: &Path,
-        files: &[Files],
-        order: TrialOrder,
-    ) -> Result<Option<CallGroup>> {
-        let groups = &mut self.results.failing_calls.groups;
-        let is_undecided = new.status == Status::Undecided;
-        let kept = groups.iter().filter(|it| (it.status == Status::Undecided) == is_undecided).count();
-        // A failure that has recurred must replace its own unconfirmed example.
-        let alike = (0..groups.len()).filter(|at| groups[*at].is_like(&new));
-        match alike.min_by_key(|at| groups[*at].fault != new.fault) {
-            Some(at) if groups[at].status == Status::Flaky && new.status == Status::Failed => {
-                let unconfirmed = groups.remove(at);
-                self.remove(&unconfirmed.saved);
-                new.absorb(unconfirmed);
-            }
-            // The folder of the former example was announced, so it stays.
-            Some(at) if new.status == Status::Failed && groups[at].is_ambiguous() && !new.is_ambiguous() => {
-                new.absorb(groups.remove(at));
-            }
-            Some(at) => {
-                groups[at].absorb(new);
-                return Ok(None);
-            }
-            None if kept >= if is_undecided { UNDECIDED_MAX } else { FAILURES_MAX } => {
-                self.results.has_overflowed |= !is_undecided;
-                return Ok(None);
-            }
-            None => {}
+        if new.cause.is_simpler_than(&known.cause) {
+            std::mem::swap(known, &mut new);
         }
-        let folder = if new.status == Status::Failed { layout::FAILURES } else { layout::UNEXPLAINED };
-        new.saved = keep_trial(self, folder, out, files, order)?;
-        self.results.failing_calls.groups.push(new.clone());
-        self.checkpoint().map(|()| Some(new))
-    }
-
-    fn report_progress(&mut self) -> Result<()> {
-        self.checkpoint()?;
-        let found = &self.results;
-        let text = format!(
-            "{} tried, {} failed",
-            ordeal_report::count(found.states() + found.failing_calls.tried(), "state"),
-            ordeal_report::thousands(found.failed + found.failing_calls.failed)
-        );
-        self.events.send(Event::Status { after_s: found.seconds, text: &text });
-        Ok(())
-    }
-
-    fn add_recorded(&mut self, symptom: String, detail: String) {
-        if self.results.unexplained.iter().any(|it| it.status == Status::Recorded && it.symptom == symptom) {
-            return;
+        known.states = known.states.saturating_add(new.states);
+        known.after_s = known.after_s.min(new.after_s);
+        let Failure { cause, after_s, symptom, detail, saved, .. } = new;
+        known.cause.symptoms.extend(cause.symptoms);
+        if !self.has_example(&symptom) {
+            self.unexplained.push(Unexplained { status: Status::Failed, after_s, symptom, detail, saved });
         }
-        let after_s = self.budget.used_s();
-        let saved = layout::of_recording(Path::new(""), self.results.is_short).join(layout::RECORDING);
-        self.results.unexplained.push(Unexplained {
-            status: Status::Recorded,
-            after_s,
-            symptom,
-            detail,
-            saved,
-        });
-    }
-
-    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()> {
-        if self.results.has_example(&evidence.symptom) {
-            return Ok(());
-        }
-        let has_failed = status == Status::Failed;
-        let kept = self.results.unexplained.iter().filter(|it| it.status == status).count();
-        if kept >= if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX } {
-            self.results.has_overflowed |= has_failed;
-            return Ok(());
-        }
-        let saved = keep(self, layout::UNEXPLAINED, &evidence)?;
-        let Evidence { symptom, detail, .. } = evidence;
-        let after_s = self.budget.used_s();
-        if has_failed {
-            self.announce(&format!("a state has failed ({symptom}); tracing its cause"));
-        }
-        self.results.unexplained.push(Unexplained { status, after_s, symptom, detail, saved });
-        self.checkpoint()
-    }
-
-    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>> {
-        let has_room = self.results.failures.len() < FAILURES_MAX;
-        match self.results.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
-            Some(known) if !cause.is_simpler_than(&known.cause) => {
-                known.states += 1;
-                known.cause.symptoms.extend(cause.symptoms);
-            }
-            None if !has_room => self.results.has_overflowed = true,
-            _ => return Some(cause),
-        }
-        None
-    }
-
-    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
-        let saved = keep(self, layout::FAILURES, &evidence)?;
-        let Evidence { symptom, detail, .. } = evidence;
-        let first = self.results.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
-        let after_s = first.map_or(self.budget.used_s(), |it| it.after_s);
-        self.results.add(Failure { cause, states: 1, after_s, symptom, detail, saved: saved.clone() });
-        self.checkpoint().map(|()| self.dir.join(saved))
-    }
-
-    fn doubt(&mut self, cause: &Cause, status: Status) {
-        let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
-        doubted.for_each(|it| it.status = status);
     }
 }
 
-fn keep(
-    campaign: &Campaign<CrashResults>,
-    folder: &str,
-    &Evidence { out, state, timeout, .. }: &Evidence<'_>,
-) -> Result<PathBuf> {
-    keep_trial(
-        campaign,
-        folder,
-        out,
-        &state.files,
-        TrialOrder::alone(campaign.results.is_short, state.acknowledged, timeout),
-    )
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-/// Moves a trial into a folder, with its files as they were before it began.
-fn keep_trial(
-    campaign: &Campaign<CrashResults>,
-    folder: &str,
-    out: &Path,
-    files: &[Files],
-    order: TrialOrder,
-) -> Result<PathBuf> {
-    layout::write_state(out, files)?;
-    let order = TrialOrder { outside: Some(campaign.results.outside.changed.clone()), ..order };
-    layout::write(out, layout::ORDER, &Order::Try(order))?;
-    let parent = campaign.dir.join(folder);
-    let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();
-    beneath::create_dir_all(&campaign.dir, &parent).at(&parent)?;
-    beneath::rename(&campaign.dir, out, &parent.join(&number)).at(&parent)?;
-    Ok(Path::new(folder).join(number))
+    #[test]
+    fn a_pass_needs_a_state_that_has_passed_after_a_write() {
+        for coverage in [Coverage::SomeClasses, Coverage::AllStates] {
+            let mut found =
+                CrashResults { is_finished: true, is_vacuous: true, coverage, ..CrashResults::default() };
+            (0..20).for_each(|_| found.count(&Tried::Passed, false));
+            assert!(!found.is_conclusive());
+            found.count(&Tried::Undecided, true);
+            assert!(!found.is_conclusive());
+            found.count(&Tried::Passed, true);
+            assert!(found.is_conclusive());
+        }
+    }
 }

@@ -2,6 +2,15 @@
 //!
 //! Each function returns whether it was interrupted.
 
+mod attempt;
+mod calls;
+mod controls;
+mod hangs;
+mod recoveries;
+mod states;
+mod timeouts;
+mod turn;
+
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -14,22 +23,22 @@ use ordeal_engine::stored::folder;
 use ordeal_nemesis::internal::disk::{CallKind, POINTS_MAX};
 use ordeal_report::{count, thousands};
 
-use super::call_trials::{CallAttempt, CallQueue, CallTrials};
-use super::found::{Coverage, CrashResults, Entry};
-use super::process::{self, Alone, Order};
-use super::recoveries::{Recoveries, Slots};
-use super::request::CrashTestRequest;
-use super::results::RecordResults;
-use super::status::Status;
-use super::system::{Recorded, TrialResult};
-use super::trials::Trials;
-use super::{controls, layout};
+use crate::layout;
+use crate::request::CrashTestRequest;
+use crate::results::keep::RecordResults;
+use crate::results::status::Status;
+use crate::results::{Coverage, CrashResults, Entry};
+use crate::stages::calls::{CallAttempt, CallQueue, CallTrials};
+use crate::stages::recoveries::{Recoveries, Slots};
+use crate::stages::states::Trials;
+use crate::worker::system::{Recorded, TrialResult};
+use crate::worker::{self, Alone, Order};
 
 /// Commands have this long for their recording, even with a smaller budget.
 const RECORDING_TIME_MIN: Duration = Duration::from_secs(60);
 
 /// `journal`: its lines from before an interruption.
-pub(super) fn execute(
+pub(crate) fn execute(
     engine: &Engine,
     request: &CrashTestRequest,
     campaign: &mut Campaign<CrashResults>,
@@ -141,8 +150,8 @@ fn record(
     // The run of a target has its own limits.
     let limit = request.commands().map_or(Duration::MAX, |_| campaign.budget.total.max(RECORDING_TIME_MIN));
     let job =
-        process::job((), campaign.dir.join(layout::TRIALS).join("0"), Order::Record { is_short }, Vec::new());
-    match process::alone(engine, job, limit)? {
+        worker::job((), campaign.dir.join(layout::TRIALS).join("0"), Order::Record { is_short }, Vec::new());
+    match worker::alone(engine, job, limit)? {
         Alone::Ended(reply) => {
             if let TrialResult::Failed { symptom, detail } = reply.result {
                 campaign.add_recorded(symptom, detail);

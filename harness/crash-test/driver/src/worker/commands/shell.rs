@@ -1,0 +1,225 @@
+//! Runs the commands of one trial, one after another. Only the data passes from each to the next.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::{Arc, OnceLock};
+
+use nix::sys::signal::{Signal, kill};
+use ordeal_core::internal::{DATA_MOUNT, TimeLimit};
+use ordeal_engine::error::{Context, Error, Result};
+use ordeal_engine::run::signals;
+use ordeal_engine::stored::folder;
+use ordeal_engine::stored::outcome::discard;
+use ordeal_nemesis::internal::disk::{MountedFolder, Observers};
+use ordeal_os::program::exit_code;
+use ordeal_os::tail::Tail;
+use ordeal_runner::internal::{Deadline, Watched};
+use ordeal_runner::sandbox::{self, Entered};
+use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe;
+
+use super::overdue::Overdue;
+use super::watch::Watch;
+use crate::results::outside::{Accesses, Paths};
+
+const LOG_BYTES: usize = 64 << 10;
+/// How much of it is read at a time.
+const PART_BYTES: usize = 8 << 10;
+/// How much of the log a message quotes.
+const QUOTED_LINES: usize = 5;
+const QUOTED_LINE_CHARS: usize = 300;
+/// In the `/tmp` of a command: the names of the processes that have outlived it.
+const BACKGROUND: &str = ".ordeal-background";
+
+/// Each has its own process ids, so that the id in a stale lock file is not in use.
+#[derive(Clone, Copy)]
+pub(super) enum Step {
+    Setup,
+    Load,
+    LoadAgain,
+    RecordedCheck,
+    Check,
+}
+
+pub(super) struct Shell<'a> {
+    pub(super) dir: &'a Path,
+    /// The directories of `--data`.
+    mirrored: &'a [PathBuf],
+    watch: Option<Watch>,
+}
+
+pub(super) fn data(dir: &Path) -> PathBuf {
+    dir.join("data")
+}
+
+/// Where the copy of a directory of `--data` is.
+pub(super) fn copy_of(folder: &Path, dir: &Path) -> PathBuf {
+    data(dir).join(folder.strip_prefix("/").unwrap_or(folder))
+}
+
+pub(super) fn in_sandbox<T>(work: impl Future<Output = Result<T>>) -> Result<Option<T>> {
+    match sandbox::enter()? {
+        Entered::Inside => signals::runtime()?.block_on(work).map(Some),
+        Entered::Outside(Ok(_)) => Ok(None),
+        Entered::Outside(Err(signal)) => {
+            std::thread::sleep(signals::EVICTION_TIME);
+            Err(Error::Aborted(format!("the harness was killed by {signal}")))
+        }
+    }
+}
+
+impl<'a> Shell<'a> {
+    pub(super) fn new(dir: &'a Path, mirrored: &'a [PathBuf]) -> Result<Self> {
+        let working = Path::new(if mirrored.is_empty() { "/" } else { DATA_MOUNT });
+        for folder in mirrored.iter().map(PathBuf::as_path).chain([working]) {
+            fs::create_dir_all(copy_of(folder, dir)).at(dir)?;
+        }
+        Ok(Shell { dir, mirrored, watch: None })
+    }
+
+    /// Watches what the later commands do outside the data. That makes them slower.
+    pub(super) fn watch(&mut self) -> Result<()> {
+        self.watch = Some(Watch::start(self.dir, self.mirrored).context("cannot watch the commands")?);
+        Ok(())
+    }
+
+    /// `earlier`: what other commands have changed.
+    pub(super) fn finish(self, earlier: &Paths) -> Accesses {
+        self.watch.map(|watch| watch.finish(earlier)).unwrap_or_default()
+    }
+
+    pub(super) fn mount(&self, observers: Observers) -> Result<Arc<MountedFolder>> {
+        let disk = MountedFolder::mount(&data(self.dir), observers, !self.mirrored.is_empty());
+        let disk = Arc::new(disk.map_err(Error::Aborted)?);
+        self.watch.iter().for_each(|watch| watch.forward_syncs(&disk));
+        Ok(disk)
+    }
+
+    /// Runs a script until its end, until `stop`, or until the limit is over that begins with the end of `timed`. Without
+    /// `stdout`, that is logged too.
+    pub(super) async fn run(
+        &self,
+        step: Step,
+        script: &str,
+        (stdin, stdout): (Stdio, Option<Stdio>),
+        stop: impl Future<Output = ()>,
+        timed: impl Future<Output = TimeLimit>,
+    ) -> Result<Ran> {
+        let (writer, mut reader) = pipe::pipe()?;
+        let writer = writer.into_blocking_fd()?;
+        let streams = [stdin, stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
+        let started = sandbox::start_shell(script, self.dir, step as u64, self.mirrored, streams).await;
+        let (mut child, init) = started.context("cannot start a shell")?;
+        let deadline = OnceLock::new();
+        let time_up = async {
+            let limit = timed.await;
+            let command = Watched {
+                data: data(self.dir),
+                logs: Vec::new(),
+                init: Box::new(move || Some(init.as_raw())),
+            };
+            Overdue::wait(deadline.get_or_init(|| Deadline::watching(limit, vec![command])), init.as_raw())
+                .await
+        };
+        let mut overdue = None;
+        let ended = async {
+            tokio::select! {
+                biased;
+                status = child.wait() => return status.map(exit_code).map(Some),
+                () = stop => {}
+                how = time_up => overdue = Some(how),
+            }
+            // It ends last, so no process writes after that. An error means that it has just ended.
+            let _ = kill(init, Signal::SIGKILL);
+            child.wait().await.map(|_| None)
+        };
+        let mut log = Tail::new(LOG_BYTES);
+        let logged = async {
+            let mut part = vec![0; PART_BYTES];
+            while let Ok(read @ 1..) = reader.read(&mut part).await {
+                log.push(&part[..read]);
+                if let Some(deadline) = deadline.get() {
+                    deadline.take_output(0, &part[..read]);
+                }
+            }
+        };
+        let (code, ()) = tokio::join!(ended, logged);
+        let tmp = self.dir.join("tmp");
+        let background = folder::read(&tmp, BACKGROUND).ok().flatten().unwrap_or_default();
+        discard(&tmp);
+        let code = code?;
+        if code.is_some_and(signals::may_be_eviction) {
+            // If it is one, this process ends too, and accuses nobody.
+            tokio::time::sleep(signals::EVICTION_TIME).await;
+        }
+        Ok(Ran {
+            code,
+            overdue,
+            log: log.text(),
+            background: background.lines().map(str::to_owned).collect(),
+        })
+    }
+}
+
+/// The same script, for which [`Ran::background`] is known.
+pub(super) fn noting_background(script: &str) -> String {
+    let script = script.replace('\'', r"'\''");
+    format!(
+        r#"/bin/sh -c '{script}'
+        code=$?
+        for process in /proc/[0-9]*; do
+            case $process in /proc/1 | /proc/$$) continue; esac
+            read -r name <$process/comm && echo "$name"
+        done >/tmp/{BACKGROUND} 2>/dev/null
+        exit $code"#
+    )
+}
+
+/// A line for a script that has failed, if it names a file as if it ran in the user's working directory.
+pub(crate) fn misplaced_file(script: &str) -> String {
+    let mut words = script.split(|c: char| c.is_whitespace() || "'\"<>|&;=()".contains(c));
+    let file = words.find(|word| {
+        !word.starts_with('/') && Path::new(word).file_name().is_some() && Path::new(word).exists()
+    });
+    file.map_or_else(String::new, |file| {
+        let file = file.trim_start_matches("./");
+        format!(
+            "\nThe commands run in a new data directory. To name `{file}` of this folder, write $PWD/{file}, and put \
+             the command in double quotes."
+        )
+    })
+}
+
+pub(super) struct Ran {
+    /// `None` if it was stopped.
+    pub(super) code: Option<i32>,
+    /// Set if that was because its time was up.
+    pub(super) overdue: Option<Overdue>,
+    pub(super) log: String,
+    /// The processes that were killed at its end.
+    pub(super) background: Vec<String>,
+}
+
+impl Ran {
+    /// Its last lines, to end a sentence.
+    pub(super) fn quoted(&self) -> String {
+        let lines: Vec<&str> =
+            self.log.lines().rev().filter(|it| !it.trim().is_empty()).take(QUOTED_LINES).collect();
+        let quote = |line: &&str| format!("\n  {}", String::from_iter(line.chars().take(QUOTED_LINE_CHARS)));
+        if lines.is_empty() {
+            ".".to_owned()
+        } else {
+            format!(":{}", String::from_iter(lines.iter().rev().map(quote)))
+        }
+    }
+
+    pub(super) fn expect_success(&self, flag: &str, script: &str) -> Result<()> {
+        let Some(code) = self.code.filter(|code| *code != 0) else { return Ok(()) };
+        Err(Error::Aborted(format!(
+            "{flag} exited with code {code}{}{}",
+            self.quoted(),
+            misplaced_file(script)
+        )))
+    }
+}

@@ -1,0 +1,223 @@
+//! The recorded run: the first start, a load with the system's actions, and a clean stop. It is repeated for each
+//! call that is to fail.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::{Duration, SystemTime};
+
+use ordeal_core::{Container, Event, FaultStep, HarnessEvent, History, Phase};
+use ordeal_engine::error::{Context, Error, Result};
+use ordeal_nemesis::internal::disk::{Files, Probe};
+use ordeal_runner::internal::{enter, open, start_timing_setup};
+use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError};
+use serde_json::json;
+
+use super::disks::{KILL, RecordedDisks, unrecorded};
+use super::past::Past;
+use super::plan::action_of;
+use super::recover::is_acknowledgement;
+use crate::results::outside::Paths;
+use crate::worker::system::{FailingCall, LEFT_OUT, Recorded};
+
+/// Nodes that have not stopped after this time are killed.
+const STOP_TIMEOUT_MS: u64 = 5_000;
+/// The interval at which to look whether a call has failed.
+const POLL: Duration = Duration::from_millis(5);
+
+/// What a trial needs beside the state of the disks.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct Surroundings {
+    pub(super) past: Past,
+    /// The folders of containers that are on no disk, as the first start has left them.
+    pub(super) folders: Vec<(PathBuf, Files)>,
+}
+
+/// How far a run has come. Times are those of the history.
+#[derive(Default)]
+struct Milestones {
+    setup_ns: OnceLock<u64>,
+    ready_ns: Option<u64>,
+    folders: Vec<(PathBuf, Files)>,
+    /// What is left out.
+    notes: Vec<String>,
+}
+
+/// A run whose nodes have ended.
+pub(super) struct Ended {
+    pub(super) cluster: LiveCluster,
+    pub(super) disks: RecordedDisks,
+    began: SystemTime,
+    created_ns: u64,
+    milestones: Milestones,
+    /// Why it has ended early.
+    error: Option<Error>,
+}
+
+pub(super) async fn run(mut config: RunConfig, call: Option<&FailingCall>) -> Result<Ended> {
+    let disks = RecordedDisks::add_to(&mut config, call.map(|call| &call.fault))?;
+    let began = SystemTime::now();
+    let cluster = LiveCluster::create(config).await?;
+    let created_ns = cluster.journal().now();
+    disks.use_clock_of(&cluster);
+    let mut milestones = Milestones::default();
+    let error = tokio::select! {
+        driven = drive(&cluster, &mut milestones) => driven.err(),
+        Some(()) = supervise(&disks.probe, call) => None,
+    };
+    if call.is_some() {
+        disks.crash(&cluster).await?;
+        cluster.stop_load().await?;
+    }
+    match cluster.stop_completely(Ok(())).await {
+        Ok(()) => Ok(Ended { cluster, disks, began, created_ns, milestones, error }),
+        Err(not_stopped) => Err(error.unwrap_or(not_stopped.into())),
+    }
+}
+
+/// Ends the errors in time. Returns when the nodes are to be killed.
+async fn supervise(probe: &Probe, call: Option<&FailingCall>) -> Option<()> {
+    let call = call?;
+    while !call.is_over(probe) {
+        tokio::time::sleep(POLL).await;
+    }
+    Some(())
+}
+
+impl Ended {
+    pub(super) fn completed(mut self) -> Result<Self> {
+        self.error.take().map_or(Ok(self), Err)
+    }
+
+    /// Puts the file calls in one order with the history.
+    pub(super) fn recorded(mut self) -> Result<(Recorded, Surroundings)> {
+        let config = self.cluster.config();
+        let load_time = Duration::from_millis(config.plan.duration_ms);
+        let History { events, .. } = read_history(config)?;
+        let writes = events.iter().filter(|event| is_acknowledgement(config, event));
+        let Some(written_ns) = writes.map(|event| event.time).min() else {
+            return Err(Error::Aborted(
+                "no write was acknowledged, so no crash could lose one; see the history".to_owned(),
+            ));
+        };
+        let from_ns = self.prepared_ns(&events).unwrap_or(self.created_ns);
+        let Milestones { folders, notes, .. } = &mut self.milestones;
+        if folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
+            notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
+        }
+        let notes = notes.iter().map(|what| format!("{LEFT_OUT}{what}.")).collect();
+        let recording = self.disks.finish(from_ns, u64::MAX)?;
+        let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
+        let surroundings = self.surroundings(events, from_ns);
+        let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
+        let acknowledged = marks.map(|time_ns| surroundings.past.seen(time_ns)).collect();
+        let first_write = surroundings.past.seen(written_ns + 1);
+        Ok((
+            Recorded {
+                recording,
+                acknowledged,
+                first_write,
+                notes,
+                points,
+                load_time,
+                outside: Paths::new(),
+            },
+            surroundings,
+        ))
+    }
+
+    /// From when on the system must survive a crash; `None` if it has not come so far. Neither an entrypoint nor a command
+    /// such as `initdb` claims that.
+    pub(super) fn prepared_ns(&mut self, events: &[Event]) -> Option<u64> {
+        let Milestones { ready_ns, notes, .. } = &mut self.milestones;
+        let target = &self.cluster.config().target;
+        let spec = self.cluster.spec();
+        if spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_)))) {
+            notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
+            return *ready_ns;
+        }
+        let mut homes = spec.nodes.iter().filter_map(|node| target.home(node, spec).ok());
+        if homes.all(|home| home.before.is_empty() && home.files.is_empty()) {
+            return Some(self.created_ns);
+        }
+        notes.push(
+            "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)".to_owned(),
+        );
+        let mut starts = BTreeMap::new();
+        for event in events.iter().filter(|event| ready_ns.is_none_or(|ready_ns| event.time <= ready_ns)) {
+            if let Some(HarnessEvent::NodeStarted { node, .. }) = HarnessEvent::of(event) {
+                starts.insert(node, event.time);
+            }
+        }
+        starts.values().copied().max().filter(|_| starts.len() >= spec.founders)
+    }
+
+    pub(super) fn surroundings(self, events: Vec<Event>, from_ns: u64) -> Surroundings {
+        let Milestones { setup_ns, folders, .. } = self.milestones;
+        let path = self.cluster.config().dir.path().to_owned();
+        Surroundings { past: Past::new(path, self.began, events, setup_ns.into_inner(), from_ns), folders }
+    }
+}
+
+pub(super) fn read_history(config: &RunConfig) -> Result<History> {
+    let file = config.dir.history();
+    History::parse(&std::fs::read_to_string(&file).at(&file)?)
+        .map_err(|e| Error::Aborted(e.to_string()))
+        .at(&file)
+}
+
+async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()> {
+    let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
+    start_timing_setup(cluster, setup_ns).await?;
+    *folders = unrecorded(cluster)?;
+    enter(cluster, Phase::WarmUp).await?;
+    *ready_ns = Some(cluster.journal().now());
+    open(cluster).await?;
+    let mut interrupt = cluster.config().interrupt.clone();
+    tokio::select! {
+        loaded = load(cluster, notes) => loaded?,
+        Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => return Err(Error::Aborted("it was interrupted".to_owned())),
+    }
+    enter(cluster, Phase::Heal).await?;
+    let args = json!({ "nodes": "all", "signal": "SIGTERM" });
+    // The fault waits for half of its duration.
+    let stop =
+        FaultStep { at_ms: 0, for_ms: 2 * STOP_TIMEOUT_MS, fault: KILL.to_owned(), args, trigger: None };
+    match cluster.inject(stop).await {
+        Err(CallError::Run(error)) => return Err(error.into()),
+        Ok(stopped) if stopped.installed["killed"][0].is_null() => {}
+        _ => notes.push(format!(
+            "the end of a clean stop (a node did not exit within {} s of its `stop-signal`)",
+            STOP_TIMEOUT_MS / 1_000
+        )),
+    }
+    Ok(())
+}
+
+/// The actions run one after another. Their time does not count for the load, so that writes follow each.
+async fn load(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<(), RunError> {
+    let plan = &cluster.config().plan;
+    cluster.begin_faults().await?;
+    cluster.start_load().await?;
+    let mut loaded_ms = 0;
+    let mut load_until = |ms: u64| {
+        tokio::time::sleep(Duration::from_millis(ms.saturating_sub(std::mem::replace(&mut loaded_ms, ms))))
+    };
+    // `None` if the action has succeeded on some node.
+    let mut errors: BTreeMap<String, Option<CallError>> = BTreeMap::new();
+    for step in &plan.faults {
+        load_until(step.at_ms).await;
+        let action = action_of(step).unwrap_or_default();
+        match cluster.inject(step.clone()).await {
+            Ok(_) => _ = errors.insert(action, None),
+            Err(CallError::Run(error)) => return Err(error),
+            Err(error) => _ = errors.entry(action).or_insert(Some(error)),
+        }
+        cluster.heal(None).await?;
+    }
+    notes.extend(
+        errors.into_iter().filter_map(|(action, error)| Some(format!("the action `{action}` ({})", error?))),
+    );
+    load_until(plan.duration_ms).await;
+    cluster.stop_load().await
+}
