@@ -87,7 +87,7 @@ pub(crate) struct CrashTestArgs {
     /// Only repeat this saved state or failing call, with the stored commands or another --check
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
     #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "known", "out"])]
-    #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "ends_within", "io_errors"])]
+    #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "io_errors"])]
     pub(crate) again: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) stack: StackArgs,

@@ -11,18 +11,19 @@ use crate::events::{engine, events};
 use crate::exit::usage;
 
 pub(crate) fn main(args: &CrashTestArgs) -> anyhow::Result<Exit> {
-    summarise("crash-test", tested(args), &args.summaries)
+    summarise("crash-test", run(args), &args.summaries)
 }
 
+/// The hidden command of a worker.
 pub(crate) fn trial(out: &Path) -> anyhow::Result<Exit> {
     ordeal_crash_test::serve(out, &events())?;
     Ok(Exit::Valid)
 }
 
-fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
+fn run(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
     let engine = engine(args.jobs)?;
     if let Some(saved) = &args.again {
-        return Ok(ordeal_crash_test::again(&engine, saved, args.check.clone())?);
+        return Ok(ordeal_crash_test::again(&engine, saved, args.check.clone(), args.ends_within)?);
     }
     let crash = match args.crash {
         Crash::Kill if !args.disk.is_empty() => {
@@ -51,36 +52,45 @@ fn tested(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
 
 fn subject(args: &CrashTestArgs) -> anyhow::Result<Subject> {
     let has_commands = args.setup.is_some() || args.load.is_some() || args.check.is_some();
-    match (&args.workload, args.load.clone(), args.check.clone()) {
-        (Some(word), ..) if has_commands => {
-            return usage(format!(
-                "`{word}` belongs to no option: put each command in quotes, as in --load 'tool import'. \
-                 --io-errors and --load-again take no value"
-            ));
-        }
-        (_, Some(load), Some(check)) => {
-            let mut data = args.data.clone();
-            data.sort();
-            data.dedup_by(|inner, outer| inner.starts_with(outer));
-            return Ok(Subject::Commands(Commands {
-                setup: args.setup.clone(),
-                load,
-                check,
-                data,
-                loads_again: args.load_again,
-                accepts_loss: args.accept_loss,
-                ends_within: args.ends_within,
-            }));
-        }
-        (None, ..) if args.target.is_empty() => {
+    if has_commands && let Some(word) = &args.workload {
+        return usage(format!(
+            "`{word}` belongs to no option: put each command in quotes, as in --load 'tool import'. \
+             --io-errors and --load-again take no value"
+        ));
+    }
+    match (&args.load, &args.check) {
+        (Some(load), Some(check)) => Ok(Subject::Commands(commands(args, load, check))),
+        _ => target(args),
+    }
+}
+
+fn commands(args: &CrashTestArgs, load: &str, check: &str) -> Commands {
+    let mut data = args.data.clone();
+    data.sort();
+    data.dedup_by(|inner, outer| inner.starts_with(outer));
+    Commands {
+        setup: args.setup.clone(),
+        load: load.to_owned(),
+        check: check.to_owned(),
+        data,
+        loads_again: args.load_again,
+        accepts_loss: args.accept_loss,
+        ends_within: args.ends_within,
+    }
+}
+
+fn target(args: &CrashTestArgs) -> anyhow::Result<Subject> {
+    if args.target.is_empty() {
+        let Some(workload) = &args.workload else {
             return usage(
                 "say what to test: a system with --target, or any program with both --load and --check",
             );
+        };
+        if workload.contains(['/', '.']) {
+            return usage(format!(
+                "`{workload}` is no workload: to test this system, write --target {workload}"
+            ));
         }
-        (Some(path), ..) if path.contains(['/', '.']) && args.target.is_empty() => {
-            return usage(format!("`{path}` is no workload: to test this system, write --target {path}"));
-        }
-        _ => {}
     }
     let mut words = target_words(args.workload.as_ref(), &args.target, &args.stack.without.services);
     words.extend(args.run.iter().cloned());

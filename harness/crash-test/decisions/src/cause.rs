@@ -6,13 +6,13 @@ use ordeal_core::internal::DiskModel;
 use ordeal_nemesis::internal::disk::{FileCall, Verb, abridged};
 use serde::{Deserialize, Serialize};
 
-use super::crash::{Crash, Loss};
-use super::drawing::{Row, rows};
-use super::run::Run;
+use crate::crash::{Crash, Loss};
+use crate::drawing::{DrawingRow, draw};
+use crate::run::RecordedRun;
 
 /// A call that a cause names.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Call {
+pub struct CitedCall {
     /// Its name and arguments.
     pub text: String,
     /// Its file; of a rename or a link, the new name.
@@ -36,18 +36,24 @@ pub struct Call {
     shape: u64,
 }
 
-impl Call {
-    pub(super) fn of(run: &Run<'_>, call: usize) -> Option<Call> {
+impl CitedCall {
+    pub(crate) fn of(run: &RecordedRun<'_>, call: usize) -> Option<CitedCall> {
         let recorded = run.recording.calls.get(call)?;
-        Some(Call {
+        let names = match &recorded.call {
+            FileCall::Names(names) => Some(names),
+            _ => None,
+        };
+        let is_rename = names.is_some_and(|names| names.verb == Verb::Rename);
+        // A rename edits the entry of its old name first, and then that of its new name.
+        let new_entry = names.and_then(|names| names.edits.get(1));
+        Some(CitedCall {
             text: recorded.to_string(),
             path: abridged(recorded.to.as_ref().unwrap_or(&recorded.path)),
             is_write: matches!(recorded.call, FileCall::Write { .. }),
             allocates: matches!(recorded.call, FileCall::Write { allocates: true, .. }),
-            renames: matches!(&recorded.call, FileCall::Names(names) if names.verb == Verb::Rename)
-                .then(|| abridged(&recorded.path)),
-            is_in_directory: matches!(recorded.call, FileCall::Names(_)),
-            replaces: matches!(&recorded.call, FileCall::Names(names) if names.edits.get(1).is_some_and(|to| to.old.is_some())),
+            renames: is_rename.then(|| abridged(&recorded.path)),
+            is_in_directory: names.is_some(),
+            replaces: new_entry.is_some_and(|entry| entry.old.is_some()),
             is_mapped: matches!(recorded.call, FileCall::Write { is_mapped: true, .. }),
             process: recorded.process.clone(),
             shape: run.shapes[call],
@@ -59,10 +65,10 @@ impl Call {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Exposure {
-    /// None is needed but the loss.
+    /// The loss is enough.
     Immediate,
     /// This call has survived.
-    Survived(Call),
+    Survived(CitedCall),
     /// Something was acknowledged.
     Acknowledged,
 }
@@ -75,7 +81,7 @@ pub enum SpanEnd {
     #[default]
     Unknown,
     /// After this call, the crash passes again.
-    After(Call),
+    After(CitedCall),
     /// It lasts beyond the last call.
     Never,
 }
@@ -86,49 +92,51 @@ pub struct Cause {
     /// The crash.
     pub crash: Crash,
     /// The calls that it must lose or tear.
-    pub lost: Vec<Call>,
+    pub lost: Vec<CitedCall>,
     /// What makes it fail.
     pub exposure: Exposure,
     /// The call that it has prevented, on the disk of the one that has survived.
-    pub next: Option<Call>,
+    pub next: Option<CitedCall>,
     /// Until when it fails.
     #[serde(default)]
     pub until: SpanEnd,
     /// The disk on which a power loss does it; `None` if a kill is enough.
     pub disk: Option<DiskModel>,
     /// The calls around it.
-    pub rows: Vec<Row>,
+    pub rows: Vec<DrawingRow>,
     /// If it has hit a recovery, the calls around the crash before that.
-    pub earlier_rows: Vec<Row>,
+    pub earlier_rows: Vec<DrawingRow>,
     /// How the states with this cause have failed.
     pub symptoms: BTreeSet<String>,
 }
 
 impl Cause {
-    pub(super) fn of(run: &mut Run<'_>, crash: Crash) -> Cause {
+    pub(crate) fn of(run: &mut RecordedRun<'_>, crash: Crash) -> Cause {
         let lost = match &crash.loss {
             Loss::Calls(calls) => calls.clone(),
             Loss::Torn { call, .. } => vec![*call],
             Loss::Unsynced => run.losses(&crash).calls(),
         };
-        let last = crash.moment.calls().checked_sub(1).filter(|call| !lost.contains(call));
-        let exposure = match crash.moment.is_last() {
-            true => Exposure::Acknowledged,
-            false => {
-                last.and_then(|call| Call::of(run, call)).map_or(Exposure::Immediate, Exposure::Survived)
-            }
-        };
         let calls = &run.recording.calls;
-        let disk = last.filter(|_| !crash.moment.is_last()).map(|call| calls[call].disk);
-        let next = (crash.moment.calls()..calls.len())
-            .find(|call| disk.is_none_or(|disk| calls[*call].disk == disk));
+        let prefix = crash.moment.calls();
+        let survivor = match prefix.checked_sub(1) {
+            Some(last) if !crash.moment.is_last() && !lost.contains(&last) => Some(last),
+            _ => None,
+        };
+        let exposure = match survivor.and_then(|call| CitedCall::of(run, call)) {
+            Some(call) => Exposure::Survived(call),
+            None if crash.moment.is_last() => Exposure::Acknowledged,
+            None => Exposure::Immediate,
+        };
+        let disk = survivor.map(|call| calls[call].disk);
+        let next = (prefix..calls.len()).find(|call| disk.is_none_or(|disk| calls[*call].disk == disk));
         Cause {
-            lost: lost.iter().filter_map(|call| Call::of(run, *call)).collect(),
+            lost: lost.iter().filter_map(|call| CitedCall::of(run, *call)).collect(),
             exposure,
-            next: next.and_then(|call| Call::of(run, call)),
+            next: next.and_then(|call| CitedCall::of(run, call)),
             until: SpanEnd::Unknown,
             disk: None,
-            rows: rows(run, &crash),
+            rows: draw(run, &crash),
             earlier_rows: Vec::new(),
             symptoms: BTreeSet::new(),
             crash,
@@ -152,17 +160,18 @@ impl Cause {
 
     /// Whether it takes less: fewer crashes, a more common disk, or fewer lost calls.
     pub fn is_simpler_than(&self, other: &Cause) -> bool {
-        let demands = |cause: &Cause| (cause.crash.run > 0, cause.disk, cause.lost.len());
+        let demands = |cause: &Cause| (cause.crash.hits_recovery(), cause.disk, cause.lost.len());
         demands(self) < demands(other)
     }
 
     /// Whether it accounts for a crash that loses calls of these shapes, so that reducing that would show nothing new.
-    pub(super) fn covers(&self, crash: &Crash, shapes: &[u64], symptom: &str) -> bool {
-        (1..=shapes.len()).contains(&self.lost.len())
-            && self.lost.iter().all(|call| shapes.contains(&call.shape))
-            && self.symptoms.contains(symptom)
-            && self.crash.disk <= crash.disk
-            && (self.crash.run == 0 || crash.run > 0)
-            && (!self.is_torn() || matches!(crash.loss, Loss::Torn { .. }))
+    pub(crate) fn covers(&self, crash: &Crash, shapes: &[u64], symptom: &str) -> bool {
+        let loses_our_calls = (1..=shapes.len()).contains(&self.lost.len())
+            && self.lost.iter().all(|call| shapes.contains(&call.shape));
+        let needs_rarer_disk = self.crash.disk > crash.disk;
+        let needs_second_crash = self.crash.hits_recovery() && !crash.hits_recovery();
+        let needs_tear = self.is_torn() && crash.loss.tear().is_none();
+        let needs_more = needs_rarer_disk || needs_second_crash || needs_tear;
+        loses_our_calls && self.symptoms.contains(symptom) && !needs_more
     }
 }

@@ -18,7 +18,7 @@ pub enum CrashKind {
 
 /// A time in a run. Between two calls there are two: before and after what was acknowledged between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Moment(pub(super) usize);
+pub struct Moment(pub(crate) usize);
 
 impl Moment {
     /// The first moment at which this many calls have happened.
@@ -26,7 +26,7 @@ impl Moment {
         Moment(2 * calls)
     }
 
-    /// The last one.
+    /// The last moment at which this many calls have happened.
     pub fn last_with(calls: usize) -> Moment {
         Moment(2 * calls + 1)
     }
@@ -36,7 +36,8 @@ impl Moment {
         self.0 / 2
     }
 
-    pub(super) fn is_last(self) -> bool {
+    /// Whether it comes after what was acknowledged between its two calls.
+    pub(crate) fn is_last(self) -> bool {
         self.0 % 2 == 1
     }
 }
@@ -45,13 +46,13 @@ impl Moment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tear {
-    /// This and the later ones, and the file does not grow for them.
+    /// That block and the later ones, and the file does not grow for them.
     Cut,
-    /// This and the later ones.
+    /// That block and the later ones.
     Tail,
-    /// The earlier ones.
+    /// The earlier blocks.
     Head,
-    /// Only this one.
+    /// Only that block.
     Block,
 }
 
@@ -75,39 +76,50 @@ pub enum Loss {
 }
 
 impl Loss {
-    /// That of a kill.
+    /// A kill loses nothing.
     pub const NOTHING: Loss = Loss::Calls(Vec::new());
 
     /// How it tears a write, if it does.
     pub fn tear(&self) -> Option<Tear> {
-        if let Loss::Torn { tear, .. } = self { Some(*tear) } else { None }
+        match self {
+            Loss::Torn { tear, .. } => Some(*tear),
+            Loss::Calls(_) | Loss::Unsynced => None,
+        }
     }
 }
 
 /// One way in which a run can end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Crash {
-    /// 0 is the recorded run; the others are recoveries from its crashes.
+    /// The run that it hits: [`Crash::LOAD`], or the number of a recovery from a crash of that.
     pub run: usize,
-    /// When.
+    /// When it happens.
     pub moment: Moment,
-    /// By which rules.
+    /// The rules by which the disk loses calls.
     pub disk: DiskModel,
     /// What is lost.
     pub loss: Loss,
 }
 
 impl Crash {
-    /// A kill in the recorded run.
+    /// The number of the first recorded run, which is that of the load.
+    pub const LOAD: usize = 0;
+
+    /// A kill of the load.
     pub fn kill(moment: Moment) -> Crash {
-        Crash { run: 0, moment, disk: DiskModel::default(), loss: Loss::NOTHING }
+        Crash { run: Crash::LOAD, moment, disk: DiskModel::default(), loss: Loss::NOTHING }
     }
 
-    pub(super) fn losing(&self, loss: Loss) -> Crash {
+    /// Whether it is the second crash in a row.
+    pub fn hits_recovery(&self) -> bool {
+        self.run != Crash::LOAD
+    }
+
+    pub(crate) fn losing(&self, loss: Loss) -> Crash {
         Crash { loss, ..*self }
     }
 
-    pub(super) fn at(&self, moment: Moment) -> Crash {
+    pub(crate) fn at(&self, moment: Moment) -> Crash {
         Crash { moment, ..self.clone() }
     }
 }
@@ -117,27 +129,30 @@ impl Crash {
 pub struct StateId([u64; 2]);
 
 impl StateId {
-    pub(super) fn of(files: &[Files], acknowledged: u64) -> StateId {
+    pub(crate) fn of(disks: &[Files], acknowledged: u64) -> StateId {
         let mut hasher = Sha256::new_with_prefix(acknowledged.to_le_bytes());
-        files.iter().for_each(|files| hasher.update(files.digest()));
-        for (place, (seconds, nanoseconds)) in files.iter().flat_map(Files::chosen_times) {
+        for files in disks {
+            hasher.update(files.digest());
+        }
+        for (place, (seconds, nanoseconds)) in disks.iter().flat_map(Files::chosen_times) {
             hasher.update(
                 [place.to_le_bytes(), seconds.to_le_bytes(), nanoseconds.to_le_bytes()].as_flattened(),
             );
         }
         let digest = hasher.finalize();
-        StateId([0, 8].map(|start| u64::from_le_bytes(std::array::from_fn(|at| digest[start + at]))))
+        let word_at = |start: usize| u64::from_le_bytes(std::array::from_fn(|byte| digest[start + byte]));
+        StateId([word_at(0), word_at(8)])
     }
 }
 
 /// What a crash leaves.
 #[derive(Clone)]
-pub struct State {
+pub struct CrashState {
     /// One of the crashes that leave it.
     pub crash: Crash,
-    /// Equal states have the same.
+    /// Equal states have the same id.
     pub id: StateId,
-    /// By disk.
+    /// The files of each disk.
     pub files: Vec<Files>,
     /// How much had been acknowledged.
     pub acknowledged: u64,

@@ -9,7 +9,7 @@ use ordeal_core::internal::DiskModel;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_nemesis::internal::disk::{CallFailure, CallFault, CallKind, Point};
 
-use super::shape::combine;
+use crate::shape::combine;
 
 /// Which faults are tried.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,53 +20,71 @@ pub struct CallScope {
     pub kills: bool,
     /// The rules of a power loss after each failed sync.
     pub power_loss: Option<DiskModel>,
-    /// Parts share out the positions of the calls, which random names do not change.
+    /// Shards share out the positions of the calls, which random names do not change.
     pub shard: Option<Shard>,
 }
 
-/// All faults, each with the place of its call among the points.
-pub fn call_faults(points: &[Point], scope: CallScope) -> Vec<(usize, CallFault)> {
-    let mut classes: BTreeMap<_, Vec<(usize, CallFault)>> = BTreeMap::new();
-    let is_ours = |point: &Point| {
-        scope.shard.is_none_or(|shard| shard.has(combine([point.call as u64, point.position])))
-    };
-    for (place, point) in points.iter().enumerate().filter(|(_, point)| is_ours(point)) {
+/// A fault at one call of the recording.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ListedFault {
+    /// The index of its call among the points.
+    pub place: usize,
+    /// What happens there.
+    pub fault: CallFault,
+}
+
+/// Lists all faults within the scope.
+pub fn call_faults(points: &[Point], scope: CallScope) -> Vec<ListedFault> {
+    let mut classes: BTreeMap<_, Vec<ListedFault>> = BTreeMap::new();
+    for (place, point) in points.iter().enumerate() {
+        if scope.shard.is_some_and(|shard| !shard.has(combine([point.call as u64, point.position]))) {
+            continue;
+        }
         let pattern = point.pattern();
-        for (way, fault) in faults_at(point, scope).enumerate() {
-            classes
-                .entry((way, fault.failure, point.call, pattern.clone()))
-                .or_default()
-                .push((place, fault));
+        for (rank, fault) in faults_at(point, scope).into_iter().enumerate() {
+            let class = (rank, fault.failure, point.call, pattern.clone());
+            classes.entry(class).or_default().push(ListedFault { place, fault });
         }
     }
-    let mut all = Vec::from_iter(classes.into_values().flat_map(|class| spread(class).enumerate()));
-    sort_by_key(&mut all, |(turn, _)| *turn);
-    all.into_iter().map(|(_, fault)| fault).collect()
+    let mut with_turns: Vec<(usize, ListedFault)> =
+        classes.into_values().flat_map(|class| spread(class).enumerate()).collect();
+    sort_by_key(&mut with_turns, |(turn, _)| *turn);
+    with_turns.into_iter().map(|(_, fault)| fault).collect()
 }
 
 /// What Linux can do to this call. What users meet most often comes first.
-fn faults_at(point: &Point, scope: CallScope) -> impl Iterator<Item = CallFault> {
+fn faults_at(point: &Point, scope: CallScope) -> Vec<CallFault> {
     let once = |failure| CallFault { point: point.clone(), failure, persists: false, power_loss: None };
     let lasting = |failure| CallFault { persists: true, ..once(failure) };
-    let loses_power = point.call == CallKind::Fsync && scope.power_loss.is_some();
-    let errors = [
-        point.can_be_short.then(|| lasting(CallFailure::ShortWrite)),
-        point.needs_space.then(|| lasting(CallFailure::NoSpace)),
-        Some(once(CallFailure::Io)),
-        loses_power.then(|| CallFault { power_loss: scope.power_loss, ..once(CallFailure::Io) }),
-        point.can_be_short.then(|| once(CallFailure::ShortWrite)),
-        point.needs_space.then(|| once(CallFailure::NoSpace)),
-        Some(lasting(CallFailure::Io)),
-    ];
-    let kill = (scope.kills && !point.call.only_reads()).then(|| once(CallFailure::Kill));
-    errors.into_iter().flatten().filter(move |_| scope.errors).chain(kill)
+    let mut of_full_disk = Vec::new();
+    if point.can_be_short {
+        of_full_disk.push(CallFailure::ShortWrite);
+    }
+    if point.needs_space {
+        of_full_disk.push(CallFailure::NoSpace);
+    }
+
+    let mut faults = Vec::new();
+    if scope.errors {
+        faults.extend(of_full_disk.iter().copied().map(lasting));
+        faults.push(once(CallFailure::Io));
+        if point.call == CallKind::Fsync && scope.power_loss.is_some() {
+            faults.push(CallFault { power_loss: scope.power_loss, ..once(CallFailure::Io) });
+        }
+        faults.extend(of_full_disk.iter().copied().map(once));
+        faults.push(lasting(CallFailure::Io));
+    }
+    if scope.kills && !point.call.only_reads() {
+        faults.push(once(CallFailure::Kill));
+    }
+    faults
 }
 
-/// The last item, whose damage no later call repairs, then the first, and then ever finer steps.
+/// Yields the last item, whose damage no later call repairs, then the first, and then the others in ever finer steps.
 fn spread<T>(mut items: Vec<T>) -> impl Iterator<Item = T> {
     let last = items.pop();
-    let mut others = Vec::from_iter(items.into_iter().enumerate());
-    sort_by_key(&mut others, |(place, _)| place.reverse_bits());
+    let mut others: Vec<(usize, T)> = items.into_iter().enumerate().collect();
+    sort_by_key(&mut others, |(index, _)| index.reverse_bits());
     last.into_iter().chain(others.into_iter().map(|(_, item)| item))
 }
 
@@ -91,7 +109,8 @@ mod tests {
     #[test]
     fn a_rare_call_comes_early_and_gets_only_errors_that_it_can_have() {
         let all = call_faults(&points(), CallScope { errors: true, kills: true, ..CallScope::default() });
-        let of_read = all.iter().take(7).filter(|(place, _)| *place == 100).map(|(_, fault)| fault.failure);
+        let of_read =
+            all.iter().take(7).filter(|listed| listed.place == 100).map(|listed| listed.fault.failure);
         assert_eq!(Vec::from_iter(of_read), [CallFailure::Io; 2]);
         assert_eq!(all.len(), 100 * 5 + 2);
     }

@@ -7,53 +7,68 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_nemesis::internal::disk::FileCall;
 
-use super::crash::Moment;
-use super::run::Run;
-use super::shape::combine;
+use crate::crash::Moment;
+use crate::run::RecordedRun;
+use crate::shape::combine;
 
-pub(super) struct Places {
-    /// By prefix.
-    pub(super) classes: Vec<u64>,
+pub(crate) struct Places {
+    /// The place of each prefix, as a hash.
+    pub(crate) classes: Vec<u64>,
     /// All prefixes. It begins with one of each place, the most promising first.
-    pub(super) order: Vec<usize>,
+    pub(crate) order: Vec<usize>,
 }
 
 impl Places {
-    pub(super) fn of(run: &Run<'_>, first_write: u64) -> Places {
+    pub(crate) fn of(run: &RecordedRun<'_>, first_write: u64) -> Places {
         let calls = &run.recording.calls;
         let mut classes = vec![0; calls.len() + 1];
-        // Snapshots, compactions and rotations change files as a whole.
         let mut is_routine = vec![true; calls.len() + 1];
         for disk in 0..run.recording.bases.len() {
-            let own = Vec::from_iter((0..calls.len()).filter(|call| calls[*call].disk == disk));
-            for (at, last) in own.iter().enumerate() {
-                let around = &own[at.saturating_sub(1)..own.len().min(at + 2)];
+            let on_disk: Vec<usize> = (0..calls.len()).filter(|call| calls[*call].disk == disk).collect();
+            for (index, last_call) in on_disk.iter().enumerate() {
+                let prefix = last_call + 1;
+                let around = &on_disk[index.saturating_sub(1)..on_disk.len().min(index + 2)];
                 let shapes = around.iter().map(|call| run.shapes[*call]);
-                classes[last + 1] = combine(shapes.chain([run.acknowledges_after(last + 1).into()]));
-                is_routine[last + 1] = !around
-                    .iter()
-                    .any(|call| matches!(calls[*call].call, FileCall::Names(_) | FileCall::Resize { .. }));
+                classes[prefix] = combine(shapes.chain([run.acknowledges_after(prefix).into()]));
+                is_routine[prefix] = !around.iter().any(|call| changes_whole_file(&calls[*call].call));
             }
         }
-        // The order of the hashes spreads the places over the run.
-        let mut prefixes: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
-        classes
-            .iter()
-            .enumerate()
-            .for_each(|(prefix, class)| prefixes.entry(*class).or_default().push(prefix));
-        let mut counts: HashMap<Option<&u64>, usize> = HashMap::new();
-        let mut ranked = Vec::new();
-        // At the first visit to a place, there is often nothing to lose yet.
-        for prefix in prefixes.values().map(|all| all[all.len() / 2]) {
-            let with_same_call = counts.entry(run.shapes[..prefix].last()).or_default();
-            let is_early = run.acknowledged(Moment::last_with(prefix)) < first_write;
-            let rank = *with_same_call + usize::from(is_routine[prefix]) + usize::from(is_early);
-            ranked.push(((rank, is_early), prefix));
-            *with_same_call += 1;
-        }
-        sort_by_key(&mut ranked, |(rank, _)| *rank);
-        let mut seen = HashSet::new();
-        let order = ranked.into_iter().map(|(_, prefix)| prefix).chain(0..=calls.len());
-        Places { classes, order: order.filter(|prefix| seen.insert(*prefix)).collect() }
+
+        let mut order = ranked_examples(run, &classes, &is_routine, first_write);
+        let examples: HashSet<usize> = order.iter().copied().collect();
+        order.extend((0..=calls.len()).filter(|prefix| !examples.contains(prefix)));
+        Places { classes, order }
     }
+}
+
+/// Snapshots, compactions and rotations make such calls.
+fn changes_whole_file(call: &FileCall) -> bool {
+    matches!(call, FileCall::Names(_) | FileCall::Resize { .. })
+}
+
+/// One prefix of each place. A place ranks lower if it is routine, has nothing to lose, or ends like an earlier one.
+fn ranked_examples(
+    run: &RecordedRun<'_>,
+    classes: &[u64],
+    is_routine: &[bool],
+    first_write: u64,
+) -> Vec<usize> {
+    // The order of the hashes spreads the places over the run.
+    let mut by_place: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
+    for (prefix, class) in classes.iter().enumerate() {
+        by_place.entry(*class).or_default().push(prefix);
+    }
+    let mut counts: HashMap<Option<&u64>, usize> = HashMap::new();
+    let mut ranked = Vec::new();
+    for visits in by_place.values() {
+        // At the first visit to a place, there is often nothing to lose yet.
+        let prefix = visits[visits.len() / 2];
+        let with_same_last_call = counts.entry(run.shapes[..prefix].last()).or_default();
+        let is_early = run.acknowledged(Moment::last_with(prefix)) < first_write;
+        let rank = *with_same_last_call + usize::from(is_routine[prefix]) + usize::from(is_early);
+        ranked.push(((rank, is_early), prefix));
+        *with_same_last_call += 1;
+    }
+    sort_by_key(&mut ranked, |(rank, _)| *rank);
+    ranked.into_iter().map(|(_, prefix)| prefix).collect()
 }

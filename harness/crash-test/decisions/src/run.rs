@@ -6,72 +6,75 @@ use std::rc::Rc;
 use ordeal_core::internal::DiskModel;
 use ordeal_nemesis::internal::disk::{Changes, FileCall, Losses, Recording, Replay, Verb};
 
-use super::crash::{Crash, Loss, Moment, State, StateId, Tear};
-use super::losses::resolve;
-use super::shape::shape;
+use crate::crash::{Crash, CrashState, Loss, Moment, StateId, Tear};
+use crate::losses::resolve;
+use crate::shape::shape;
 
 /// A replay only goes forwards, so it is copied at this many places.
 const CHECKPOINTS: usize = 16;
 
-pub(super) struct Run<'a> {
-    pub(super) recording: &'a Recording,
-    /// By call.
-    pub(super) shapes: Vec<u64>,
+pub(crate) struct RecordedRun<'a> {
+    pub(crate) recording: &'a Recording,
+    /// The shape of each call.
+    pub(crate) shapes: Vec<u64>,
     /// What was acknowledged at the start, before each call, and at the end.
     acknowledged: Vec<u64>,
     cursors: BTreeMap<DiskModel, Cursor<'a>>,
 }
 
+/// A replay by the rules of one disk, which can be moved to any prefix.
 struct Cursor<'a> {
     checkpoints: Vec<Replay<'a>>,
     replay: Replay<'a>,
+    /// What can be lost at the prefix of the replay, once that is computed.
     changes: Option<Rc<Changes>>,
 }
 
-impl<'a> Run<'a> {
-    pub(super) fn new(recording: &'a Recording, acknowledged: Vec<u64>) -> Self {
+impl<'a> RecordedRun<'a> {
+    pub(crate) fn new(recording: &'a Recording, acknowledged: Vec<u64>) -> Self {
         let shapes = recording.calls.iter().map(shape).collect();
-        Run { recording, shapes, acknowledged, cursors: BTreeMap::new() }
+        RecordedRun { recording, shapes, acknowledged, cursors: BTreeMap::new() }
     }
 
-    pub(super) fn acknowledged(&self, moment: Moment) -> u64 {
+    pub(crate) fn acknowledged(&self, moment: Moment) -> u64 {
         self.acknowledged[moment.calls() + usize::from(moment.is_last())]
     }
 
-    /// Whether something was acknowledged between so many calls and the next.
-    pub(super) fn acknowledges_after(&self, calls: usize) -> bool {
+    /// Whether something was acknowledged between this many calls and the next.
+    pub(crate) fn acknowledges_after(&self, calls: usize) -> bool {
         self.acknowledged[calls] != self.acknowledged[calls + 1]
     }
 
-    /// What can be lost after so many calls.
-    pub(super) fn changes(&mut self, disk: DiskModel, calls: usize) -> Rc<Changes> {
+    /// What can be lost after this many calls.
+    pub(crate) fn changes(&mut self, disk: DiskModel, calls: usize) -> Rc<Changes> {
         let Cursor { replay, changes, .. } = self.seek(disk, calls);
         Rc::clone(changes.get_or_insert_with(|| Rc::new(replay.changes())))
     }
 
-    pub(super) fn losses(&mut self, crash: &Crash) -> Losses {
-        match crash.loss == Loss::NOTHING {
-            true => Losses::default(),
-            false => resolve(&crash.loss, &self.changes(crash.disk, crash.moment.calls())),
+    pub(crate) fn losses(&mut self, crash: &Crash) -> Losses {
+        if crash.loss == Loss::NOTHING {
+            return Losses::default();
         }
+        resolve(&crash.loss, &self.changes(crash.disk, crash.moment.calls()))
     }
 
-    pub(super) fn state(&mut self, crash: Crash) -> State {
+    pub(crate) fn state(&mut self, crash: Crash) -> CrashState {
         let losses = self.losses(&crash);
         let files = self.seek(crash.disk, crash.moment.calls()).replay.files(&losses);
         let acknowledged = self.acknowledged(crash.moment);
-        State { id: StateId::of(&files, acknowledged), crash, files, acknowledged }
+        CrashState { id: StateId::of(&files, acknowledged), crash, files, acknowledged }
     }
 
     /// A power loss that only undoes the last calls leaves the state of an earlier kill. Returns that kill.
-    pub(super) fn equal_kill(&mut self, crash: &Crash) -> Option<Crash> {
+    pub(crate) fn equal_kill(&mut self, crash: &Crash) -> Option<Crash> {
         let first_lost = *self.losses(crash).calls().first()?;
         let kill = Crash { run: crash.run, ..Crash::kill(Moment::last_with(first_lost)) };
-        (self.state(kill.clone()).id == self.state(crash.clone()).id).then_some(kill)
+        let is_equal = self.state(kill.clone()).id == self.state(crash.clone()).id;
+        is_equal.then_some(kill)
     }
 
-    /// Whether a kill can do this. It loses nothing, but it ends a write between two pages.
-    pub(super) fn is_kill(&self, crash: &Crash) -> bool {
+    /// Whether a kill can do this. It loses nothing, but it can end its last write between two pages.
+    pub(crate) fn is_kill(&self, crash: &Crash) -> bool {
         let Loss::Torn { call, tear: Tear::Cut, .. } = crash.loss else { return crash.loss == Loss::NOTHING };
         crash.disk == DiskModel::Ext4
             && crash.moment == Moment::first_with(call + 1)
@@ -79,18 +82,25 @@ impl<'a> Run<'a> {
     }
 
     /// Whether memory may hold stores to a mapped file at this moment, which only a later call writes back.
-    pub(super) fn may_hide_stores(&self, moment: Moment) -> bool {
+    pub(crate) fn may_hide_stores(&self, moment: Moment) -> bool {
         let mut created_later = HashSet::new();
-        self.recording.calls[moment.calls()..].iter().any(|recorded| match &recorded.call {
-            FileCall::Names(names) if names.verb == Verb::Create => {
-                created_later.insert((recorded.disk, names.file));
-                false
+        for recorded in &self.recording.calls[moment.calls()..] {
+            match &recorded.call {
+                FileCall::Names(names) if names.verb == Verb::Create => {
+                    created_later.insert((recorded.disk, names.file));
+                }
+                FileCall::Write { file, is_mapped: true, .. }
+                    if !created_later.contains(&(recorded.disk, *file)) =>
+                {
+                    return true;
+                }
+                _ => {}
             }
-            FileCall::Write { file, is_mapped: true, .. } => !created_later.contains(&(recorded.disk, *file)),
-            _ => false,
-        })
+        }
+        false
     }
 
+    /// Moves the cursor of a disk to this prefix, and leaves checkpoints on its way.
     fn seek(&mut self, disk: DiskModel, calls: usize) -> &mut Cursor<'a> {
         let interval = self.shapes.len() / CHECKPOINTS + 1;
         let cursor = self.cursors.entry(disk).or_insert_with(|| {
@@ -101,7 +111,8 @@ impl<'a> Run<'a> {
             return cursor;
         }
         let nearest = &cursor.checkpoints[(calls / interval).min(cursor.checkpoints.len() - 1)];
-        if !(nearest.prefix()..=calls).contains(&cursor.replay.prefix()) {
+        let is_on_the_way = (nearest.prefix()..=calls).contains(&cursor.replay.prefix());
+        if !is_on_the_way {
             cursor.replay = nearest.clone();
         }
         for checkpoint in cursor.checkpoints.len()..=calls / interval {

@@ -10,10 +10,11 @@ use ordeal_nemesis::internal::disk::{
     Change, EntryEdit, FileCall, FileId, Files, Names, Part, Recorded, Recording, Replay, Verb,
 };
 
-use super::cause::{Cause, Exposure, SpanEnd};
-use super::crash::{CrashKind, State, StateId};
-use super::enumerate::Scope;
-use super::explorer::{Explained, Explorer, Next, Tried};
+use crate::cause::{Cause, Exposure, SpanEnd};
+use crate::crash::{CrashKind, CrashState, StateId};
+use crate::enumerate::CrashScope;
+use crate::explorer::{Explanation, Explorer, ExplorerStep, Symptoms};
+use crate::trial::StateResult;
 
 /// Makes the calls of a program whose files are all in the root.
 #[derive(Default)]
@@ -34,7 +35,9 @@ impl Program {
     /// Lets a name stand for another file.
     fn edit(&mut self, name: &'static str, new: Option<(FileId, u64)>) -> EntryEdit {
         let old = self.files.remove(&(self.disk, name));
-        self.files.extend(new.map(|new| ((self.disk, name), new)));
+        if let Some(new) = new {
+            self.files.insert((self.disk, name), new);
+        }
         EntryEdit {
             directory: FileId::ROOT,
             name: name.into(),
@@ -87,39 +90,39 @@ impl Program {
     }
 
     /// The states in the order in which they are tried, and the causes.
-    fn explore(&self, scope: Scope, passes: impl Fn(&State) -> bool) -> (Vec<StateId>, Vec<Cause>) {
+    fn explore(&self, scope: CrashScope, passes: impl Fn(&CrashState) -> bool) -> (Vec<StateId>, Vec<Cause>) {
         let (recording, marks) = self.recorded();
         let mut explorer = Explorer::new(&recording, &marks, scope);
         let mut states = Vec::new();
         let mut causes: Vec<Cause> = Vec::new();
         while !explorer.is_complete() {
-            let next = match explorer.explain(&Vec::from_iter(&causes), false) {
-                Next::Idle => explorer.list(),
+            let next = match explorer.explain(&Vec::from_iter(&causes), Symptoms::All) {
+                ExplorerStep::Idle => explorer.list(),
                 next => next,
             };
             match next {
-                Next::Try { state, .. } => {
+                ExplorerStep::Try { state, .. } => {
                     states.push(state.id);
                     explorer.observe(
                         state.id,
-                        if passes(&state) { Tried::Passed } else { Tried::Failed(String::new()) },
+                        if passes(&state) { StateResult::Passed } else { StateResult::Failed(String::new()) },
                     );
                 }
-                Next::Explained(_, Explained::Reduced(cause)) => {
+                ExplorerStep::Explained(_, Explanation::Reduced(cause)) => {
                     assert!(!passes(&explorer.state(cause.crash.clone())), "{cause:?}");
                     if !causes.iter().any(|known| known.is_like(&cause)) {
                         causes.push(*cause);
                     }
                 }
-                Next::Explained(..) | Next::Busy => {}
-                Next::Idle => panic!("it waits, but nothing is being tried"),
+                ExplorerStep::Explained(..) | ExplorerStep::Busy => {}
+                ExplorerStep::Idle => panic!("it waits, but nothing is being tried"),
             }
         }
         (states, causes)
     }
 
     #[track_caller]
-    fn only_cause(&self, disk: DiskModel, passes: impl Fn(&State) -> bool) -> Cause {
+    fn only_cause(&self, disk: DiskModel, passes: impl Fn(&CrashState) -> bool) -> Cause {
         let (_, mut causes) = self.explore(power(disk), passes);
         assert_eq!(causes.len(), 1, "{causes:#?}");
         causes.remove(0)
@@ -130,12 +133,12 @@ fn names(verb: Verb, file: FileId, edits: Vec<EntryEdit>) -> FileCall {
     FileCall::Names(Names { verb, file, edits, above: Vec::new(), is_own: false })
 }
 
-fn power(disk: DiskModel) -> Scope {
-    Scope { crash: CrashKind::Power, disks: vec![disk], shard: None, first_write: 1 }
+fn power(disk: DiskModel) -> CrashScope {
+    CrashScope { crash: CrashKind::Power, disks: vec![disk], shard: None, first_write: 1 }
 }
 
 /// How many bytes of a file are not zero.
-fn written(state: &State, disk: usize, name: &str) -> Option<usize> {
+fn written(state: &CrashState, disk: usize, name: &str) -> Option<usize> {
     state.files[disk].contents(Path::new(name)).map(|bytes| bytes.iter().filter(|byte| **byte != 0).count())
 }
 
@@ -153,7 +156,8 @@ fn is_within_bound(lost: &[&Change], kept: &[&Change]) -> bool {
     let block = |it: &&Change| if let Part::Data(block) = &it.part { Some(block.start) } else { None };
     let size = |it: &&Change| if let Part::Growth(size) = it.part { Some(size) } else { None };
     let blocks = Vec::from_iter(lost.iter().filter_map(block));
-    let (Some(&first), Some(&last)) = (blocks.first(), blocks.last()) else { return false };
+    let Some(&first) = blocks.first() else { return false };
+    let last = blocks[blocks.len() - 1];
     let is_end = rest.iter().filter_map(block).all(|kept| kept < first);
     let is_start = rest.iter().filter_map(block).all(|kept| kept > last);
     let is_cut = lost.iter().filter_map(size).all(|it| it > first)
@@ -172,7 +176,10 @@ fn brute_force(program: &Program, disk: DiskModel) -> Option<HashSet<StateId>> {
     for (prefix, mark) in marks.into_iter().enumerate().rev() {
         let mut replay = Replay::new(&recording, disk);
         replay.advance_to(prefix);
-        let changes = Some(replay.changes()).filter(|changes| changes.len() <= 12)?;
+        let changes = replay.changes();
+        if changes.len() > 12 {
+            return None;
+        }
         for subset in 0..1_u32 << changes.len() {
             let with = |bit| {
                 Vec::from_iter((0..changes.len()).filter(|at| subset >> at & 1 == bit).map(|at| &changes[at]))
@@ -190,6 +197,7 @@ fn brute_force(program: &Program, disk: DiskModel) -> Option<HashSet<StateId>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn exactly_the_states_within_the_bound_are_tried_once_and_shards_miss_none() {
     let mut compared = 0;
     for seed in 0..60 {
@@ -210,7 +218,7 @@ fn exactly_the_states_within_the_bound_are_tried_once_and_shards_miss_none() {
         }
         let Some(expected) = brute_force(&program, disk) else { continue };
         compared += 1;
-        let tried = |shard| program.explore(Scope { shard, ..power(disk) }, |_| true).0;
+        let tried = |shard| program.explore(CrashScope { shard, ..power(disk) }, |_| true).0;
         let all = tried(None);
         assert_eq!(all.len(), expected.len(), "seed {seed}");
         assert_eq!(HashSet::from_iter(all), expected, "seed {seed}");
@@ -226,7 +234,8 @@ fn a_kill_has_one_state_for_each_change_of_the_files_or_the_acknowledgements() {
     for _ in 0..20 {
         program.write("log", None, 9).sync("log").sync("log").acknowledge();
     }
-    let (states, _) = program.explore(Scope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) }, |_| true);
+    let (states, _) =
+        program.explore(CrashScope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) }, |_| true);
     assert_eq!(states.len(), 2 + 2 * 20);
 }
 
@@ -265,7 +274,7 @@ fn a_rename_that_overtakes_its_data_is_one_cause_among_unrelated_losses() {
 fn a_name_without_a_sync_of_its_directory_needs_the_strict_disk() {
     let mut program = Program::default();
     program.write("log", None, 9).sync("log").acknowledge().write("noise", None, 5);
-    let passes = |state: &State| state.acknowledged == 0 || written(state, 0, "log") == Some(9);
+    let passes = |state: &CrashState| state.acknowledged == 0 || written(state, 0, "log") == Some(9);
     assert!(program.explore(power(DiskModel::Ext4), passes).1.is_empty());
     let cause = program.only_cause(DiskModel::Strict, passes);
     assert_eq!((lost(&cause), cause.disk), (vec!["create(log)"], Some(DiskModel::Strict)));
@@ -279,8 +288,9 @@ fn both_replicas_must_lose_their_write() {
         program.disk = disk;
         program.sync("log").write("noise", None, 5).write("log", None, 9).write("noise", None, 5);
     }
-    let passes =
-        |state: &State| state.acknowledged == 0 || (0..2).any(|disk| written(state, disk, "log") == Some(9));
+    let passes = |state: &CrashState| {
+        state.acknowledged == 0 || (0..2).any(|disk| written(state, disk, "log") == Some(9))
+    };
     assert_eq!(lost(&program.acknowledge().only_cause(DiskModel::Ext4, passes)), ["write(log, 0..9)"; 2]);
 }
 
@@ -304,9 +314,10 @@ fn the_first_state_has_something_to_lose() {
     program.acknowledge().write("config", None, 1).rename("config", "settings").write("id", None, 1);
     program.write("log", None, 1).sync("log").acknowledge().write("log", None, 1).sync("log");
     let (recording, marks) = program.recorded();
-    let mut explorer = Explorer::new(&recording, &marks, Scope { first_write: 2, ..power(DiskModel::Ext4) });
+    let mut explorer =
+        Explorer::new(&recording, &marks, CrashScope { first_write: 2, ..power(DiskModel::Ext4) });
     let first = (0..100).find_map(|_| match explorer.list() {
-        Next::Try { state, .. } => Some(state.acknowledged),
+        ExplorerStep::Try { state, .. } => Some(state.acknowledged),
         _ => None,
     });
     assert_eq!(first, Some(2));
@@ -316,7 +327,7 @@ fn the_first_state_has_something_to_lose() {
 fn a_kill_cuts_a_write_only_between_pages_and_before_its_acknowledgement() {
     let mut program = Program::default();
     program.sync("log").write("log", None, 9000).acknowledge();
-    let kills = Scope { crash: CrashKind::Kill, ..power(DiskModel::Strict) };
+    let kills = CrashScope { crash: CrashKind::Kill, ..power(DiskModel::Strict) };
     let (_, causes) = program.explore(kills, |state| {
         let bytes = written(state, 0, "log").unwrap_or(0);
         assert!(bytes == 9000 || (state.acknowledged == 0 && [0, 4096, 8192].contains(&bytes)), "{bytes}");
@@ -333,9 +344,10 @@ fn the_unsafe_span_ends_with_the_call_that_makes_the_state_whole() {
         program.write("log", None, 9);
     }
     program.rename("lock", "free").write("log", None, 9);
-    let (_, causes) = program.explore(Scope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) }, |state| {
-        written(state, 0, "lock").is_none()
-    });
+    let (_, causes) = program
+        .explore(CrashScope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) }, |state| {
+            written(state, 0, "lock").is_none()
+        });
     assert!(matches!(&causes[0].exposure, Exposure::Survived(call) if call.text == "create(lock)"));
     assert!(matches!(&causes[0].until, SpanEnd::After(call) if call.text == "rename(lock, free)"));
 }

@@ -1,4 +1,4 @@
-//! The folder of a crash test. Each trial has a folder two levels below it.
+//! The names in the folder of a crash test, and access to its files. Each trial has a folder two levels below it.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use ordeal_os::beneath;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::worker::system::CLUSTER_BYTES_MAX;
+use crate::protocol::recording::CLUSTER_BYTES_MAX;
 
 /// One of these two says what is tested.
 pub(crate) const COMMANDS: &str = "commands.json";
@@ -27,13 +27,25 @@ pub(crate) const UNEXPLAINED: &str = "unexplained";
 /// Saved trials that the user has repeated.
 pub(crate) const AGAIN: &str = "again";
 
-/// In the folder of a trial: what it is given,
+/// A trial finds these two in its folder.
 pub(crate) const ORDER: &str = "order.json";
 pub(crate) const STATE: &str = "state";
-/// and what it leaves.
+/// It leaves these three there.
 pub(crate) const RUN: &str = "run";
 pub(crate) const REPLY: &str = "reply.json";
 pub(crate) const RECOVERY: &str = "recovery.json";
+/// The end of the check's output, in [`RUN`].
+pub(crate) const CHECK_LOG: &str = "check.log";
+
+/// The folder of a trial in progress.
+pub(crate) fn of_trial(test: &Path, name: &str) -> PathBuf {
+    test.join(TRIALS).join(name)
+}
+
+/// The folder of the crash test to which the folder of a trial belongs.
+pub(crate) fn crash_test_of(trial: &Path) -> &Path {
+    trial.ancestors().nth(2).unwrap_or(trial)
+}
 
 /// The folder of a recording, with its calls and recoveries. A target has a short one first.
 pub(crate) fn of_recording(test: &Path, is_short: bool) -> PathBuf {
@@ -55,7 +67,7 @@ pub(crate) fn write(dir: &Path, name: &str, value: &impl Serialize) -> Result<()
     saved::replace(&dir.join(name), &serde_json::to_vec(value)?)
 }
 
-/// The same for a file that need not survive a crash of this machine.
+/// Writes a file that need not survive a crash of this machine.
 pub(crate) fn write_unsynced(dir: &Path, name: &str, value: &impl Serialize) -> Result<()> {
     std::fs::write(dir.join(name), serde_json::to_vec(value)?).at(dir)
 }
@@ -63,15 +75,19 @@ pub(crate) fn write_unsynced(dir: &Path, name: &str, value: &impl Serialize) -> 
 /// Writes the files of each disk into the folder of a trial.
 pub(crate) fn write_state(trial: &Path, disks: &[Files]) -> Result<()> {
     let state = trial.join(STATE);
-    beneath::remove(trial, &state).and_then(|()| std::fs::create_dir(&state)).at(&state)?;
-    disks
-        .iter()
-        .enumerate()
-        .try_for_each(|(disk, files)| files.write_to(&state.join(names::node(disk))).at(&state))
+    beneath::remove(trial, &state).at(&state)?;
+    std::fs::create_dir(&state).at(&state)?;
+    for (disk, files) in disks.iter().enumerate() {
+        files.write_to(&state.join(names::node(disk))).at(&state)?;
+    }
+    Ok(())
 }
 
+/// Reads the files of each disk from the folder of a trial.
 pub(crate) fn read_state(trial: &Path) -> Result<Vec<Files>> {
-    let folders = (0..).map(|disk| trial.join(STATE).join(names::node(disk)));
-    let folders = folders.take_while(|folder| beneath::metadata(trial, folder).is_ok_and(|it| it.is_dir()));
-    folders.map(|folder| Files::read(&folder, 2 * CLUSTER_BYTES_MAX).at(&folder)).collect()
+    (0..)
+        .map(|disk| trial.join(STATE).join(names::node(disk)))
+        .take_while(|folder| beneath::metadata(trial, folder).is_ok_and(|metadata| metadata.is_dir()))
+        .map(|folder| Files::read(&folder, 2 * CLUSTER_BYTES_MAX).at(&folder))
+        .collect()
 }

@@ -1,8 +1,10 @@
 //! `crash-test.json`: what a crash test has found so far.
 
 pub(crate) mod calls;
+pub(crate) mod journal;
 pub(crate) mod keep;
-pub(crate) mod outside;
+mod merge;
+mod outside;
 pub(crate) mod status;
 
 use std::collections::BTreeSet;
@@ -11,24 +13,31 @@ use std::path::{Path, PathBuf};
 use ordeal_campaign::Shard;
 use ordeal_campaign::internal::{KnownCause, general_line};
 use ordeal_core::internal::DiskModel;
-use ordeal_crash_test_decisions::{Cause, Crash, CrashKind, StateId, Tried};
+use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, TrialResult};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
 use ordeal_engine::campaign::rules::RuleTally;
-use ordeal_engine::campaign::shard;
+use ordeal_engine::campaign::{Campaign, shard};
 use ordeal_engine::error::Result;
 use ordeal_engine::stored::folder;
+use ordeal_report::thousands;
 use serde::{Deserialize, Serialize};
 
-use crate::results::calls::CallResults;
-use crate::results::outside::Outside;
-use crate::results::status::{Status, TRIALS_PER_UNDECIDED_MIN};
-use crate::worker::system::Observed;
+use self::calls::CallResults;
+use self::journal::JournalEntry;
+use self::outside::OutsideFiles;
+use self::status::{TRIALS_PER_UNDECIDED_MIN, TrialStatus};
+use crate::layout;
+use crate::protocol::reply::Reply;
 
 /// The version of the whole folder. What version 1 lacks has a default.
 const FORMAT: u64 = 2;
 /// How many last lines of the check are kept, and how many more that differ in more than numbers.
 const LAST_LINES_MAX: usize = 6;
+/// The most causes that are kept, and the most groups of failing loads.
+const FAILURES_MAX: usize = 20;
+
+pub(crate) type CrashCampaign = Campaign<CrashResults>;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CrashResults {
@@ -54,10 +63,13 @@ pub struct CrashResults {
     pub undecided: u64,
     /// Further states, whose slow starts were not repeated alone.
     pub suspected_hangs: u64,
+    /// Those of them that the short recording has left. It is only set while the long one is unfinished.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) hangs_of_short_recording: u64,
     /// Whether the run has acknowledged something, but no state from after that has passed.
     pub is_vacuous: bool,
-    pub failures: Vec<Failure>,
-    pub unexplained: Vec<Unexplained>,
+    pub failures: Vec<TracedFailure>,
+    pub unexplained: Vec<UnexplainedTrial>,
     /// Why no crash was tried.
     pub obstacle: Option<String>,
     /// The files that were written through a mapping.
@@ -76,13 +88,13 @@ pub struct CrashResults {
     pub(crate) is_short: bool,
     #[serde(default)]
     pub(crate) failing_calls: CallResults,
-    /// `None` for a target.
+    /// Whether `--load-again` was given; `None` for a target.
     pub(crate) loads_again: Option<bool>,
-    /// In how many passing trials that load has failed.
+    /// In how many passing trials the load of `--load-again` has failed.
     #[serde(default)]
     pub(crate) failed_loads: u64,
     #[serde(default)]
-    pub(crate) outside: Outside,
+    pub(crate) outside: OutsideFiles,
     /// What the check has printed last where it passed.
     #[serde(default)]
     pub(crate) last_lines: BTreeSet<String>,
@@ -94,20 +106,8 @@ pub struct CrashResults {
     pub(crate) held: RuleTally,
 }
 
-/// A line of the journal.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Entry {
-    Tried(StateId, Tried),
-    Explained(StateId),
-    Recovery {
-        class: u64,
-        after: Crash,
-    },
-    /// The failing call with this number was tried.
-    Call(usize),
-    /// The earlier lines are of another recording.
-    Recording,
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// Which states were tried.
@@ -122,8 +122,9 @@ pub enum Coverage {
 
 /// The failing states with one cause.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Failure {
+pub struct TracedFailure {
     pub cause: Cause,
+    /// How many states were traced to it.
     pub states: u64,
     pub after_s: u64,
     /// How the saved state fails.
@@ -135,9 +136,9 @@ pub struct Failure {
 
 /// The first state with a symptom that the state of no cause has, or the recorded run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Unexplained {
+pub struct UnexplainedTrial {
     #[serde(rename = "standing")]
-    pub status: Status,
+    pub status: TrialStatus,
     pub after_s: u64,
     pub symptom: String,
     pub detail: String,
@@ -147,15 +148,20 @@ pub struct Unexplained {
 impl Format for CrashResults {
     const KIND: Kind =
         Kind { command: "crash-test", noun: "crash test", file: "crash-test.json", subfolder: None };
-    type Entry = Entry;
+    type Entry = JournalEntry;
 
     fn read(dir: &Path) -> Result<Option<CrashResults>> {
         folder::read_versioned(dir, Self::KIND.file, FORMAT)
     }
 
     fn header(&self) -> Header {
-        let &CrashResults { shard, seconds, is_finished, .. } = self;
-        Header { what: self.what.clone(), shard, seconds, is_finished, known: self.known.clone() }
+        Header {
+            what: self.what.clone(),
+            shard: self.shard,
+            seconds: self.seconds,
+            is_finished: self.is_finished,
+            known: self.known.clone(),
+        }
     }
 
     fn set_header(&mut self, header: Header) {
@@ -168,131 +174,190 @@ impl Format for CrashResults {
     }
 
     fn has_cases(&self) -> bool {
-        self.states() > 0 || self.failing_calls.tried() > 0 || self.has(Status::Recorded)
+        let has_trials = self.states() > 0 || self.failing_calls.tried() > 0 || self.suspected_hangs > 0;
+        has_trials || self.has(TrialStatus::Recorded)
     }
 }
 
 impl CrashResults {
+    /// How many distinct states have a result.
     pub fn states(&self) -> u64 {
         self.passed.saturating_add(self.failed).saturating_add(self.undecided)
     }
 
-    /// `is_after_write`: whether the state had something to lose.
-    pub(crate) fn count(&mut self, tried: &Tried, is_after_write: bool) {
-        match tried {
-            Tried::Passed => self.passed += 1,
-            Tried::Failed(_) => self.failed += 1,
-            Tried::Undecided => self.undecided += 1,
-        }
-        self.is_vacuous &= !(is_after_write && *tried == Tried::Passed);
-    }
-
-    pub(crate) fn observe(
-        &mut self,
-        Observed { last_line, has_load_failed, outside, .. }: &Observed,
-        has_passed: bool,
-    ) {
-        self.failed_loads += u64::from(has_passed && *has_load_failed);
-        self.outside.add(outside, has_passed);
-        let Some(line) = last_line.as_ref().filter(|_| has_passed) else { return };
-        let is_new = self.last_lines.iter().all(|known| general_line(known) != general_line(line));
-        if self.last_lines.len() < if is_new { 2 * LAST_LINES_MAX } else { LAST_LINES_MAX } {
-            self.last_lines.insert(line.clone());
-        }
-    }
-
-    pub(crate) fn has(&self, status: Status) -> bool {
-        self.unexplained.iter().any(|it| it.status == status)
-    }
-
-    /// Whether it has ended, and more time would change nothing.
+    /// Whether the crash test has ended, and more time would change nothing.
     pub fn is_exhausted(&self) -> bool {
+        let has_only_recorded_violation = self.has(TrialStatus::Recorded) && self.calls == 0;
+        let has_no_states_left = self.coverage == Coverage::AllStates || has_only_recorded_violation;
+        self.is_finished && has_no_states_left && self.failing_calls.is_complete()
+    }
+
+    /// Whether it means something that there are no other violations than those listed. Exit code 0 needs this.
+    pub(crate) fn is_conclusive(&self) -> bool {
+        let could_show_failures = self.obstacle.is_none()
+            && !self.is_blind
+            && self.outside.decisive.is_empty()
+            && !self.has_overflowed;
+        let has_few_undecided = self.undecided <= self.states() / TRIALS_PER_UNDECIDED_MIN;
+        let has_open_questions =
+            self.has_unconfirmed_state() || self.suspected_hangs > 0 || !has_few_undecided;
+        // A shard may have got no class at all.
+        let is_complete_shard = self.shard.is_some() && self.coverage == Coverage::AllStates;
+        let has_evidence = self.has_meaningful_pass() || is_complete_shard;
         self.is_finished
-            && self.failing_calls.is_complete()
-            && (self.coverage == Coverage::AllStates || (self.has(Status::Recorded) && self.calls == 0))
+            && could_show_failures
+            && has_evidence
+            && !has_open_questions
+            && self.failing_calls.is_conclusive()
+    }
+
+    /// Whether a state has passed that had something to lose, if any has.
+    pub(crate) fn has_meaningful_pass(&self) -> bool {
+        self.passed > 0 && !self.is_vacuous
+    }
+
+    /// Whether a state has failed that is not reported as a violation.
+    pub(crate) fn has_unconfirmed_state(&self) -> bool {
+        let has_unreported_failure = self.failed > 0 && !self.has_failing_state();
+        has_unreported_failure || self.has(TrialStatus::Flaky) || self.has(TrialStatus::Mapped)
+    }
+
+    /// Whether a state is reported as a violation.
+    pub(crate) fn has_failing_state(&self) -> bool {
+        !self.failures.is_empty() || self.has(TrialStatus::Failed)
+    }
+
+    /// Whether an unexplained trial with this status is kept.
+    pub(crate) fn has(&self, status: TrialStatus) -> bool {
+        self.unexplained.iter().any(|example| example.status == status)
     }
 
     /// Whether a state with this symptom is kept.
     pub(crate) fn has_example(&self, symptom: &str) -> bool {
-        self.failures.iter().any(|it| it.symptom == symptom)
-            || self.unexplained.iter().any(|it| it.symptom == symptom)
+        self.failures.iter().any(|failure| failure.symptom == symptom)
+            || self.unexplained.iter().any(|example| example.symptom == symptom)
     }
 
-    pub(crate) fn has_failing_state(&self) -> bool {
-        !self.failures.is_empty() || self.has(Status::Failed)
+    /// Counts a state. `is_after_write`: whether it had something to lose.
+    pub(crate) fn count(&mut self, result: &StateResult, is_after_write: bool) {
+        match result {
+            StateResult::Passed => self.passed += 1,
+            StateResult::Failed(_) => self.failed += 1,
+            StateResult::Undecided => self.undecided += 1,
+        }
+        if is_after_write && *result == StateResult::Passed {
+            self.is_vacuous = false;
+        }
     }
 
-    /// Whether the absence of other violations than those that it lists means something.
-    pub(crate) fn is_conclusive(&self) -> bool {
-        self.is_finished
-            && self.obstacle.is_none()
-            && (self.failed == 0 || self.has_failing_state())
-            && !self.has_overflowed && !self.is_blind && self.outside.decisive.is_empty() && self.failing_calls.is_conclusive()
-            && self.suspected_hangs == 0
-            && !self.has(Status::Flaky)
-            && !self.has(Status::Mapped)
-            && self.undecided <= self.states() / TRIALS_PER_UNDECIDED_MIN
-            // A part may have no class.
-            && ((self.passed > 0 && !self.is_vacuous) || (self.shard.is_some() && self.coverage == Coverage::AllStates))
+    /// Notes what any trial has shown besides its result.
+    pub(crate) fn observe(&mut self, reply: &Reply) {
+        let has_passed = reply.result == TrialResult::Passed;
+        self.outside.add(&reply.observed.outside, has_passed);
+        if !has_passed {
+            return;
+        }
+        if reply.observed.has_load_failed {
+            self.failed_loads += 1;
+        }
+        if let Some(line) = &reply.observed.last_line {
+            let is_new = self.last_lines.iter().all(|known| general_line(known) != general_line(line));
+            let lines_max = if is_new { 2 * LAST_LINES_MAX } else { LAST_LINES_MAX };
+            if self.last_lines.len() < lines_max {
+                self.last_lines.insert(line.clone());
+            }
+        }
     }
 
-    /// Makes its paths start at this directory.
-    pub fn located(mut self, dir: &Path) -> CrashResults {
-        let failures = self.failures.iter_mut().map(|it| &mut it.saved);
-        failures
-            .chain(self.unexplained.iter_mut().map(|it| &mut it.saved))
-            .chain(self.failing_calls.groups.iter_mut().map(|it| &mut it.saved))
-            .for_each(|it| *it = dir.join(&it));
-        self
+    /// Notes that the recorded run has a violation, unless an earlier recording had the same.
+    pub(crate) fn add_recorded_violation(&mut self, symptom: String, detail: String, after_s: u64) {
+        let status = TrialStatus::Recorded;
+        if self.unexplained.iter().any(|example| example.status == status && example.symptom == symptom) {
+            return;
+        }
+        let saved = layout::of_recording(Path::new(""), self.is_short).join(layout::RECORDING);
+        self.unexplained.push(UnexplainedTrial { status, after_s, symptom, detail, saved });
     }
 
-    /// Adds another part. Both must be [located](CrashResults::located).
-    pub fn joined(mut self, other: CrashResults) -> CrashResults {
-        self.shard = None;
-        self.seconds = self.seconds.max(other.seconds);
-        self.is_finished &= other.is_finished;
-        self.has_overflowed |= other.has_overflowed;
-        self.is_vacuous &= other.is_vacuous;
-        self.failed_loads = self.failed_loads.saturating_add(other.failed_loads);
-        self.is_blind &= other.is_blind;
-        self.crashed_calls = self.crashed_calls.max(other.crashed_calls);
-        self.held.merge(other.held);
-        self.failing_calls.join(other.failing_calls);
-        self.outside.changed.extend(other.outside.changed);
-        self.outside.decisive.extend(other.outside.decisive);
-        self.last_lines.extend(other.last_lines);
-        self.coverage = self.coverage.min(other.coverage);
-        self.calls = self.calls.max(other.calls);
-        self.recoveries = self.recoveries.saturating_add(other.recoveries);
-        self.passed = self.passed.saturating_add(other.passed);
-        self.failed = self.failed.saturating_add(other.failed);
-        self.undecided = self.undecided.saturating_add(other.undecided);
-        self.suspected_hangs = self.suspected_hangs.saturating_add(other.suspected_hangs);
-        other.failures.into_iter().for_each(|failure| self.add(failure));
-        self.unexplained.extend(other.unexplained);
-        self.obstacle = self.obstacle.or(other.obstacle);
-        self.mapped.extend(other.mapped);
-        self.notes.extend(other.notes);
-        self.notes
-            .insert("Each part has its own recording, and several may count the same state.".to_owned());
-        self
+    /// Whether a cause would be kept if it were confirmed: it is simpler than a like one, or is new and has room.
+    pub(crate) fn would_keep(&self, cause: &Cause) -> bool {
+        match self.failures.iter().find(|known| known.cause.is_like(cause)) {
+            Some(known) => cause.is_simpler_than(&known.cause),
+            None => self.failures.len() < FAILURES_MAX,
+        }
     }
 
-    /// Adds a failure. Of two with like causes, the simpler one stands for both.
-    pub(crate) fn add(&mut self, mut new: Failure) {
+    /// Counts a failing state whose cause is not worth keeping.
+    pub(crate) fn count_without_keeping(&mut self, cause: Cause) {
+        match self.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
+            Some(known) => {
+                known.states += 1;
+                known.cause.symptoms.extend(cause.symptoms);
+            }
+            None => self.has_overflowed = true,
+        }
+    }
+
+    /// Adds a confirmed failure. Of two with like causes, the simpler one stands for both.
+    fn add_failure(&mut self, mut new: TracedFailure) {
         let Some(known) = self.failures.iter_mut().find(|known| known.cause.is_like(&new.cause)) else {
-            return self.failures.push(new);
+            self.failures.push(new);
+            return;
         };
         if new.cause.is_simpler_than(&known.cause) {
             std::mem::swap(known, &mut new);
         }
-        known.states = known.states.saturating_add(new.states);
-        known.after_s = known.after_s.min(new.after_s);
-        let Failure { cause, after_s, symptom, detail, saved, .. } = new;
+        let TracedFailure { cause, states, after_s, symptom, detail, saved } = new;
+        known.states = known.states.saturating_add(states);
+        known.after_s = known.after_s.min(after_s);
         known.cause.symptoms.extend(cause.symptoms);
         if !self.has_example(&symptom) {
-            self.unexplained.push(Unexplained { status: Status::Failed, after_s, symptom, detail, saved });
+            self.unexplained.push(UnexplainedTrial {
+                status: TrialStatus::Failed,
+                after_s,
+                symptom,
+                detail,
+                saved,
+            });
         }
+    }
+
+    /// Gives this status to the states with the symptoms of a cause that was not confirmed.
+    pub(crate) fn withdraw(&mut self, cause: &Cause, status: TrialStatus) {
+        for example in &mut self.unexplained {
+            if cause.symptoms.contains(&example.symptom) {
+                example.status = status;
+            }
+        }
+    }
+
+    /// Removes the failing states whose symptom the state of a cause now shows.
+    fn take_obsolete_examples(&mut self) -> Vec<UnexplainedTrial> {
+        let is_obsolete = |example: &mut UnexplainedTrial| {
+            example.status == TrialStatus::Failed
+                && self.failures.iter().any(|failure| failure.symptom == example.symptom)
+        };
+        self.unexplained.extract_if(.., is_obsolete).collect()
+    }
+
+    /// Prepares the results for the long recording. The counts and the failures of the short one stay.
+    pub(crate) fn end_short_recording(&mut self) {
+        if self.calls > 0 {
+            let calls = thousands(self.calls);
+            self.notes.insert(format!("The counts include a short first recording, of {calls} calls."));
+        }
+        if self.failing_calls.left > 0 {
+            let untried = thousands(self.failing_calls.left);
+            self.notes
+                .insert(format!("They omit {untried} failing calls of that recording that were not tried."));
+        }
+        self.failing_calls.left = 0;
+        self.hangs_of_short_recording = self.suspected_hangs;
+        self.is_short = false;
+        self.coverage = Coverage::SomeClasses;
+        self.calls = 0;
+        self.crashed_calls = 0;
+        self.recoveries = 0;
     }
 }
 
@@ -303,14 +368,16 @@ mod tests {
     #[test]
     fn a_pass_needs_a_state_that_has_passed_after_a_write() {
         for coverage in [Coverage::SomeClasses, Coverage::AllStates] {
-            let mut found =
+            let mut results =
                 CrashResults { is_finished: true, is_vacuous: true, coverage, ..CrashResults::default() };
-            (0..20).for_each(|_| found.count(&Tried::Passed, false));
-            assert!(!found.is_conclusive());
-            found.count(&Tried::Undecided, true);
-            assert!(!found.is_conclusive());
-            found.count(&Tried::Passed, true);
-            assert!(found.is_conclusive());
+            for _ in 0..20 {
+                results.count(&StateResult::Passed, false);
+            }
+            assert!(!results.is_conclusive());
+            results.count(&StateResult::Undecided, true);
+            assert!(!results.is_conclusive());
+            results.count(&StateResult::Passed, true);
+            assert!(results.is_conclusive());
         }
     }
 }

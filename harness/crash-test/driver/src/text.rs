@@ -3,5 +3,7 @@
 pub(crate) mod call;
 pub(crate) mod cause;
 mod findings;
+pub(crate) mod obstacle;
+pub(crate) mod phrases;
 pub(crate) mod rules;
 mod summary;

@@ -1,14 +1,15 @@
-//! What has come of the loads in which a call failed, or at which they were killed.
+//! What has come of the loads in which a call failed, or at which they were killed, and which of them belong together.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use ordeal_campaign::internal::Symptom;
+use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
 use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point};
 use serde::{Deserialize, Serialize};
 
-use crate::results::status::{Mishap, Status, TRIALS_PER_UNDECIDED_MIN};
-use crate::worker::system::Disruption;
+use super::status::{InjectionKind, TRIALS_PER_UNDECIDED_MIN, TrialStatus};
+use crate::protocol::reply::{CallInjection, Reply};
 
 /// The most patterns of paths that a group names.
 const PATTERNS_MAX: usize = 10;
@@ -36,44 +37,78 @@ pub(crate) struct CallResults {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CallGroup {
     /// A failure is flaky until it has recurred.
-    pub(crate) status: Status,
+    pub(crate) status: TrialStatus,
     pub(crate) fault: CallFault,
     /// `None` if the trial has ended without a result.
-    pub(crate) disruption: Option<Disruption>,
+    #[serde(rename = "disruption")]
+    pub(crate) injection: Option<CallInjection>,
     pub(crate) symptom: String,
     pub(crate) detail: String,
     pub(crate) saved: PathBuf,
     pub(crate) loads: u64,
+    /// The patterns of the paths at which their calls have failed.
     pub(crate) patterns: BTreeSet<String>,
     /// The first and the last of their calls, each with its place in the recording.
     pub(crate) span: [(usize, Point); 2],
 }
 
 impl CallGroup {
-    pub(crate) fn mishap(&self) -> Mishap {
-        if self.fault.failure == CallFailure::Kill { Mishap::Crash } else { Mishap::FailedCall }
+    /// A group of one load, which is not confirmed and not saved yet; `None` if the load has passed.
+    pub(crate) fn of(listed: &ListedFault, reply: &Reply) -> Option<CallGroup> {
+        let is_undecided = matches!(reply.result, TrialResult::Undecided { .. });
+        let point = &listed.fault.point;
+        let mut group = CallGroup {
+            status: if is_undecided { TrialStatus::Undecided } else { TrialStatus::Flaky },
+            fault: listed.fault.clone(),
+            injection: reply.observed.injection.clone(),
+            symptom: reply.result.symptom()?,
+            detail: reply.result.detail()?.to_owned(),
+            saved: PathBuf::new(),
+            loads: 1,
+            patterns: BTreeSet::new(),
+            span: [(listed.place, point.clone()), (listed.place, point.clone())],
+        };
+        if !group.is_ambiguous() {
+            group.patterns.insert(point.pattern());
+        }
+        Some(group)
+    }
+
+    pub(crate) fn injection_kind(&self) -> InjectionKind {
+        if self.fault.failure == CallFailure::Kill { InjectionKind::Crash } else { InjectionKind::FailedCall }
     }
 
     /// Whether several calls have failed, so that any of them may be to blame.
-    pub(crate) fn is_ambiguous(&self) -> bool {
-        self.disruption.as_ref().is_some_and(|it| it.hit.later_errors > 0)
+    fn is_ambiguous(&self) -> bool {
+        self.injection.as_ref().is_some_and(|injection| injection.hit.later_errors > 0)
     }
 
-    pub(crate) fn is_like(&self, other: &CallGroup) -> bool {
-        let is_kill = |group: &CallGroup| group.fault.failure == CallFailure::Kill;
-        let matches_any_call =
-            |group: &CallGroup| is_kill(group) || group.is_ambiguous() || group.status == Status::Undecided;
-        self.symptom == other.symptom
-            && is_kill(self) == is_kill(other)
-            && (self.fault.point.call == other.fault.point.call
-                || matches_any_call(self)
-                || matches_any_call(other))
+    /// Whether it does not point to one kind of call, and so fits a group of any kind.
+    fn fits_any_call(&self) -> bool {
+        self.injection_kind() == InjectionKind::Crash
+            || self.is_ambiguous()
+            || self.status == TrialStatus::Undecided
+    }
+
+    /// Whether both belong into one group.
+    fn is_like(&self, other: &CallGroup) -> bool {
+        let is_same_call = self.fault.point.call == other.fault.point.call;
+        let calls_fit = is_same_call || self.fits_any_call() || other.fits_any_call();
+        calls_fit && self.symptom == other.symptom && self.injection_kind() == other.injection_kind()
+    }
+
+    /// Whether it should replace the example of its group: that one is unconfirmed, or less clear about the call.
+    pub(super) fn is_better_example_than(&self, kept: &CallGroup) -> bool {
+        let is_clearer = kept.is_ambiguous() && !self.is_ambiguous();
+        self.status == TrialStatus::Failed && (kept.status == TrialStatus::Flaky || is_clearer)
     }
 
     /// Whether both have failed after an error of one kind of call on one file, and differ only in their messages.
     pub(crate) fn has_cause_of(&self, other: &CallGroup) -> bool {
         let is_clear = |group: &CallGroup| {
-            group.status == Status::Failed && group.mishap() == Mishap::FailedCall && !group.is_ambiguous()
+            group.status == TrialStatus::Failed
+                && group.injection_kind() == InjectionKind::FailedCall
+                && !group.is_ambiguous()
         };
         let cause = |CallGroup { fault, symptom, .. }: &CallGroup| {
             (fault.point.call, fault.point.pattern(), Symptom::from_stored(symptom).anomaly)
@@ -81,14 +116,18 @@ impl CallGroup {
         is_clear(self) && is_clear(other) && cause(self) == cause(other)
     }
 
-    pub(crate) fn absorb(&mut self, CallGroup { loads, patterns, span: [first, last], .. }: CallGroup) {
-        self.loads = self.loads.saturating_add(loads);
-        self.patterns.extend(patterns.into_iter().take(PATTERNS_MAX.saturating_sub(self.patterns.len())));
-        if first.0 < self.span[0].0 {
-            self.span[0] = first;
+    /// Counts the loads of another group as its own.
+    pub(super) fn absorb(&mut self, other: CallGroup) {
+        self.loads = self.loads.saturating_add(other.loads);
+        let room = PATTERNS_MAX.saturating_sub(self.patterns.len());
+        self.patterns.extend(other.patterns.into_iter().take(room));
+        let [our_first, our_last] = &mut self.span;
+        let [first, last] = other.span;
+        if first.0 < our_first.0 {
+            *our_first = first;
         }
-        if last.0 > self.span[1].0 {
-            self.span[1] = last;
+        if last.0 > our_last.0 {
+            *our_last = last;
         }
     }
 }
@@ -106,17 +145,39 @@ impl CallResults {
         self.left == 0
     }
 
-    pub(crate) fn has(&self, status: Status) -> bool {
+    pub(crate) fn has(&self, status: TrialStatus) -> bool {
         self.groups.iter().any(|group| group.status == status)
     }
 
-    pub(crate) fn is_conclusive(&self) -> bool {
-        (self.total() == 0 || self.passed > 0 || self.failed > 0)
-            && !self.has(Status::Flaky)
-            && self.undecided <= self.tried() / TRIALS_PER_UNDECIDED_MIN
+    pub(crate) fn has_confirmed_hang(&self) -> bool {
+        self.confirmed().any(|group| group.symptom == HANG)
     }
 
-    /// Adds another part.
+    /// The groups that are violations.
+    pub(crate) fn confirmed(&self) -> impl Iterator<Item = &CallGroup> {
+        self.groups.iter().filter(|group| group.status == TrialStatus::Failed)
+    }
+
+    pub(crate) fn novelty_of(&self, new: &CallGroup) -> Novelty {
+        if self.confirmed().any(|group| group.is_like(new)) { Novelty::Known } else { Novelty::New }
+    }
+
+    /// The group to which a load belongs. One with the same fault is preferred, because a failure that has recurred
+    /// must replace its own unconfirmed example.
+    pub(super) fn index_of_like(&self, new: &CallGroup) -> Option<usize> {
+        let with_same_fault =
+            self.groups.iter().position(|group| group.is_like(new) && group.fault == new.fault);
+        with_same_fault.or_else(|| self.groups.iter().position(|group| group.is_like(new)))
+    }
+
+    /// Whether it means something that no further load has failed.
+    pub(crate) fn is_conclusive(&self) -> bool {
+        let has_evidence = self.total() == 0 || self.passed > 0 || self.failed > 0;
+        let has_few_undecided = self.undecided <= self.tried() / TRIALS_PER_UNDECIDED_MIN;
+        has_evidence && has_few_undecided && !self.has(TrialStatus::Flaky)
+    }
+
+    /// Adds the loads of another shard.
     pub(crate) fn join(&mut self, other: CallResults) {
         self.left = self.left.saturating_add(other.left);
         self.passed = self.passed.saturating_add(other.passed);

@@ -1,237 +1,162 @@
-//! Keeps the results of a crash test in its folder. Only a few trials stay, however many there are.
+//! Saves the results, and keeps trials as examples in the folder. Only a few stay, however many there are.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use ordeal_crash_test_decisions::{Cause, State};
-use ordeal_engine::campaign::Campaign;
-use ordeal_engine::error::{Context, Error, Result};
+use ordeal_crash_test_decisions::{Cause, TrialResult};
+use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::folder;
 use ordeal_nemesis::internal::disk::Files;
 use ordeal_os::beneath;
+use ordeal_report::{count, thousands};
 
+use super::calls::CallGroup;
+use super::status::TrialStatus;
+use super::{CrashCampaign, FAILURES_MAX, TracedFailure, UnexplainedTrial};
 use crate::layout;
-use crate::results::calls::CallGroup;
-use crate::results::status::Status;
-use crate::results::{CrashResults, Failure, Unexplained};
-use crate::worker::system::{TrialOrder, TrialResult};
-use crate::worker::{Order, Reply};
+use crate::protocol::order::{TrialOrder, WorkerOrder};
 
-/// The most causes that are kept, the most further symptoms, and the most other states of each status.
-const FAILURES_MAX: usize = 20;
+/// The most failing states that are kept beside those of causes. Each has another symptom.
 const SYMPTOMS_MAX: usize = 20;
+/// The most undecided states that are kept, and the most undecided loads.
 const UNDECIDED_MAX: usize = 3;
 
-/// A trial that has not passed.
-pub(crate) struct Evidence<'a> {
+/// The folder of a trial that has ended, with what `--again` needs to repeat it.
+pub(crate) struct TrialFolder<'a> {
     pub(crate) out: &'a Path,
-    pub(crate) state: &'a State,
-    pub(crate) symptom: String,
+    /// The files of its disks, as they were before it began.
+    pub(crate) files: &'a [Files],
+    pub(crate) order: TrialOrder,
+}
+
+/// The trial of a state that has not passed.
+pub(crate) struct StateEvidence<'a> {
+    trial: TrialFolder<'a>,
+    symptom: String,
     pub(crate) detail: String,
-    /// For trying it again.
-    pub(crate) timeout: Duration,
 }
 
-/// Adds what trials have shown to the results, and keeps their states.
-pub(crate) trait RecordResults {
-    /// Saves the results. Fails if what is tested has changed: then nothing since the last call counts.
-    fn checkpoint(&mut self) -> Result<()>;
-
-    /// Takes the reply of a trial. One that could not be run is undecided, unless that goes on.
-    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply>;
-
-    /// Adds a load with a failing call. It is kept if it is the first of its group, or a better example.
-    /// Returns the group in that case.
-    fn add_call(
-        &mut self,
-        new: CallGroup,
-        out: &Path,
-        files: &[Files],
-        order: TrialOrder,
-    ) -> Result<Option<CallGroup>>;
-
-    /// Saves the results, and tells the counts so far.
-    fn report_progress(&mut self) -> Result<()>;
-
-    /// Notes that the recorded run has a violation.
-    fn add_recorded(&mut self, symptom: String, detail: String);
-
-    /// Keeps a trial if it is the first with its symptom.
-    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()>;
-
-    /// Counts a state with this cause. Returns the cause if it is worth keeping instead.
-    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>>;
-
-    /// Returns where the trial is saved.
-    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf>;
-
-    /// Notes that the state of this cause has not failed again.
-    fn doubt(&mut self, cause: &Cause, status: Status);
+impl<'a> StateEvidence<'a> {
+    /// `None` if the trial has passed.
+    pub(crate) fn of(result: &TrialResult, trial: TrialFolder<'a>) -> Option<Self> {
+        Some(StateEvidence { trial, symptom: result.symptom()?, detail: result.detail()?.to_owned() })
+    }
 }
 
-impl RecordResults for Campaign<CrashResults> {
-    fn checkpoint(&mut self) -> Result<()> {
-        self.watch.check()?;
-        let CrashResults { failures, unexplained, .. } = &mut self.results;
-        let is_obsolete = |it: &mut Unexplained| {
-            it.status == Status::Failed && failures.iter().any(|failure| failure.symptom == it.symptom)
-        };
-        let obsolete: Vec<Unexplained> = unexplained.extract_if(.., is_obsolete).collect();
-        self.save()?;
-        obsolete
-            .iter()
-            .filter(|it| it.saved.starts_with(layout::UNEXPLAINED))
-            .for_each(|it| self.remove(&it.saved));
-        Ok(())
+/// Saves the results, and drops the examples that a cause has made obsolete.
+///
+/// # Errors
+/// If what is tested has changed. Then nothing since the last checkpoint counts.
+pub(crate) fn checkpoint(campaign: &mut CrashCampaign) -> Result<()> {
+    campaign.watch.check()?;
+    let obsolete = campaign.results.take_obsolete_examples();
+    // The saved results must never name a folder that is gone.
+    campaign.save()?;
+    for example in obsolete {
+        if example.saved.starts_with(layout::UNEXPLAINED) {
+            campaign.remove(&example.saved);
+        }
     }
+    Ok(())
+}
 
-    fn take_reply(&mut self, reply: Result<Reply>) -> Result<Reply> {
-        let reply = reply.map_err(|error: Error| error.with_causes());
-        self.count_error(reply.as_ref().err().map(String::as_str))?;
-        let reply = reply.unwrap_or_else(|why| Reply::of(TrialResult::Undecided { why }));
-        self.results.observe(&reply.observed, reply.result == TrialResult::Passed);
-        Ok(reply)
+/// Saves the results, and tells the counts so far.
+pub(crate) fn report_progress(campaign: &mut CrashCampaign) -> Result<()> {
+    checkpoint(campaign)?;
+    let results = &campaign.results;
+    let tried = count(results.states() + results.failing_calls.tried(), "state");
+    let failed = thousands(results.failed + results.failing_calls.failed);
+    campaign
+        .events
+        .send(Event::Status { after_s: results.seconds, text: &format!("{tried} tried, {failed} failed") });
+    Ok(())
+}
+
+/// Keeps a state if it is the first with its symptom, and there is room.
+pub(crate) fn add_unexplained(
+    campaign: &mut CrashCampaign,
+    status: TrialStatus,
+    evidence: StateEvidence<'_>,
+) -> Result<()> {
+    let StateEvidence { trial, symptom, detail } = evidence;
+    if campaign.results.has_example(&symptom) {
+        return Ok(());
     }
+    let has_failed = status == TrialStatus::Failed;
+    let kept = campaign.results.unexplained.iter().filter(|example| example.status == status).count();
+    let kept_max = if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX };
+    if kept >= kept_max {
+        campaign.results.has_overflowed |= has_failed;
+        return Ok(());
+    }
+    let saved = move_trial(campaign, layout::UNEXPLAINED, trial)?;
+    let after_s = campaign.budget.used_s();
+    if has_failed {
+        campaign.announce(&format!("a state has failed ({symptom}); tracing its cause"));
+    }
+    campaign.results.unexplained.push(UnexplainedTrial { status, after_s, symptom, detail, saved });
+    checkpoint(campaign)
+}
 
-    fn add_call(
-        &mut self,
-        mut new: CallGroup,
-        out: &Path,
-        files: &[Files],
-        order: TrialOrder,
-    ) -> Result<Option<CallGroup>> {
-        let groups = &mut self.results.failing_calls.groups;
-        let is_undecided = new.status == Status::Undecided;
-        let kept = groups.iter().filter(|it| (it.status == Status::Undecided) == is_undecided).count();
-        // A failure that has recurred must replace its own unconfirmed example.
-        let alike = (0..groups.len()).filter(|at| groups[*at].is_like(&new));
-        match alike.min_by_key(|at| groups[*at].fault != new.fault) {
-            Some(at) if groups[at].status == Status::Flaky && new.status == Status::Failed => {
-                let unconfirmed = groups.remove(at);
-                self.remove(&unconfirmed.saved);
-                new.absorb(unconfirmed);
-            }
-            // The folder of the former example was announced, so it stays.
-            Some(at) if new.status == Status::Failed && groups[at].is_ambiguous() && !new.is_ambiguous() => {
-                new.absorb(groups.remove(at));
-            }
-            Some(at) => {
-                groups[at].absorb(new);
+/// Keeps the state of a confirmed cause, and returns its folder.
+pub(crate) fn add_failure(
+    campaign: &mut CrashCampaign,
+    cause: Cause,
+    evidence: StateEvidence<'_>,
+) -> Result<PathBuf> {
+    let StateEvidence { trial, symptom, detail } = evidence;
+    let saved = move_trial(campaign, layout::FAILURES, trial)?;
+    let path = campaign.dir.join(&saved);
+    let first = campaign.results.unexplained.iter().find(|example| cause.symptoms.contains(&example.symptom));
+    let after_s = first.map_or(campaign.budget.used_s(), |example| example.after_s);
+    campaign.results.add_failure(TracedFailure { cause, states: 1, after_s, symptom, detail, saved });
+    checkpoint(campaign)?;
+    Ok(path)
+}
+
+/// Adds a load with a failing call. It is kept if it is the first of its group, or a better example for that.
+/// Returns the group in these cases.
+pub(crate) fn add_call(
+    campaign: &mut CrashCampaign,
+    mut new: CallGroup,
+    trial: TrialFolder<'_>,
+) -> Result<Option<CallGroup>> {
+    let calls = &mut campaign.results.failing_calls;
+    if let Some(index) = calls.index_of_like(&new) {
+        if !new.is_better_example_than(&calls.groups[index]) {
+            calls.groups[index].absorb(new);
+            return Ok(None);
+        }
+        let former = calls.groups.remove(index);
+        // The folder of a confirmed example was announced, so it stays.
+        if former.status == TrialStatus::Flaky {
+            campaign.remove(&former.saved);
+        }
+        new.absorb(former);
+    } else {
+        let undecided = calls.groups.iter().filter(|group| group.status == TrialStatus::Undecided).count();
+        if new.status == TrialStatus::Undecided {
+            if undecided >= UNDECIDED_MAX {
                 return Ok(None);
             }
-            None if kept >= if is_undecided { UNDECIDED_MAX } else { FAILURES_MAX } => {
-                self.results.has_overflowed |= !is_undecided;
-                return Ok(None);
-            }
-            None => {}
+        } else if calls.groups.len() - undecided >= FAILURES_MAX {
+            campaign.results.has_overflowed = true;
+            return Ok(None);
         }
-        let folder = if new.status == Status::Failed { layout::FAILURES } else { layout::UNEXPLAINED };
-        new.saved = keep_trial(self, folder, out, files, order)?;
-        self.results.failing_calls.groups.push(new.clone());
-        self.checkpoint().map(|()| Some(new))
     }
-
-    fn report_progress(&mut self) -> Result<()> {
-        self.checkpoint()?;
-        let found = &self.results;
-        let text = format!(
-            "{} tried, {} failed",
-            ordeal_report::count(found.states() + found.failing_calls.tried(), "state"),
-            ordeal_report::thousands(found.failed + found.failing_calls.failed)
-        );
-        self.events.send(Event::Status { after_s: found.seconds, text: &text });
-        Ok(())
-    }
-
-    fn add_recorded(&mut self, symptom: String, detail: String) {
-        if self.results.unexplained.iter().any(|it| it.status == Status::Recorded && it.symptom == symptom) {
-            return;
-        }
-        let after_s = self.budget.used_s();
-        let saved = layout::of_recording(Path::new(""), self.results.is_short).join(layout::RECORDING);
-        self.results.unexplained.push(Unexplained {
-            status: Status::Recorded,
-            after_s,
-            symptom,
-            detail,
-            saved,
-        });
-    }
-
-    fn add_unexplained(&mut self, status: Status, evidence: Evidence<'_>) -> Result<()> {
-        if self.results.has_example(&evidence.symptom) {
-            return Ok(());
-        }
-        let has_failed = status == Status::Failed;
-        let kept = self.results.unexplained.iter().filter(|it| it.status == status).count();
-        if kept >= if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX } {
-            self.results.has_overflowed |= has_failed;
-            return Ok(());
-        }
-        let saved = keep(self, layout::UNEXPLAINED, &evidence)?;
-        let Evidence { symptom, detail, .. } = evidence;
-        let after_s = self.budget.used_s();
-        if has_failed {
-            self.announce(&format!("a state has failed ({symptom}); tracing its cause"));
-        }
-        self.results.unexplained.push(Unexplained { status, after_s, symptom, detail, saved });
-        self.checkpoint()
-    }
-
-    fn attribute(&mut self, cause: Box<Cause>) -> Option<Box<Cause>> {
-        let has_room = self.results.failures.len() < FAILURES_MAX;
-        match self.results.failures.iter_mut().find(|known| known.cause.is_like(&cause)) {
-            Some(known) if !cause.is_simpler_than(&known.cause) => {
-                known.states += 1;
-                known.cause.symptoms.extend(cause.symptoms);
-            }
-            None if !has_room => self.results.has_overflowed = true,
-            _ => return Some(cause),
-        }
-        None
-    }
-
-    fn add_failure(&mut self, cause: Cause, evidence: Evidence<'_>) -> Result<PathBuf> {
-        let saved = keep(self, layout::FAILURES, &evidence)?;
-        let Evidence { symptom, detail, .. } = evidence;
-        let first = self.results.unexplained.iter().find(|it| cause.symptoms.contains(&it.symptom));
-        let after_s = first.map_or(self.budget.used_s(), |it| it.after_s);
-        self.results.add(Failure { cause, states: 1, after_s, symptom, detail, saved: saved.clone() });
-        self.checkpoint().map(|()| self.dir.join(saved))
-    }
-
-    fn doubt(&mut self, cause: &Cause, status: Status) {
-        let doubted = self.results.unexplained.iter_mut().filter(|it| cause.symptoms.contains(&it.symptom));
-        doubted.for_each(|it| it.status = status);
-    }
+    let folder = if new.status == TrialStatus::Failed { layout::FAILURES } else { layout::UNEXPLAINED };
+    new.saved = move_trial(campaign, folder, trial)?;
+    campaign.results.failing_calls.groups.push(new.clone());
+    checkpoint(campaign)?;
+    Ok(Some(new))
 }
 
-fn keep(
-    campaign: &Campaign<CrashResults>,
-    folder: &str,
-    &Evidence { out, state, timeout, .. }: &Evidence<'_>,
-) -> Result<PathBuf> {
-    keep_trial(
-        campaign,
-        folder,
-        out,
-        &state.files,
-        TrialOrder::alone(campaign.results.is_short, state.acknowledged, timeout),
-    )
-}
-
-/// Moves a trial into a folder, with its files as they were before it began.
-fn keep_trial(
-    campaign: &Campaign<CrashResults>,
-    folder: &str,
-    out: &Path,
-    files: &[Files],
-    order: TrialOrder,
-) -> Result<PathBuf> {
+/// Moves a trial into a folder of the crash test, and returns its path within the crash test.
+fn move_trial(campaign: &CrashCampaign, folder: &str, trial: TrialFolder<'_>) -> Result<PathBuf> {
+    let TrialFolder { out, files, order } = trial;
     layout::write_state(out, files)?;
     let order = TrialOrder { outside: Some(campaign.results.outside.changed.clone()), ..order };
-    layout::write(out, layout::ORDER, &Order::Try(order))?;
+    layout::write(out, layout::ORDER, &WorkerOrder::Try(order))?;
     let parent = campaign.dir.join(folder);
     let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();
     beneath::create_dir_all(&campaign.dir, &parent).at(&parent)?;

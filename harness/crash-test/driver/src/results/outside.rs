@@ -1,43 +1,45 @@
 //! The files of this machine that commands have changed. No state restores them, so no verdict may rest on them.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
+
+use crate::protocol::recording::Paths;
+use crate::protocol::reply::OutsideAccesses;
 
 const PATHS_MAX: usize = 1_000;
 
-/// Absolute paths. One that ends with a slash stands for the list of that directory's entries.
-pub(crate) type Paths = BTreeSet<String>;
-
-/// What the commands of one trial have done.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Accesses {
-    pub(crate) changed: Paths,
-    /// Those that they have read, of the files that they or others have changed.
-    pub(crate) read: Paths,
-    /// The paths of their first rename into or out of a data directory.
-    pub(crate) crossing: Option<[String; 2]>,
-}
-
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Outside {
+pub(crate) struct OutsideFiles {
     pub(crate) changed: Paths,
-    /// Those of the recorded load, whose crashes are missing in the states.
-    pub(crate) of_load: Paths,
-    /// Those on which a result depends.
+    /// The files that the recorded load has changed. Their crashes are missing in the states.
+    of_load: Paths,
+    /// The files on which a result depends.
     pub(crate) decisive: Paths,
 }
 
-impl Outside {
-    /// What a trial is watched for. Until a command has changed something, only one that confirms a result is watched.
-    pub(crate) fn to_watch(&self, confirms: bool) -> Option<Paths> {
-        (confirms || !self.changed.is_empty()).then(|| self.changed.clone())
+impl OutsideFiles {
+    /// Takes what the recorded load has changed.
+    pub(crate) fn set_load(&mut self, changed: &Paths) {
+        self.of_load.clone_from(changed);
+        self.changed.extend(changed.iter().cloned());
     }
 
-    pub(crate) fn add(&mut self, Accesses { changed, read, .. }: &Accesses, has_passed: bool) {
+    /// The files that a trial is watched for; `None` if it is not watched. Watching is slow, so until a command has
+    /// changed something, only a trial that confirms a result is watched.
+    pub(crate) fn to_watch(&self, confirms: bool) -> Option<Paths> {
+        if confirms || !self.changed.is_empty() { Some(self.changed.clone()) } else { None }
+    }
+
+    /// Takes what a trial has done. A failure may rest on any file that it has read, and a pass on one of the load.
+    pub(crate) fn add(&mut self, accesses: &OutsideAccesses, has_passed: bool) {
         let room = |paths: &Paths| PATHS_MAX.saturating_sub(paths.len());
-        self.changed.extend(changed.iter().take(room(&self.changed)).cloned());
-        let decisive = read.iter().filter(|path| !has_passed || self.of_load.contains(*path));
+        self.changed.extend(accesses.changed.iter().take(room(&self.changed)).cloned());
+        let decisive = accesses.read.iter().filter(|path| !has_passed || self.of_load.contains(*path));
         self.decisive.extend(decisive.take(room(&self.decisive)).cloned());
+    }
+
+    /// Adds the files of another shard.
+    pub(crate) fn join(&mut self, other: OutsideFiles) {
+        self.changed.extend(other.changed);
+        self.decisive.extend(other.decisive);
     }
 }

@@ -1,60 +1,65 @@
-//! A state that is to be tried, and what for.
+//! A crash state that is to be tried, and what for.
 
 use std::time::Duration;
 
-use ordeal_campaign::Share;
-use ordeal_crash_test_decisions::{Cause, State, StateId};
+use ordeal_crash_test_decisions::{Cause, Company, CrashState, StateConfirmation, StateId, Timeouts};
 
-use crate::stages::timeouts::Timeouts;
-
-/// The controls tell the usual time of a start, so their limit cannot depend on it.
+/// The controls measure the baseline of a start, so their timeout cannot depend on it.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(120);
 
-pub(crate) struct Attempt {
-    pub(crate) state: State,
-    pub(crate) purpose: Purpose,
-    pub(crate) is_alone: bool,
-    /// Whether a short wait for missing data has left it open.
-    pub(crate) was_cut_short: bool,
+pub(super) struct StateAttempt {
+    pub(super) state: CrashState,
+    pub(super) purpose: Purpose,
+    pub(super) company: Company,
+    /// Whether a short wait for missing data has left an earlier attempt open.
+    pub(super) needs_whole_wait: bool,
 }
 
-pub(crate) enum Purpose {
+pub(super) enum Purpose {
+    /// The state is that before or after the whole load, which must pass.
     Control,
-    Explore {
-        records_recovery: bool,
-    },
-    /// A step towards a cause.
+    /// The explorer has listed the state.
+    Explore { records_recovery: bool },
+    /// The state is a step towards the cause of a failure.
     Trace,
-    Confirm(Confirmation),
+    /// The state is that of a new cause.
+    Confirm(UnconfirmedCause),
 }
 
-pub(crate) struct Confirmation {
-    pub(crate) cause: Box<Cause>,
-    /// The state that was reduced to it.
-    pub(crate) explains: StateId,
-    /// How its repetitions so far have ended.
-    pub(crate) repetitions: Share,
+pub(super) struct UnconfirmedCause {
+    pub(super) cause: Box<Cause>,
+    /// The failing state that was reduced to it.
+    pub(super) explains: StateId,
+    pub(super) confirmation: StateConfirmation,
 }
 
-impl Attempt {
-    pub(crate) fn new(state: State, purpose: Purpose, is_alone: bool) -> Self {
-        Attempt { state, purpose, is_alone, was_cut_short: false }
+impl StateAttempt {
+    pub(super) fn new(state: CrashState, purpose: Purpose, company: Company) -> Self {
+        StateAttempt { state, purpose, company, needs_whole_wait: false }
     }
 
-    /// How long its start may take, alone or among others.
-    pub(crate) fn timeout(&self, timeouts: &Timeouts, is_alone: bool) -> Duration {
-        if matches!(self.purpose, Purpose::Control) { CONTROL_TIMEOUT } else { timeouts.of_start(is_alone) }
+    pub(super) fn is_alone(&self) -> bool {
+        self.company == Company::Alone
     }
 
-    /// What confirms something gets the whole wait for missing data.
-    pub(crate) fn may_be_cut_short(&self) -> bool {
-        matches!(self.purpose, Purpose::Explore { .. } | Purpose::Trace)
-            && !self.is_alone
-            && !self.was_cut_short
+    /// Whether it tests a result, be it that of the load itself or that of an earlier trial.
+    pub(super) fn is_control_or_confirmation(&self) -> bool {
+        matches!(self.purpose, Purpose::Control | Purpose::Confirm(_))
     }
 
-    /// Recording makes a start slower than usual, so one that is alone is not recorded.
-    pub(crate) fn records_recovery(&self) -> bool {
-        !self.is_alone && matches!(self.purpose, Purpose::Explore { records_recovery: true })
+    /// How long its start may take in this company.
+    pub(super) fn timeout(&self, timeouts: &Timeouts, company: Company) -> Duration {
+        if matches!(self.purpose, Purpose::Control) { CONTROL_TIMEOUT } else { timeouts.of_start(company) }
+    }
+
+    /// Whether a short wait for missing data will do. Whatever confirms something gets the whole wait.
+    pub(super) fn may_wait_shortly(&self) -> bool {
+        let is_decisive = self.is_control_or_confirmation() || self.is_alone();
+        !is_decisive && !self.needs_whole_wait
+    }
+
+    /// Recording slows a start down, so one that runs alone to show its real time is not recorded.
+    pub(super) fn records_recovery(&self) -> bool {
+        matches!(self.purpose, Purpose::Explore { records_recovery: true }) && !self.is_alone()
     }
 }

@@ -1,222 +1,240 @@
-//! Runs the load once for each failing call, and confirms what fails.
+//! The stage that runs the load once for each failing call.
+//!
+//! A load that fails is repeated until [`CallConfirmation`] has a verdict: see the table in
+//! `decisions/src/confirm_call.rs`.
 
-use std::collections::VecDeque;
-use std::path::{Path, PathBuf};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::Share;
-use ordeal_campaign::internal::general_line;
-use ordeal_campaign::internal::{Recurrence, Threshold};
-use ordeal_engine::campaign::Campaign;
+use ordeal_crash_test_decisions::{
+    CallConfirmation, CallVerdict, Company, ListedFault, LoadTimes, SubjectKind,
+};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::discard;
 use ordeal_nemesis::internal::disk::{CallFault, Files};
 
+use super::context::StageContext;
 use crate::layout;
-use crate::results::calls::{CallGroup, CallResults};
-use crate::results::keep::RecordResults;
-use crate::results::status::Status;
-use crate::results::{CrashResults, Entry};
-use crate::stages::timeouts::Timeouts;
-use crate::stages::turn::{Turn, has_overtime};
-use crate::text::call::sentence;
-use crate::worker::system::{CatchUp, FailingCall, HANG, TrialOrder, TrialResult};
-use crate::worker::{self, Order, Reply};
+use crate::protocol::job::worker_job;
+use crate::protocol::order::{FailingCall, TrialOrder, WorkerOrder};
+use crate::protocol::recording::RecordedLoad;
+use crate::protocol::reply::Reply;
+use crate::results::calls::CallGroup;
+use crate::results::journal::JournalEntry;
+use crate::results::keep::{self, TrialFolder};
+use crate::results::status::TrialStatus;
+use crate::text::call;
 
-/// With the first attempt. Unlike a state, a load need not be the same each time.
-const CONFIRMATION: Threshold = Threshold { failures: 2, attempts: 4 };
-/// Errors persist for so many usual loads, and a load that hangs takes so many after that.
-const ERROR_LOADS: u32 = 2;
-const HANG_LOADS: u32 = 10;
-/// A program that retries must get to giving up. Once a load has outlasted that, later ones have the short time.
-const ERROR_TIME_MIN: Duration = Duration::from_secs(20);
-const SHORT_ERROR_TIME_MIN: Duration = Duration::from_secs(1);
-/// Programs wait long between their retries.
-const HANG_TIME_MIN: Duration = Duration::from_secs(30);
-
-pub(crate) struct CallAttempt {
+pub(super) struct CallAttempt {
+    /// The index of the fault among all that are listed. The journal knows it by that.
     number: usize,
-    /// That of its call in the recording.
-    place: usize,
-    fault: CallFault,
-    /// How the earlier attempts have ended.
-    earlier: Share,
-    is_alone: bool,
-}
-
-impl CallAttempt {
-    pub(crate) fn new((number, (place, fault)): (usize, (usize, CallFault))) -> Self {
-        CallAttempt { number, place, fault, earlier: Share::default(), is_alone: false }
-    }
+    listed: ListedFault,
+    confirmation: CallConfirmation,
 }
 
 /// The failing calls that are left. Repetitions come first.
-pub(crate) struct CallQueue<'a> {
-    pub(crate) attempts: VecDeque<CallAttempt>,
-    /// The files with which the load of commands begins. A target begins without any.
-    pub(crate) base: Option<&'a [Files]>,
-    pub(crate) load_time: Duration,
+pub(super) struct CallQueue<'a> {
+    attempts: VecDeque<CallAttempt>,
+    /// The numbers of the faults that were done before an interruption.
+    done: HashSet<usize>,
+    /// The faults that have had an attempt, and need another. These may be in progress.
+    unsettled: HashMap<usize, CallConfirmation>,
+    /// The files with which the load begins.
+    base: &'a [Files],
+    /// How long the recorded load took.
+    load_time: Duration,
 }
 
-/// One turn.
-pub(crate) struct CallTrials<'a, 'q> {
-    pub(crate) queue: &'a mut CallQueue<'q>,
-    pub(crate) campaign: &'a mut Campaign<CrashResults>,
-    pub(crate) timeouts: &'a mut Timeouts,
-    pub(crate) turn: &'a mut Turn,
-}
-
-impl CallTrials<'_, '_> {
-    pub(crate) fn has_work(&self) -> bool {
-        let budget = &self.campaign.budget;
-        let has_time =
-            |next: &CallAttempt| !budget.left().is_zero() || (next.earlier.runs > 0 && has_overtime(budget));
-        self.queue.attempts.front().is_some_and(has_time) && !self.turn.is_cut_off()
+impl<'a> CallQueue<'a> {
+    /// An empty queue. `journal` has the lines from before an interruption.
+    pub(super) fn new(recorded: &'a RecordedLoad, subject: SubjectKind, journal: &[JournalEntry]) -> Self {
+        let mut done = HashSet::new();
+        let mut unsettled = HashMap::new();
+        for entry in journal {
+            match entry {
+                JournalEntry::CallDue(number, confirmation) => {
+                    unsettled.insert(*number, *confirmation);
+                }
+                JournalEntry::Call(number) => {
+                    unsettled.remove(number);
+                    done.insert(*number);
+                }
+                _ => {}
+            }
+        }
+        let base: &[Files] = match subject {
+            SubjectKind::Commands => &recorded.recording.bases,
+            // Its load begins with its first start.
+            SubjectKind::Target => &[],
+        };
+        CallQueue { attempts: VecDeque::new(), done, unsettled, base, load_time: recorded.load_time }
     }
 
-    /// `is_patient`: whether it gets all the time that a result needs in order to count by itself.
-    fn order(&self, attempt: &CallAttempt, is_patient: bool) -> TrialOrder {
-        let found = &self.campaign.results;
-        let load_time = self.queue.load_time;
-        let has_hung =
-            found.failing_calls.groups.iter().any(|it| it.symptom == HANG && it.status == Status::Failed);
-        let hang_time_min =
-            if has_hung && !is_patient { self.timeouts.of_start(false) } else { HANG_TIME_MIN };
-        let is_long =
-            attempt.fault.persists && (is_patient || (found.failing_calls.outlasted == 0 && !has_hung));
-        let error_time_min = if is_long { ERROR_TIME_MIN } else { SHORT_ERROR_TIME_MIN };
-        let (error_time, load_timeout) = match self.queue.base {
-            Some(_) => {
-                ((load_time * ERROR_LOADS).max(error_time_min), (load_time * HANG_LOADS).max(hang_time_min))
+    /// Queues those of all faults that are not done.
+    pub(super) fn fill(&mut self, faults: Vec<ListedFault>) {
+        for (number, listed) in faults.into_iter().enumerate() {
+            if let Some(&confirmation) = self.unsettled.get(&number) {
+                self.attempts.push_front(CallAttempt { number, listed, confirmation });
+            } else if !self.done.contains(&number) {
+                self.attempts.push_back(CallAttempt {
+                    number,
+                    listed,
+                    confirmation: CallConfirmation::default(),
+                });
             }
-            // Its load has a fixed length, and should go on after the errors. A node that is stuck is restarted.
-            None => (load_time / 3, load_time + self.timeouts.of_start(false)),
-        };
-        TrialOrder {
-            is_last_try: is_patient,
-            short_wait: self.timeouts.short_wait(found.nodes).filter(|_| !is_patient),
-            outside: found.outside.to_watch(is_patient),
-            failing_call: Some(FailingCall { fault: attempt.fault.clone(), error_time, load_timeout }),
-            ..TrialOrder::alone(found.is_short, u64::MAX, self.timeouts.of_start(true))
         }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.attempts.len()
+    }
+
+    /// How many loads were too slow, and have no result from a repetition.
+    pub(super) fn suspected_hangs(&self) -> u64 {
+        self.unsettled.values().filter(|confirmation| !confirmation.has_failed()).count() as u64
+    }
+}
+
+/// One turn of the failing calls.
+pub(super) struct CallTrials<'a, 'q, 'c> {
+    queue: &'a mut CallQueue<'q>,
+    context: &'a mut StageContext<'c>,
+}
+
+impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
+    pub(super) fn new(queue: &'a mut CallQueue<'q>, context: &'a mut StageContext<'c>) -> Self {
+        CallTrials { queue, context }
+    }
+
+    /// Whether an attempt is left that there is time for. Only a repetition may use the overtime.
+    pub(super) fn has_work(&self) -> bool {
+        let Some(next) = self.queue.attempts.front() else { return false };
+        let may_use_overtime = next.confirmation.has_begun() && self.context.has_overtime();
+        let has_time = self.context.has_budget() || may_use_overtime;
+        has_time && !self.context.turn.is_cut_off()
+    }
+
+    /// `is_last_try`: whether the load gets all the time that its result needs in order to count by itself.
+    fn order(&self, fault: &CallFault, is_last_try: bool) -> TrialOrder {
+        let StageContext { timeouts, campaign, .. } = &*self.context;
+        let LoadTimes { error_time, load_timeout } = self.load_times(fault, is_last_try);
+        TrialOrder {
+            is_last_try,
+            short_wait: if is_last_try { None } else { timeouts.short_wait(campaign.results.nodes) },
+            outside: campaign.results.outside.to_watch(is_last_try),
+            failing_call: Some(FailingCall { fault: fault.clone(), error_time, load_timeout }),
+            ..self.context.last_try_order(u64::MAX, timeouts.of_start(Company::Alone))
+        }
+    }
+
+    fn load_times(&self, fault: &CallFault, is_last_try: bool) -> LoadTimes {
+        let timeouts = &self.context.timeouts;
+        if self.context.request.subject_kind() == SubjectKind::Target {
+            return timeouts.of_target_load(self.queue.load_time);
+        }
+        let calls = &self.context.campaign.results.failing_calls;
+        let has_hung = calls.has_confirmed_hang();
+        // Once a load has hung or has kept retrying, the first attempts do not wait for the same again.
+        let is_known_to_persevere = has_hung || calls.outlasted > 0;
+        let waits_for_retries = fault.persists && (is_last_try || !is_known_to_persevere);
+        let expects_hang = has_hung && !is_last_try;
+        timeouts.of_load_command(self.queue.load_time, waits_for_retries, expects_hang)
     }
 
     fn judge(&mut self, mut attempt: CallAttempt, out: &Path) -> Result<()> {
-        let Reply { result, catch_up, observed, .. } = self.campaign.take_reply(Reply::read(out))?;
-        attempt.earlier.runs += 1;
-        let hit = observed.disruption.as_ref().map(|it| &it.hit);
-        let is_ambiguous = hit.is_some_and(|hit| hit.later_errors > 0);
-        if self.queue.base.is_some() && is_ambiguous && hit.is_some_and(|hit| hit.is_healed) {
-            self.campaign.results.failing_calls.outlasted += 1;
+        let reply = self.context.take_reply(Reply::read(out))?;
+        let subject = self.context.request.subject_kind();
+        let calls = &mut self.context.campaign.results.failing_calls;
+        let injection = reply.observed.injection.as_ref();
+        let has_outlasted_errors =
+            injection.is_some_and(|injection| injection.hit.later_errors > 0 && injection.hit.is_healed);
+        if has_outlasted_errors && subject == SubjectKind::Commands {
+            calls.outlasted += 1;
         }
-        let (status, symptom, detail) = match result {
-            TrialResult::Passed => {
-                self.not_failed(attempt, observed.disruption.is_some());
-                return Ok(());
-            }
-            TrialResult::Failed { symptom, detail } => (Status::Flaky, symptom, detail),
-            TrialResult::Hung { detail } => (Status::Flaky, HANG.to_owned(), detail),
-            TrialResult::Undecided { why } => (Status::Undecided, general_line(&why), why),
-        };
-        let point = &attempt.fault.point;
-        let mut group = CallGroup {
-            status,
-            fault: attempt.fault.clone(),
-            disruption: observed.disruption,
-            symptom,
-            detail,
-            saved: PathBuf::new(),
-            loads: u64::from(attempt.earlier.hits == 0),
-            patterns: (!is_ambiguous).then(|| point.pattern()).into_iter().collect(),
-            span: [(attempt.place, point.clone()), (attempt.place, point.clone())],
-        };
-        let results = &self.campaign.results.failing_calls;
-        let is_known = results.groups.iter().any(|it| it.status == Status::Failed && it.is_like(&group));
-        self.timeouts.accepts(catch_up, Some(&group.symptom));
-        // Among others, or with a short wait, it may only have been slow.
-        let is_hasty = (group.symptom == HANG && !attempt.is_alone) || catch_up == CatchUp::CutShort;
-        if is_hasty && !is_known {
-            self.queue.attempts.push_front(CallAttempt { is_alone: group.symptom == HANG, ..attempt });
+
+        let Some(mut group) = CallGroup::of(&attempt.listed, &reply) else {
+            let verdict = attempt.confirmation.add_pass(injection.is_some());
+            self.settle_or_repeat(attempt, verdict);
             return Ok(());
+        };
+        if attempt.confirmation.has_failed() {
+            // Its first failure has counted this load.
+            group.loads = 0;
         }
-        attempt.earlier.hits += 1;
-        // A target's history is evidence by itself, and a hang has occurred twice by now.
-        let is_proved = is_known || self.queue.base.is_none() || group.symptom == HANG;
-        let decision = if is_proved { Recurrence::Confirmed } else { CONFIRMATION.decide(attempt.earlier) };
-        let order = self.order(&attempt, true);
-        match decision {
-            Recurrence::Open if status == Status::Flaky => self.queue.attempts.push_front(attempt),
-            Recurrence::Confirmed if status == Status::Flaky => {
-                group.status = Status::Failed;
-                self.close(&attempt).failed += 1;
+        let novelty = calls.novelty_of(&group);
+        let verdict = attempt.confirmation.add_failure(subject, &reply.result, reply.catch_up, novelty);
+        self.context.timeouts.add_catch_up(reply.catch_up, Some(&group.symptom));
+        self.settle_or_repeat(attempt, verdict);
+        match verdict {
+            CallVerdict::TooSlow => Ok(()),
+            CallVerdict::Confirmed => self.keep(CallGroup { status: TrialStatus::Failed, ..group }, out),
+            _ => self.keep(group, out),
+        }
+    }
+
+    /// Counts a failing call that has its verdict, or queues its next attempt.
+    fn settle_or_repeat(&mut self, attempt: CallAttempt, verdict: CallVerdict) {
+        let campaign = &mut *self.context.campaign;
+        let calls = &mut campaign.results.failing_calls;
+        match verdict {
+            CallVerdict::TooSlow | CallVerdict::Repeat => {
+                campaign.log(JournalEntry::CallDue(attempt.number, attempt.confirmation));
+                self.queue.unsettled.insert(attempt.number, attempt.confirmation);
+                self.queue.attempts.push_front(attempt);
+                return;
             }
-            _ => self.close(&attempt).undecided += 1,
+            CallVerdict::Passed => calls.passed += 1,
+            CallVerdict::NotReached => calls.not_reached += 1,
+            CallVerdict::Confirmed => calls.failed += 1,
+            CallVerdict::Flaky | CallVerdict::Undecided => calls.undecided += 1,
         }
-        let kept = self.campaign.add_call(group, out, self.queue.base.unwrap_or_default(), order)?;
-        if let Some(group) = kept.filter(|group| group.status == Status::Failed) {
-            let saved = self.campaign.dir.join(group.saved);
-            self.campaign.announce(&format!(
-                "found, in {}: {}",
-                saved.display(),
-                sentence(&group.fault, group.disruption.as_ref())
-            ));
+        calls.left -= 1;
+        campaign.log(JournalEntry::Call(attempt.number));
+        self.queue.unsettled.remove(&attempt.number);
+    }
+
+    /// Adds a load that has not passed to the results, and announces it if it is a new violation.
+    fn keep(&mut self, group: CallGroup, out: &Path) -> Result<()> {
+        let trial = TrialFolder { out, files: self.queue.base, order: self.order(&group.fault, true) };
+        let campaign = &mut *self.context.campaign;
+        if let Some(kept) = keep::add_call(campaign, group, trial)?
+            && kept.status == TrialStatus::Failed
+        {
+            let sentence = call::sentence(&kept.fault, kept.injection.as_ref());
+            campaign.announce(&format!("found, in {}: {sentence}", campaign.dir.join(kept.saved).display()));
         }
         Ok(())
     }
-
-    fn not_failed(&mut self, attempt: CallAttempt, is_reached: bool) {
-        match attempt.earlier.hits {
-            0 if is_reached => self.close(&attempt).passed += 1,
-            0 => self.close(&attempt).not_reached += 1,
-            _ if CONFIRMATION.decide(attempt.earlier) == Recurrence::Open => {
-                self.queue.attempts.push_front(attempt)
-            }
-            _ => self.close(&attempt).undecided += 1,
-        }
-    }
-
-    /// Notes that a failing call is done. Returns the results, to count it.
-    fn close(&mut self, attempt: &CallAttempt) -> &mut CallResults {
-        self.campaign.log(Entry::Call(attempt.number));
-        let results = &mut self.campaign.results.failing_calls;
-        results.left -= 1;
-        results
-    }
 }
 
-impl CallQueue<'_> {
-    /// How many loads were slow, and have not been repeated.
-    pub(crate) fn suspects(&self) -> u64 {
-        self.attempts.iter().filter(|it| it.earlier.runs > 0 && it.earlier.hits == 0).count() as u64
-    }
-}
-
-impl Stage for CallTrials<'_, '_> {
+impl Stage for CallTrials<'_, '_, '_> {
     type Id = CallAttempt;
 
     fn next(&mut self) -> Result<Option<Job<CallAttempt>>> {
-        self.turn.save_if_due(|| self.campaign.report_progress())?;
-        let must_wait = self.queue.attempts.front().is_some_and(|next| !self.turn.admits(next.is_alone));
-        if must_wait || self.turn.is_over() || !self.has_work() {
+        self.context.save_if_due()?;
+        let turn = &self.context.turn;
+        let is_admitted =
+            self.queue.attempts.front().is_some_and(|next| turn.admits(next.confirmation.company()));
+        if !is_admitted || turn.is_over() || !self.has_work() {
             return Ok(None);
         }
-        Ok(self.queue.attempts.pop_front().map(|attempt| {
-            self.turn.trial_began(attempt.is_alone);
-            let out = self.campaign.dir.join(layout::TRIALS).join(format!("call-{}", attempt.number));
-            let order = Order::Try(self.order(&attempt, attempt.earlier.runs > 0));
-            worker::job(attempt, out, order, self.queue.base.unwrap_or_default().to_vec())
-        }))
+        let Some(attempt) = self.queue.attempts.pop_front() else { return Ok(None) };
+        self.context.turn.trial_began(attempt.confirmation.company());
+        let out = layout::of_trial(&self.context.campaign.dir, &format!("call-{}", attempt.number));
+        let order = WorkerOrder::Try(self.order(&attempt.listed.fault, attempt.confirmation.has_begun()));
+        Ok(Some(worker_job(attempt, out, order, self.queue.base.to_vec())))
     }
 
-    fn ended(&mut self, attempt: CallAttempt, run: Ended<'_>) -> Result<()> {
-        self.turn.trial_ended();
-        let judged = if run.interrupted { Ok(()) } else { self.judge(attempt, run.out) };
-        discard(run.out);
+    fn ended(&mut self, attempt: CallAttempt, job: Ended<'_>) -> Result<()> {
+        self.context.turn.trial_ended();
+        let judged = if job.interrupted { Ok(()) } else { self.judge(attempt, job.out) };
+        discard(job.out);
         judged
     }
 
     fn directive(&self, _: &CallAttempt) -> Directive {
-        self.turn.directive()
+        self.context.turn.directive()
     }
 }

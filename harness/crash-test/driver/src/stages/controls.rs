@@ -1,35 +1,56 @@
-//! Trials whose results say what those of the others mean. Each returns `None` if it is interrupted.
+//! Single trials whose results say what those of the others mean.
 
 use std::time::Duration;
 
 use ordeal_campaign::internal::general_line;
 use ordeal_core::internal::DiskModel;
-use ordeal_crash_test_decisions::{Crash, Loss, Moment, State};
+use ordeal_crash_test_decisions::{Company, Crash, CrashState, Loss, Moment, TrialResult};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;
+use ordeal_engine::pool::stage::Completion;
 use ordeal_nemesis::internal::disk::Files;
 
+use super::context::StageContext;
+use super::states::StateTrials;
 use crate::layout;
-use crate::stages::states::Trials;
-use crate::worker::system::{TrialOrder, TrialResult};
-use crate::worker::{self, Alone, Order, Reply};
+use crate::protocol::job::{JobEnd, run_single, worker_job};
+use crate::protocol::order::{TrialOrder, WorkerOrder};
 
 /// Damage of this size at the end of a file lets most programs open it.
 const SLIGHT_DAMAGE_BYTES: u64 = 64;
 
-/// If a power loss after the whole load fails anyway, one after a failed sync shows nothing about that sync.
-pub(crate) fn survives_power_loss(
+/// Notes whether the system passes a power loss after its whole load, unless that is known. If it does not, a power
+/// loss after a failed sync shows nothing about that sync.
+pub(super) fn try_power_loss(
     engine: &Engine,
-    trials: &mut Trials<'_, '_>,
+    states: &mut StateTrials<'_, '_>,
     disk: DiskModel,
-) -> Result<Option<bool>> {
-    let state = trials.explorer.state(Crash { disk, loss: Loss::Unsynced, ..after_load(trials) });
-    Ok(start(engine, trials, state)?.map(|reply| reply.result == TrialResult::Passed))
+) -> Result<Completion> {
+    if states.context.campaign.results.failing_calls.survives_power_loss.is_some() {
+        return Ok(Completion::Finished);
+    }
+    let state =
+        states.explorer.state(Crash { disk, loss: Loss::Unsynced, ..kill_after_load(&states.context) });
+    let JobEnd::Replied(reply) = check(engine, &states.context, state)? else {
+        return Ok(Completion::Interrupted);
+    };
+    states.context.campaign.results.failing_calls.survives_power_loss =
+        Some(reply.result == TrialResult::Passed);
+    Ok(Completion::Finished)
 }
 
-/// Whether the check passes on emptied and on scrambled files, with all that the load has acknowledged.
-pub(crate) fn is_blind(engine: &Engine, trials: &mut Trials<'_, '_>) -> Result<Option<bool>> {
-    let whole = trials.explorer.state(after_load(trials));
+/// A check that has never failed must show that it can. It is blind if it passes on emptied and on scrambled files,
+/// with all that the load has acknowledged.
+pub(super) fn try_damaged_files(engine: &Engine, states: &mut StateTrials<'_, '_>) -> Result<Completion> {
+    let must_notice_damage = states.context.request.commands().is_some_and(|commands| !commands.accepts_loss);
+    let results = &mut states.context.campaign.results;
+    results.is_blind = false;
+    let has_failed = results.failed > 0 || results.failing_calls.failed > 0;
+    if !must_notice_damage || has_failed || results.obstacle.is_some() {
+        return Ok(Completion::Finished);
+    }
+
+    let whole = states.explorer.state(kill_after_load(&states.context));
     let damages: [fn(&Files) -> Files; 4] = [
         Files::emptied,
         Files::clone,
@@ -38,34 +59,33 @@ pub(crate) fn is_blind(engine: &Engine, trials: &mut Trials<'_, '_>) -> Result<O
     ];
     let mut last_lines = Vec::new();
     for damage in damages {
-        let state = State { files: whole.files.iter().map(damage).collect(), ..whole.clone() };
-        let Some(reply) = start(engine, trials, state)? else { return Ok(None) };
+        let state = CrashState { files: whole.files.iter().map(damage).collect(), ..whole.clone() };
+        let JobEnd::Replied(reply) = check(engine, &states.context, state)? else {
+            return Ok(Completion::Interrupted);
+        };
         if reply.result != TrialResult::Passed {
-            return Ok(Some(false));
+            return Ok(Completion::Finished);
         }
         last_lines.push(reply.observed.last_line.as_deref().map(general_line));
-        // It has seen the damage, and passed. That it fails on files that it cannot open would prove nothing.
-        if matches!(&last_lines[..], [_, undamaged, damaged] if undamaged != damaged) {
+        // It has seen the slight damage, and passed. That it fails on files that it cannot open would prove nothing.
+        if let [_emptied, undamaged, slightly_damaged] = &last_lines[..]
+            && undamaged != slightly_damaged
+        {
             break;
         }
     }
-    Ok(Some(true))
+    states.context.campaign.results.is_blind = true;
+    Ok(Completion::Finished)
 }
 
-fn after_load(trials: &Trials<'_, '_>) -> Crash {
-    Crash::kill(Moment::last_with(trials.campaign.results.calls as usize))
+fn kill_after_load(context: &StageContext<'_>) -> Crash {
+    Crash::kill(Moment::last_with(context.campaign.results.calls as usize))
 }
 
-fn start(
-    engine: &Engine,
-    Trials { campaign, timeouts, .. }: &Trials<'_, '_>,
-    state: State,
-) -> Result<Option<Reply>> {
-    let order = TrialOrder::alone(campaign.results.is_short, state.acknowledged, timeouts.of_start(true));
-    let out = campaign.dir.join(layout::TRIALS).join("control");
-    let job = worker::job((), out, Order::Try(TrialOrder { only_checks: true, ..order }), state.files);
-    Ok(match worker::alone(engine, job, Duration::MAX)? {
-        Alone::Ended(reply) => Some(*reply),
-        Alone::Interrupted | Alone::TimedOut => None,
-    })
+/// Tries a state alone, without `--load-again`.
+fn check(engine: &Engine, context: &StageContext<'_>, state: CrashState) -> Result<JobEnd> {
+    let timeout = context.timeouts.of_start(Company::Alone);
+    let order = TrialOrder { only_checks: true, ..context.last_try_order(state.acknowledged, timeout) };
+    let out = layout::of_trial(&context.campaign.dir, "control");
+    run_single(engine, worker_job((), out, WorkerOrder::Try(order), state.files), Duration::MAX)
 }

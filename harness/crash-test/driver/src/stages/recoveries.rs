@@ -1,7 +1,7 @@
 //! The recorded recoveries, whose crashes are tried too.
 
 use std::cell::OnceCell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_crash_test_decisions::{Crash, Explorer};
 use ordeal_engine::error::{Context, Result};
@@ -9,44 +9,74 @@ use ordeal_engine::stored::folder;
 use ordeal_nemesis::internal::disk::Recording;
 
 use crate::layout;
-use crate::worker::system::RECORDING_BYTES_MAX;
+use crate::protocol::recording::RECORDING_BYTES_MAX;
+use crate::results::CrashCampaign;
+use crate::results::journal::JournalEntry;
 
-/// The places for their calls, which the explorer borrows.
-pub(crate) type Slots = [OnceCell<Recording>; 16];
+/// The explorer borrows the calls of each recovery, so they are kept in slots that outlive it.
+pub(super) type RecoverySlots = [OnceCell<Recording>; 16];
 
-pub(crate) struct Recoveries<'a> {
+pub(super) struct Recoveries<'a> {
     slots: &'a [OnceCell<Recording>],
-    pub(crate) classes: Vec<u64>,
+    /// The class of each slot that is filled.
+    classes: Vec<u64>,
     bytes: u64,
 }
 
 impl<'a> Recoveries<'a> {
-    pub(crate) fn new(slots: &'a [OnceCell<Recording>]) -> Self {
+    pub(super) fn new(slots: &'a [OnceCell<Recording>]) -> Self {
         Recoveries { slots, classes: Vec::new(), bytes: 0 }
     }
 
-    pub(crate) fn has_room(&self) -> bool {
+    pub(super) fn classes(&self) -> &[u64] {
+        &self.classes
+    }
+
+    pub(super) fn has_room(&self) -> bool {
         self.classes.len() < self.slots.len() && self.bytes < RECORDING_BYTES_MAX
     }
 
-    pub(crate) fn next_file(&self) -> String {
-        layout::recovery(self.classes.len() + 1)
+    /// Keeps the recovery that the trial in `out` has recorded, if it is the first of its class and there is room.
+    pub(super) fn adopt(
+        &mut self,
+        campaign: &mut CrashCampaign,
+        class: u64,
+        after: &Crash,
+        out: &Path,
+        explorer: &mut Explorer<'a>,
+    ) -> Result<()> {
+        if !self.has_room() || self.classes.contains(&class) {
+            return Ok(());
+        }
+        let (dir, name) = self.next_file(campaign);
+        std::fs::rename(out.join(layout::RECOVERY), dir.join(name)).at(out)?;
+        self.load(campaign, class, after.clone(), explorer)?;
+        campaign.results.recoveries = self.classes.len() as u64;
+        campaign.log(JournalEntry::Recovery { class, after: after.clone() });
+        Ok(())
     }
 
-    /// Reads the [next file](Self::next_file), and passes it on.
-    pub(crate) fn load(
+    /// Reads the next recovery from the folder of the recording, and gives it to the explorer.
+    pub(super) fn load(
         &mut self,
-        dir: &Path,
+        campaign: &CrashCampaign,
         class: u64,
         after: Crash,
         explorer: &mut Explorer<'a>,
     ) -> Result<()> {
-        let file = dir.join(self.next_file());
+        let (dir, name) = self.next_file(campaign);
+        let file = dir.join(&name);
         let slot = self.slots.get(self.classes.len()).ok_or_else(|| folder::damaged(&file))?;
-        let recording = layout::read(dir, &self.next_file())?;
+        let recording = layout::read(&dir, &name)?;
         self.bytes += file.metadata().at(&file)?.len();
         self.classes.push(class);
         explorer.add_recovery(slot.get_or_init(|| recording), after);
         Ok(())
+    }
+
+    /// The folder and the name of the next recovery's file.
+    fn next_file(&self, campaign: &CrashCampaign) -> (PathBuf, String) {
+        let dir = layout::of_recording(&campaign.dir, campaign.results.is_short);
+        (dir, layout::recovery(self.classes.len() + 1))
     }
 }

@@ -1,371 +1,445 @@
-//! The campaign of a crash test: tries the states that the explorer chooses, and confirms what fails.
+//! The stage that tries crash states.
 //!
-//! Two controls without a crash come first; they also tell the usual time of a start. A start that takes too long is
-//! repeated alone. A cause counts once its state has failed again.
+//! Two controls without a crash come first; they also measure the baseline of a start. Then the explorer lists states,
+//! and traces each failure to its cause. A start that is too slow is repeated alone. The state of a new cause is
+//! repeated until [`StateConfirmation`] has a verdict: see the table in `decisions/src/confirm_state.rs`.
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use ordeal_campaign::Share;
-use ordeal_campaign::internal::general_line;
-use ordeal_campaign::internal::{Recurrence, Threshold};
-use ordeal_crash_test_decisions::{Crash, Explained, Explorer, Moment, Next, State, StateId, Tried};
-use ordeal_engine::campaign::Campaign;
+use ordeal_crash_test_decisions::{
+    CatchUp, Cause, Company, Crash, CrashState, Explanation, Explorer, ExplorerStep, Moment,
+    StateConfirmation, StateId, StateResult, StateVerdict, Symptoms, TrialResult,
+};
 use ordeal_engine::campaign::journal;
-use ordeal_engine::error::{Context, Result};
+use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::limits::cores;
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::folder;
 use ordeal_engine::stored::outcome::discard;
 use ordeal_runner::internal::names_full_disk;
 
+use super::attempt::{Purpose, StateAttempt, UnconfirmedCause};
+use super::context::StageContext;
+use super::hangs::SuspectedHangs;
+use super::recoveries::Recoveries;
 use crate::layout;
-use crate::results::keep::Evidence;
-use crate::results::keep::RecordResults;
-use crate::results::status::Status;
-use crate::results::{Coverage, CrashResults, Entry};
-use crate::stages::attempt::{Attempt, Confirmation, Purpose};
-use crate::stages::hangs::Suspects;
-use crate::stages::recoveries::Recoveries;
-use crate::stages::timeouts::Timeouts;
-use crate::stages::turn::{Turn, has_overtime};
-use crate::text::cause::{obstacle, sentence};
-use crate::worker::commands::{Commands, misplaced_file};
-use crate::worker::system::{CatchUp, HANG, TrialOrder, TrialResult};
-use crate::worker::{self, Order, Reply};
+use crate::protocol::job::worker_job;
+use crate::protocol::order::{TrialOrder, WorkerOrder};
+use crate::protocol::reply::Reply;
+use crate::results::Coverage;
+use crate::results::journal::JournalEntry;
+use crate::results::keep::{self, StateEvidence, TrialFolder};
+use crate::results::status::TrialStatus;
+use crate::text::{cause, obstacle};
+use crate::worker::commands::misplaced_file_hint;
 
 const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
                          The saved ones had the whole wait.";
 const CUT_OFF: &str = "The last states were cut off when the time of the search was up.";
-/// A check must fail in all repetitions. The start of a target is not deterministic, and a hang takes long.
-const OF_CHECKS: Threshold = Threshold { failures: 3, attempts: 3 };
-const OF_TARGETS: Threshold = Threshold { failures: 1, attempts: 3 };
 /// How long the explorer may look for a state before the engine gets its turn.
 const SLICE: Duration = Duration::from_millis(20);
 
-pub(crate) struct Trials<'a, 'r> {
-    pub(crate) campaign: &'r mut Campaign<CrashResults>,
-    /// `None` for a target.
-    commands: Option<&'r Commands>,
-    pub(crate) explorer: Explorer<'a>,
+pub(super) struct StateTrials<'a, 'c> {
+    pub(super) context: StageContext<'c>,
+    pub(super) explorer: Explorer<'a>,
     recoveries: Recoveries<'a>,
-    /// See [`crate::worker::system::Recorded`].
+    /// From this amount of acknowledgements on, a state has something to lose.
     first_write: u64,
-    pub(crate) turn: Turn,
-    /// These go before what the explorer chooses.
-    waiting: VecDeque<Attempt>,
-    suspects: Suspects<Attempt>,
-    started: u64,
-    controls_left: usize,
+    /// These attempts go before what the explorer chooses.
+    waiting: VecDeque<StateAttempt>,
+    suspects: SuspectedHangs,
+    started_trials: u64,
+    /// Whether a cause is being confirmed. The next failure is traced after that, because it may have the same cause.
     is_confirming: bool,
     is_busy: bool,
-    pub(crate) timeouts: Timeouts,
 }
 
-impl<'a, 'r> Trials<'a, 'r> {
-    pub(crate) fn new(
-        campaign: &'r mut Campaign<CrashResults>,
-        commands: Option<&'r Commands>,
+/// What one step of choosing a trial has yielded.
+enum Choice {
+    Start(Box<StateAttempt>),
+    /// No trial can start now.
+    Wait,
+    AskAgain,
+}
+
+impl<'a, 'c> StateTrials<'a, 'c> {
+    pub(super) fn new(
+        context: StageContext<'c>,
         mut explorer: Explorer<'a>,
         recoveries: Recoveries<'a>,
         first_write: u64,
-        deadline: Option<Instant>,
     ) -> Self {
-        let controls = [Moment::last_with(campaign.results.calls as usize), Moment::first_with(0)]
-            .map(|moment| Attempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, true));
-        Trials {
-            campaign,
-            commands,
+        let after_load = Moment::last_with(context.campaign.results.calls as usize);
+        let controls = [after_load, Moment::first_with(0)].map(|moment| {
+            StateAttempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, Company::Alone)
+        });
+        StateTrials {
+            suspects: SuspectedHangs::new(context.campaign.budget.clock.clone()),
+            context,
             explorer,
             recoveries,
             first_write,
-            turn: Turn::new(deadline),
-            controls_left: controls.len(),
             waiting: controls.into(),
-            suspects: Suspects::new(),
-            started: 0,
+            started_trials: 0,
             is_confirming: false,
             is_busy: false,
-            timeouts: Timeouts::default(),
         }
     }
 
-    /// Takes a line of the journal from before an interruption.
-    pub(crate) fn recall(&mut self, entry: Entry) -> Result<()> {
-        let Campaign { dir, results: found, .. } = &*self.campaign;
-        match entry {
-            Entry::Tried(state, tried) => self.explorer.observe(state, tried),
-            Entry::Call(_) | Entry::Recording => {}
-            Entry::Explained(state) => self.explorer.recall_explained(state),
-            Entry::Recovery { after, .. } if after.run > 0 || after.moment.calls() as u64 > found.calls => {
-                return Err(folder::damaged(&dir.join(journal::FILE)));
+    /// Takes the journal from before an interruption, and resumes what was due then.
+    pub(super) fn recall(&mut self, entries: Vec<JournalEntry>) -> Result<()> {
+        let mut due = Vec::new();
+        for entry in entries {
+            match entry {
+                JournalEntry::Tried(state, result) => self.explorer.observe(state, result),
+                JournalEntry::Explained(state) => self.explorer.recall_explained(state),
+                JournalEntry::Recovery { class, after } => {
+                    if after.hits_recovery() || !self.explorer.is_possible(&after) {
+                        return Err(self.damaged_journal());
+                    }
+                    self.recoveries.load(self.context.campaign, class, after, &mut self.explorer)?;
+                }
+                JournalEntry::StateDue(state, crash) => due.push((state, crash)),
+                JournalEntry::Call(_) | JournalEntry::CallDue(..) | JournalEntry::Recording => {}
             }
-            Entry::Recovery { class, after } => {
-                self.recoveries.load(
-                    &layout::of_recording(dir, found.is_short),
-                    class,
-                    after,
-                    &mut self.explorer,
-                )?;
+        }
+        // Only now is it known which of them were settled by later lines.
+        for (state, crash) in due {
+            if !self.explorer.is_possible(&crash) {
+                return Err(self.damaged_journal());
+            }
+            if let Some(slow) = self.explorer.reopen(state, crash) {
+                let purpose = Purpose::Explore { records_recovery: false };
+                self.suspects.add(StateAttempt::new(slow, purpose, Company::Alone));
             }
         }
         Ok(())
     }
 
-    /// Notes in the results how far it has come.
-    pub(crate) fn finish(self) {
-        let found = &mut self.campaign.results;
-        found.suspected_hangs = self.suspects.waiting.len() as u64;
-        found
-            .notes
-            .extend((!self.turn.is_idle() && self.turn.deadline.is_some()).then(|| CUT_OFF.to_owned()));
-        found.crashed_calls = found.crashed_calls.max(self.explorer.crashed_calls() as u64);
-        found.mapped = self.explorer.mapped_files();
-        if self.explorer.has_listed_classes() && self.turn.is_idle() {
-            let is_complete = self.explorer.is_complete() && !self.is_confirming && !found.is_short;
-            found.coverage = if is_complete { Coverage::AllStates } else { Coverage::AllClasses };
+    fn damaged_journal(&self) -> Error {
+        folder::damaged(&self.context.campaign.dir.join(journal::FILE))
+    }
+
+    pub(super) fn suspected_hangs(&self) -> u64 {
+        self.suspects.count() as u64
+    }
+
+    /// Notes in the results how far the stage has come.
+    pub(super) fn note_coverage(&mut self) {
+        let results = &mut self.context.campaign.results;
+        results.crashed_calls = results.crashed_calls.max(self.explorer.crashed_calls() as u64);
+        results.mapped = self.explorer.mapped_files();
+        if !self.context.turn.is_idle() {
+            if self.context.request.deadline.is_some() {
+                results.notes.insert(CUT_OFF.to_owned());
+            }
+        } else if self.explorer.has_listed_classes() {
+            let has_settled_all = self.explorer.is_complete() && !self.is_confirming;
+            // After a short recording, the long one is still to come.
+            results.coverage =
+                if has_settled_all && !results.is_short { Coverage::AllStates } else { Coverage::AllClasses };
         }
     }
 
-    fn choose(&mut self) -> Option<Attempt> {
-        let began = Instant::now();
+    fn choose(&mut self) -> Option<StateAttempt> {
         self.is_busy = false;
-        if !self.turn.admits(false) || self.turn.is_cut_off() || self.campaign.results.obstacle.is_some() {
+        let turn = &self.context.turn;
+        let has_obstacle = self.context.campaign.results.obstacle.is_some();
+        if has_obstacle || turn.is_cut_off() || !turn.admits(Company::AmongOthers) {
             return None;
         }
-        while began.elapsed() < SLICE {
-            if let Some(first) = self.waiting.front() {
-                return if self.turn.admits(first.is_alone) { self.waiting.pop_front() } else { None };
-            }
-            if self.turn.is_over() {
-                return None;
-            }
-            let is_over = self.campaign.budget.left().is_zero();
-            if !is_over && self.suspects.is_due(self.timeouts.of_start(true)) {
-                self.waiting.extend(self.suspects.take());
-                continue;
-            }
-            let (next, traces) = match self.explain(is_over) {
-                Next::Idle if !is_over => (self.explorer.list(), false),
-                next => (next, true),
-            };
-            match next {
-                Next::Try { state, is_first_of_class } => {
-                    let records_recovery =
-                        is_first_of_class && state.crash.run == 0 && self.recoveries.has_room();
-                    let purpose = if traces { Purpose::Trace } else { Purpose::Explore { records_recovery } };
-                    return Some(Attempt::new(state, purpose, false));
-                }
-                Next::Explained(state, explained) => self.explained(state, explained),
-                Next::Busy => {}
-                Next::Idle => {
-                    let matters = !is_over
-                        || self.suspects.is_untried()
-                        || (has_overtime(&self.campaign.budget) && !self.suspects.has_confirmed);
-                    return if self.turn.is_idle() && matters { self.suspects.take() } else { None };
-                }
+        let slice_end = self.context.now() + SLICE;
+        while self.context.now() < slice_end {
+            match self.choice() {
+                Choice::Start(attempt) => return Some(*attempt),
+                Choice::Wait => return None,
+                Choice::AskAgain => {}
             }
         }
         self.is_busy = true;
         None
     }
 
-    fn explain(&mut self, only_new: bool) -> Next {
-        let known = Vec::from_iter(self.campaign.results.failures.iter().map(|failure| &failure.cause));
-        if self.is_confirming || !has_overtime(&self.campaign.budget) {
-            Next::Idle
+    /// Prefers waiting attempts, then suspected hangs within their share of the time, then tracing, then new states.
+    fn choice(&mut self) -> Choice {
+        let start = |attempt: Option<StateAttempt>| attempt.map(Box::new).map_or(Choice::Wait, Choice::Start);
+        if let Some(first) = self.waiting.front() {
+            let can_start = self.context.turn.admits(first.company);
+            return if can_start { start(self.waiting.pop_front()) } else { Choice::Wait };
+        }
+        if self.context.turn.is_over() {
+            return Choice::Wait;
+        }
+        let has_budget = self.context.has_budget();
+        if has_budget && self.suspects.is_due(self.context.timeouts.of_start(Company::Alone)) {
+            self.waiting.extend(self.suspects.take());
+            return Choice::AskAgain;
+        }
+
+        let mut step = self.trace(if has_budget { Symptoms::All } else { Symptoms::OnlyNew });
+        let is_listing = has_budget && matches!(step, ExplorerStep::Idle);
+        if is_listing {
+            step = self.explorer.list();
+        }
+        match step {
+            ExplorerStep::Try { state, is_first_of_class } => {
+                let records_recovery =
+                    is_first_of_class && !state.crash.hits_recovery() && self.recoveries.has_room();
+                let purpose = if is_listing { Purpose::Explore { records_recovery } } else { Purpose::Trace };
+                start(Some(StateAttempt::new(state, purpose, Company::AmongOthers)))
+            }
+            ExplorerStep::Explained(state, explanation) => {
+                self.take_explanation(state, explanation);
+                Choice::AskAgain
+            }
+            ExplorerStep::Busy => Choice::AskAgain,
+            ExplorerStep::Idle if self.context.turn.is_idle() => start(self.take_suspect()),
+            ExplorerStep::Idle => Choice::Wait,
+        }
+    }
+
+    /// Beyond the budget, one suspect is always repeated. Further ones get the overtime until one has hung alone, and
+    /// after that only if the trace of a failure waits for them.
+    fn take_suspect(&mut self) -> Option<StateAttempt> {
+        if self.context.has_budget() || !self.suspects.has_repeated_any() {
+            self.suspects.take()
+        } else if !self.context.has_overtime() {
+            None
+        } else if self.suspects.has_hung_alone() {
+            self.suspects.take_state(self.explorer.awaited()?)
         } else {
-            self.explorer.explain(&known, only_new)
+            self.suspects.take()
         }
     }
 
-    fn explained(&mut self, explains: StateId, explained: Explained) {
-        match explained {
-            Explained::Known(index) => self.campaign.results.failures[index].states += 1,
-            Explained::Reduced(cause) => {
-                if let Some(cause) = self.campaign.attribute(cause) {
-                    return self.confirm(Confirmation { cause, explains, repetitions: Share::default() });
-                }
+    fn trace(&mut self, symptoms: Symptoms) -> ExplorerStep {
+        if self.is_confirming || !self.context.has_overtime() {
+            return ExplorerStep::Idle;
+        }
+        let failures = &self.context.campaign.results.failures;
+        let known: Vec<&Cause> = failures.iter().map(|failure| &failure.cause).collect();
+        self.explorer.explain(&known, symptoms)
+    }
+
+    fn take_explanation(&mut self, explains: StateId, explanation: Explanation) {
+        let results = &mut self.context.campaign.results;
+        match explanation {
+            Explanation::Known(index) => results.failures[index].states += 1,
+            Explanation::Reduced(cause) if results.would_keep(&cause) => {
+                let subject = self.context.request.subject_kind();
+                let confirmation = StateConfirmation::new(subject, cause.symptoms.clone());
+                self.repeat(UnconfirmedCause { cause, explains, confirmation });
+                return;
             }
+            Explanation::Reduced(cause) => results.count_without_keeping(*cause),
         }
-        self.campaign.log(Entry::Explained(explains));
+        self.context.campaign.log(JournalEntry::Explained(explains));
     }
 
-    fn confirm(&mut self, confirmation: Confirmation) {
+    /// Queues the next repetition of the state of a cause.
+    fn repeat(&mut self, unconfirmed: UnconfirmedCause) {
         self.is_confirming = true;
-        let state = self.explorer.state(confirmation.cause.crash.clone());
-        let is_alone = confirmation.cause.symptoms.contains(HANG);
-        self.waiting.push_back(Attempt::new(state, Purpose::Confirm(confirmation), is_alone));
+        let state = self.explorer.state(unconfirmed.cause.crash.clone());
+        let company = unconfirmed.confirmation.company();
+        self.waiting.push_back(StateAttempt::new(state, Purpose::Confirm(unconfirmed), company));
     }
 
-    fn judge(&mut self, attempt: Attempt, out: &Path) -> Result<()> {
-        let reply = if self.controls_left > 0 { Ok(Reply::read(out)?) } else { Reply::read(out) };
-        let Reply { result, started_in, catch_up, recovery, observed } = self.campaign.take_reply(reply)?;
-        if attempt.is_alone {
-            self.suspects.ended(matches!(result, TrialResult::Hung { .. }));
+    fn order(&self, attempt: &StateAttempt) -> TrialOrder {
+        let StageContext { timeouts, campaign, .. } = &self.context;
+        let timeout = attempt.timeout(timeouts, attempt.company);
+        TrialOrder {
+            is_last_try: attempt.is_alone(),
+            catch_up_alone: timeouts.of_start(Company::Alone),
+            short_wait: if attempt.may_wait_shortly() {
+                timeouts.short_wait(campaign.results.nodes)
+            } else {
+                None
+            },
+            known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes().to_vec()),
+            tear: attempt.state.crash.loss.tear(),
+            outside: campaign.results.outside.to_watch(attempt.is_control_or_confirmation()),
+            ..self.context.last_try_order(attempt.state.acknowledged, timeout)
         }
-        // The cause to which it leads is confirmed alone.
-        let traces_hang = self.suspects.has_confirmed && matches!(attempt.purpose, Purpose::Trace);
-        let complaint = match result {
-            TrialResult::Hung { .. } if !attempt.is_alone && !traces_hang => {
-                let attempt = Attempt { is_alone: true, ..attempt };
-                match attempt.purpose {
-                    Purpose::Explore { .. } => self.suspects.waiting.push_back(attempt),
-                    _ => self.suspects.waiting.push_front(attempt),
-                }
-                return Ok(());
-            }
-            TrialResult::Passed => None,
-            // A quota of this machine can cause that, although the disk has room.
-            TrialResult::Failed { symptom, detail } if names_full_disk(std::slice::from_ref(&symptom)) => {
-                Some((Status::Undecided, symptom, detail))
-            }
-            TrialResult::Failed { symptom, detail } => Some((Status::Failed, symptom, detail)),
-            TrialResult::Hung { detail } => Some((Status::Failed, HANG.to_owned(), detail)),
-            TrialResult::Undecided { why } => Some((Status::Undecided, general_line(&why), why)),
+    }
+
+    /// Takes the reply of a trial, and queues the trial again if it had too little time to count.
+    fn judge(&mut self, attempt: StateAttempt, out: &Path) -> Result<()> {
+        let reply = match Reply::read(out) {
+            // If not even a control can be run, no trial can.
+            Err(error) if matches!(attempt.purpose, Purpose::Control) => return Err(error),
+            reply => self.context.take_reply(reply)?,
         };
-        if !self.timeouts.accepts(catch_up, complaint.as_ref().map(|(_, symptom, _)| &**symptom)) {
-            self.waiting.push_front(Attempt { was_cut_short: true, ..attempt });
+        let has_hung = matches!(reply.result, TrialResult::Hung { .. });
+        // Once a hang is real, tracing takes slow starts for hangs. The cause to which that leads is confirmed alone.
+        let traces_hang = self.suspects.has_hung_alone() && matches!(attempt.purpose, Purpose::Trace);
+        if attempt.is_alone() {
+            self.suspects.ended_alone(has_hung);
+        } else if has_hung && !traces_hang {
+            self.log_if_listed(&attempt);
+            self.suspects.add(attempt);
             return Ok(());
         }
-        if catch_up == CatchUp::CutShort && complaint.is_some() {
-            self.campaign.results.notes.insert(CUT_SHORT.to_owned());
+
+        let symptom = reply.result.symptom();
+        let timeouts = &mut self.context.timeouts;
+        timeouts.add_catch_up(reply.catch_up, symptom.as_deref());
+        if timeouts.needs_whole_wait(reply.catch_up, symptom.as_deref()) {
+            self.log_if_listed(&attempt);
+            self.waiting.push_front(StateAttempt { needs_whole_wait: true, ..attempt });
+            return Ok(());
         }
-        if attempt.is_alone && complaint.is_none() {
-            self.timeouts.passed_alone(started_in);
+        let has_passed = reply.result == TrialResult::Passed;
+        if has_passed && attempt.is_alone() {
+            timeouts.add_baseline(reply.started_in);
         }
-        let state = &attempt.state;
-        let timeout = attempt.timeout(&self.timeouts, true);
-        let complaint = complaint
-            .map(|(status, symptom, detail)| (status, Evidence { out, state, symptom, detail, timeout }));
-        match attempt.purpose {
-            Purpose::Control => self.controlled(complaint.map(|(_, evidence)| evidence)),
+        if !has_passed && reply.catch_up == CatchUp::CutShort {
+            self.context.campaign.results.notes.insert(CUT_SHORT.to_owned());
+        }
+        self.count(attempt, reply, out)
+    }
+
+    /// Notes in the journal that a listed state needs further trials. Those of a trace follow from that state's line.
+    fn log_if_listed(&mut self, attempt: &StateAttempt) {
+        if matches!(attempt.purpose, Purpose::Explore { .. }) {
+            self.context.campaign.log(JournalEntry::StateDue(attempt.state.id, attempt.state.crash.clone()));
+        }
+    }
+
+    /// Uses the result of a trial for its purpose.
+    fn count(&mut self, attempt: StateAttempt, reply: Reply, out: &Path) -> Result<()> {
+        let result = state_result(&reply.result);
+        if matches!(result, StateResult::Failed(_)) {
+            self.log_if_listed(&attempt);
+        }
+        let timeout = attempt.timeout(&self.context.timeouts, Company::Alone);
+        let order = self.context.last_try_order(attempt.state.acknowledged, timeout);
+        let StateAttempt { state, purpose, .. } = attempt;
+        let evidence = StateEvidence::of(&reply.result, TrialFolder { out, files: &state.files, order });
+        match purpose {
+            Purpose::Control => match evidence {
+                Some(evidence) => self.fail_control(&state, evidence),
+                None => Ok(()),
+            },
             Purpose::Explore { .. } | Purpose::Trace => {
-                recovery.map_or(Ok(()), |class| self.add_recovery(class, &state.crash, out))?;
-                if complaint.is_none() {
-                    self.campaign.results.held.add(observed.held);
+                if let Some(class) = reply.recovery {
+                    self.recoveries.adopt(
+                        self.context.campaign,
+                        class,
+                        &state.crash,
+                        out,
+                        &mut self.explorer,
+                    )?;
                 }
-                self.explored(state, complaint)
+                if result == StateResult::Passed {
+                    self.context.campaign.results.held.add(reply.observed.held);
+                }
+                self.count_state(&state, result, evidence)
             }
-            Purpose::Confirm(confirmation) => self.repeated(confirmation, complaint),
+            Purpose::Confirm(unconfirmed) => self.count_repetition(unconfirmed, &result, evidence),
         }
     }
 
-    fn controlled(&mut self, failure: Option<Evidence<'_>>) -> Result<()> {
-        self.controls_left -= 1;
-        let Some(mut evidence) = failure else { return Ok(()) };
-        let obstacle = obstacle(self.commands.map(|it| it.loads_again), evidence.state.crash.moment.calls());
-        self.campaign.results.obstacle = Some(obstacle.to_owned());
-        evidence.detail.extend(self.commands.map(|commands| misplaced_file(&commands.check)));
-        self.campaign.add_unexplained(Status::Undecided, evidence)
-    }
-
-    fn explored(&mut self, state: &State, complaint: Option<(Status, Evidence<'_>)>) -> Result<()> {
-        let tried = match &complaint {
-            None => Tried::Passed,
-            Some((Status::Failed, evidence)) => Tried::Failed(evidence.symptom.clone()),
-            Some(_) => Tried::Undecided,
-        };
-        self.explorer.observe(state.id, tried.clone());
-        self.campaign.results.count(&tried, state.acknowledged >= self.first_write);
-        self.campaign.log(Entry::Tried(state.id, tried));
-        complaint.map_or(Ok(()), |(status, evidence)| self.campaign.add_unexplained(status, evidence))
-    }
-
-    fn add_recovery(&mut self, class: u64, after: &Crash, out: &Path) -> Result<()> {
-        let Campaign { dir, results: found, .. } = &mut *self.campaign;
-        let dir = &layout::of_recording(dir, found.is_short);
-        if self.recoveries.has_room() && !self.recoveries.classes.contains(&class) {
-            std::fs::rename(out.join(layout::RECOVERY), dir.join(self.recoveries.next_file())).at(out)?;
-            self.recoveries.load(dir, class, after.clone(), &mut self.explorer)?;
-            found.recoveries = self.recoveries.classes.len() as u64;
-            self.campaign.log(Entry::Recovery { class, after: after.clone() });
+    /// A failure without any crash makes all other trials meaningless.
+    fn fail_control(&mut self, state: &CrashState, mut evidence: StateEvidence<'_>) -> Result<()> {
+        let commands = self.context.request.commands();
+        let obstacle = obstacle::of_control(commands, state.crash.moment.calls());
+        self.context.campaign.results.obstacle = Some(obstacle.to_owned());
+        if let Some(commands) = commands {
+            evidence.detail += &misplaced_file_hint(&commands.check);
         }
-        Ok(())
+        keep::add_unexplained(self.context.campaign, TrialStatus::Undecided, evidence)
     }
 
-    fn repeated(
+    fn count_state(
         &mut self,
-        confirmation: Confirmation,
-        complaint: Option<(Status, Evidence<'_>)>,
+        state: &CrashState,
+        result: StateResult,
+        evidence: Option<StateEvidence<'_>>,
     ) -> Result<()> {
-        let status = complaint.as_ref().map_or(Status::Flaky, |(status, _)| *status);
-        let failure = complaint.filter(|_| status == Status::Failed).map(|(_, evidence)| evidence);
-        let threshold = match &failure {
-            _ if self.commands.is_none() => OF_TARGETS,
-            Some(evidence) if evidence.symptom == HANG => Threshold::ONCE,
-            _ => OF_CHECKS,
-        };
-        let Share { hits, runs } = confirmation.repetitions;
-        let repetitions = Share { hits: hits + u32::from(failure.is_some()), runs: runs + 1 };
-        if threshold.decide(repetitions) == Recurrence::Open {
-            self.confirm(Confirmation { repetitions, ..confirmation });
+        let campaign = &mut *self.context.campaign;
+        let status =
+            if result == StateResult::Undecided { TrialStatus::Undecided } else { TrialStatus::Failed };
+        campaign.results.count(&result, state.acknowledged >= self.first_write);
+        campaign.log(JournalEntry::Tried(state.id, result.clone()));
+        self.explorer.observe(state.id, result);
+        match evidence {
+            Some(evidence) => keep::add_unexplained(campaign, status, evidence),
+            None => Ok(()),
+        }
+    }
+
+    fn count_repetition(
+        &mut self,
+        mut unconfirmed: UnconfirmedCause,
+        result: &StateResult,
+        evidence: Option<StateEvidence<'_>>,
+    ) -> Result<()> {
+        let verdict = unconfirmed.confirmation.add(result);
+        if verdict == StateVerdict::Repeat {
+            self.repeat(unconfirmed);
             return Ok(());
         }
-        let Confirmation { cause, explains, .. } = confirmation;
         self.is_confirming = false;
-        self.campaign.log(Entry::Explained(explains));
-        match failure {
-            Some(evidence) => {
-                let sentence = sentence(&cause);
-                let saved = self.campaign.add_failure(*cause, evidence)?;
-                self.campaign.announce(&format!("found, in {}: {sentence}", saved.display()));
+        let campaign = &mut *self.context.campaign;
+        campaign.log(JournalEntry::Explained(unconfirmed.explains));
+        let cause = *unconfirmed.cause;
+        match (verdict, evidence) {
+            (StateVerdict::Confirmed, Some(evidence)) => {
+                let sentence = cause::sentence(&cause);
+                let saved = keep::add_failure(campaign, cause, evidence)?;
+                campaign.announce(&format!("found, in {}: {sentence}", saved.display()));
             }
-            None if self.commands.is_some() || cause.symptoms.iter().eq([HANG]) => {
-                self.campaign.doubt(&cause, status);
-            }
-            // The history of the first failure is evidence by itself.
-            None => {}
+            (StateVerdict::Flaky, _) => campaign.results.withdraw(&cause, TrialStatus::Flaky),
+            (StateVerdict::Undecided, _) => campaign.results.withdraw(&cause, TrialStatus::Undecided),
+            // The first failure of an untraced cause stays in the results as it is.
+            _ => {}
         }
         Ok(())
     }
 }
 
-impl Stage for Trials<'_, '_> {
-    type Id = Attempt;
+/// What a trial that had enough time shows about its state.
+fn state_result(result: &TrialResult) -> StateResult {
+    match (result, result.symptom()) {
+        (_, None) => StateResult::Passed,
+        (TrialResult::Undecided { .. }, _) => StateResult::Undecided,
+        // A quota of this machine can cause that, although the disk has room.
+        (_, Some(symptom)) if names_full_disk(std::slice::from_ref(&symptom)) => StateResult::Undecided,
+        (_, Some(symptom)) => StateResult::Failed(symptom),
+    }
+}
 
-    fn next(&mut self) -> Result<Option<Job<Attempt>>> {
-        self.turn.save_if_due(|| self.campaign.report_progress())?;
+impl Stage for StateTrials<'_, '_> {
+    type Id = StateAttempt;
+
+    fn next(&mut self) -> Result<Option<Job<StateAttempt>>> {
+        self.context.save_if_due()?;
         let Some(attempt) = self.choose() else { return Ok(None) };
-        self.started += 1;
-        self.turn.trial_began(attempt.is_alone);
-        let short_wait = self.timeouts.short_wait(self.campaign.results.nodes);
-        let order = TrialOrder {
-            acknowledged: attempt.state.acknowledged,
-            timeout: attempt.timeout(&self.timeouts, attempt.is_alone),
-            is_last_try: attempt.is_alone,
-            catch_up_alone: self.timeouts.of_start(true),
-            short_wait: short_wait.filter(|_| attempt.may_be_cut_short()),
-            known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes.clone()),
-            tear: attempt.state.crash.loss.tear(),
-            is_short: self.campaign.results.is_short,
-            outside: self
-                .campaign
-                .results
-                .outside
-                .to_watch(matches!(attempt.purpose, Purpose::Control | Purpose::Confirm(_))),
-            ..TrialOrder::default()
-        };
-        let out = self.campaign.dir.join(layout::TRIALS).join(self.started.to_string());
+        self.started_trials += 1;
+        self.context.turn.trial_began(attempt.company);
+        let out = layout::of_trial(&self.context.campaign.dir, &self.started_trials.to_string());
+        let order = WorkerOrder::Try(self.order(&attempt));
         let disks = attempt.state.files.clone();
-        Ok(Some(worker::job(attempt, out, Order::Try(order), disks)))
+        Ok(Some(worker_job(attempt, out, order, disks)))
     }
 
-    fn ended(&mut self, attempt: Attempt, run: Ended<'_>) -> Result<()> {
-        self.turn.trial_ended();
-        let judged = if run.interrupted { Ok(()) } else { self.judge(attempt, run.out) };
-        discard(run.out);
+    fn ended(&mut self, attempt: StateAttempt, job: Ended<'_>) -> Result<()> {
+        self.context.turn.trial_ended();
+        let judged = if job.interrupted { Ok(()) } else { self.judge(attempt, job.out) };
+        discard(job.out);
         judged
     }
 
-    fn directive(&self, _: &Attempt) -> Directive {
-        self.turn.directive()
+    fn directive(&self, _: &StateAttempt) -> Directive {
+        self.context.turn.directive()
     }
 
-    /// A cluster that starts slowly mostly waits for an election.
+    /// A cluster that starts slowly mostly waits for an election, so more of them fit than there are CPUs.
     fn parallel_min(&self) -> usize {
-        if self.campaign.results.nodes > 1 && self.timeouts.starts_slowly() { 2 * cores() } else { 1 }
+        let is_cluster = self.context.campaign.results.nodes > 1;
+        if is_cluster && self.context.timeouts.starts_slowly() { 2 * cores() } else { 1 }
     }
 
     fn is_busy(&self) -> bool {

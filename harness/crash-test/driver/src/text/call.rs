@@ -1,43 +1,68 @@
 //! A failing call in words: what has failed, and what the program did next.
 
 use ordeal_core::names;
-use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Hit, Point, abridged};
+use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point, abridged};
 use ordeal_report::{count, thousands};
 
+use super::phrases::{by_process, listed};
+use crate::protocol::reply::{CallInjection, Reaction};
 use crate::results::calls::CallGroup;
-use crate::text::cause::{listed, of_process};
-use crate::worker::system::{Disruption, Reaction};
 
-fn call(point: &Point) -> String {
-    format!("`{}({})`", point.call, abridged(&point.path))
-}
-
-pub(crate) fn sentence(fault: &CallFault, disruption: Option<&Disruption>) -> String {
-    let Some(Disruption { hit, reaction }) = disruption else {
-        return format!("the load in which {} was to fail has no result", call(&fault.point));
+/// `injection` is `None` if the trial has ended without a result.
+pub(crate) fn sentence(fault: &CallFault, injection: Option<&CallInjection>) -> String {
+    let Some(CallInjection { hit, reaction }) = injection else {
+        return format!("the load in which {} was to fail has no result", call_name(&fault.point));
     };
-    let &Hit { ref point, stored_bytes, bytes, later_errors, .. } = hit;
-    let mut call = call(point);
+    let mut call = call_name(&hit.point);
     if matches!(reaction, Reaction::Node { .. }) {
-        call += &format!(" on {}", names::node(point.disk));
+        call += &format!(" on {}", names::node(hit.point.disk));
+    }
+    if fault.failure == CallFailure::Kill {
+        return format!("a kill came just before {call}");
     }
     let errno = if fault.failure == CallFailure::Io { "EIO" } else { "ENOSPC" };
-    let mut failure = match fault.failure {
-        CallFailure::Kill => return format!("a kill came just before {call}"),
-        _ if stored_bytes > 0 => {
-            format!("{call} stored {} of {}", thousands(stored_bytes), count(bytes, "byte"))
-        }
-        _ => format!("{call} failed with {errno}"),
+    let mut failure = if hit.stored_bytes > 0 {
+        format!("{call} stored {} of {}", thousands(hit.stored_bytes), count(hit.bytes, "byte"))
+    } else {
+        format!("{call} failed with {errno}")
     };
     if let Some((kind, path)) = &hit.last_error {
-        failure += &format!(
-            ", and {} got {errno}, up to `{kind}({})`",
-            count(later_errors, "later call"),
-            abridged(path)
-        );
+        let later = count(hit.later_errors, "later call");
+        failure += &format!(", and {later} got {errno}, up to `{kind}({})`", abridged(path));
     }
     let end = if fault.power_loss.is_some() { "; then the power was lost" } else { "" };
     format!("{failure}; {}{end}", reaction_text(reaction))
+}
+
+/// Which call of the load it is, and where else the same failure was seen.
+pub(super) fn facts(group: &CallGroup) -> String {
+    let hit = group.injection.as_ref().map(|injection| &injection.hit);
+    let call = numbered_call(hit.map_or(&group.fault.point, |hit| &hit.point));
+    let process = by_process(hit.and_then(|hit| hit.process.as_deref()));
+    let lacks_space = matches!(group.fault.failure, CallFailure::NoSpace | CallFailure::ShortWrite);
+    let space = if lacks_space && hit.is_some_and(|hit| hit.follows_truncation) {
+        " The file was truncated before, so it must grow, or another program must take the freed space."
+    } else {
+        ""
+    };
+    format!("It is {call}{process}.{}{space}", other_loads(group))
+}
+
+fn other_loads(group: &CallGroup) -> String {
+    if group.loads == 1 {
+        String::new()
+    } else if group.fault.failure == CallFailure::Kill {
+        let [first, last] = group.span.each_ref().map(|(_, point)| numbered_call(point));
+        format!(
+            " {} fail so, from the one before {first} to the one before {last}.",
+            count(group.loads, "kill")
+        )
+    } else if group.patterns.is_empty() {
+        format!(" Seen in {}.", count(group.loads, "load"))
+    } else {
+        let files = listed(group.patterns.iter().map(|pattern| format!("`{pattern}`")));
+        format!(" Seen in {}, at calls on {files}.", count(group.loads, "load"))
+    }
 }
 
 fn reaction_text(reaction: &Reaction) -> String {
@@ -54,32 +79,10 @@ fn reaction_text(reaction: &Reaction) -> String {
     }
 }
 
-pub(crate) fn facts(CallGroup { fault, disruption, loads, patterns, span, .. }: &CallGroup) -> String {
-    let process = of_process(disruption.as_ref().and_then(|it| it.hit.process.as_deref()));
-    let numbered = |point: &Point| format!("{} number {}", call(point), thousands(point.occurrence));
-    let lacks_space = matches!(fault.failure, CallFailure::NoSpace | CallFailure::ShortWrite);
-    let space = if lacks_space && disruption.as_ref().is_some_and(|it| it.hit.follows_truncation) {
-        " The file was truncated before, so it must grow, or another program must take the freed space."
-    } else {
-        ""
-    };
-    let others = match fault.failure {
-        _ if *loads == 1 => String::new(),
-        CallFailure::Kill => {
-            let [first, last] = span.each_ref().map(|(_, point)| numbered(point));
-            format!(
-                " {} fail so, from the one before {first} to the one before {last}.",
-                count(*loads, "kill")
-            )
-        }
-        _ if patterns.is_empty() => format!(" Seen in {}.", count(*loads, "load")),
-        _ => {
-            let files = listed(patterns.iter().map(|pattern| format!("`{pattern}`")));
-            format!(" Seen in {}, at calls on {files}.", count(*loads, "load"))
-        }
-    };
-    format!(
-        "It is {}{process}.{others}{space}",
-        numbered(disruption.as_ref().map_or(&fault.point, |it| &it.hit.point))
-    )
+fn call_name(point: &Point) -> String {
+    format!("`{}({})`", point.call, abridged(&point.path))
+}
+
+fn numbered_call(point: &Point) -> String {
+    format!("{} number {}", call_name(point), thousands(point.occurrence))
 }

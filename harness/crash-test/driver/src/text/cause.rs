@@ -4,22 +4,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use ordeal_core::internal::DiskModel;
-use ordeal_crash_test_decisions::{Call, Cause, Exposure, Loss, SpanEnd, Tear};
+use ordeal_crash_test_decisions::{Cause, CitedCall, Exposure, Loss, SpanEnd, Tear};
 
-/// The most items that a list names.
-const NAMED_MAX: usize = 3;
+use super::phrases::{by_process, listed};
 
+/// What has gone wrong, and the fix.
 pub(crate) fn sentence(cause: &Cause) -> String {
     if cause.lost.is_empty() {
         return without_loss(cause);
     }
-    // Several writes to one file are told apart by their ranges.
-    let is_alone = cause.lost.len() == 1
-        && !matches!(&cause.exposure, Exposure::Survived(call) if call.is_write && call.path == cause.lost[0].path);
-    let lost = listed(cause.lost.iter().map(|call| match call.is_write && is_alone {
-        true => format!("the write to `{}`", call.path),
-        false => format!("`{}`", call.text),
-    }));
+    let lost = lost_calls(cause);
     let unsynced = listed(BTreeSet::from_iter(cause.lost.iter().map(|call| to_sync(call, cause))));
     if let Loss::Torn { tear, offset, .. } = cause.crash.loss {
         let how = match tear {
@@ -35,11 +29,9 @@ pub(crate) fn sentence(cause: &Cause) -> String {
                     call.text
                 )
             }
-            Exposure::Acknowledged => {
-                format!(
-                    "the crash tore {lost} after it was acknowledged ({how}): sync {unsynced} before acknowledging"
-                )
-            }
+            Exposure::Acknowledged => format!(
+                "the crash tore {lost} after it was acknowledged ({how}): sync {unsynced} before acknowledging"
+            ),
             Exposure::Immediate => format!(
                 "the crash tore {lost} ({how}): let recovery detect and drop a partial write, or write a new file and \
                  rename it"
@@ -59,42 +51,49 @@ pub(crate) fn sentence(cause: &Cause) -> String {
     }
 }
 
+/// Names the lost calls. A single write is named by its file, unless the sentence names another write to that file.
+fn lost_calls(cause: &Cause) -> String {
+    let has_surviving_write = |path: &str| matches!(&cause.exposure, Exposure::Survived(call) if call.is_write && call.path == path);
+    match &cause.lost[..] {
+        [call] if call.is_write && !has_surviving_write(&call.path) => {
+            format!("the write to `{}`", call.path)
+        }
+        calls => listed(calls.iter().map(|call| format!("`{}`", call.text))),
+    }
+}
+
 fn without_loss(cause: &Cause) -> String {
     const REMEDY: &str = "make these steps atomic, or let recovery finish or undo them";
-    match (&cause.exposure, &cause.until) {
-        (exposure, SpanEnd::After(write_back)) if write_back.is_mapped => {
-            let step = if let Exposure::Survived(call) = exposure {
-                format!("`{}`", call.text)
-            } else {
-                "acknowledging".to_owned()
-            };
-            return format!(
-                "the crash lost stores to the mapped file `{}`: sync them before {step}, as by `msync` with `MS_SYNC`",
-                write_back.path
-            );
-        }
-        (Exposure::Survived(first), SpanEnd::After(last)) => {
-            return format!("a crash is unsafe from `{}` until `{}`: {REMEDY}", first.text, last.text);
-        }
-        (Exposure::Acknowledged, SpanEnd::After(last)) => {
-            return format!(
-                "the acknowledgement came before `{}`: finish writing before acknowledging",
-                last.text
-            );
-        }
-        _ => {}
+    let span_end = match &cause.until {
+        SpanEnd::After(call) => Some(call),
+        SpanEnd::Unknown | SpanEnd::Never => None,
+    };
+    if let Some(write_back) = span_end
+        && write_back.is_mapped
+    {
+        let step = match &cause.exposure {
+            Exposure::Survived(call) => format!("`{}`", call.text),
+            Exposure::Acknowledged | Exposure::Immediate => "acknowledging".to_owned(),
+        };
+        return format!(
+            "the crash lost stores to the mapped file `{}`: sync them before {step}, as by `msync` with `MS_SYNC`",
+            write_back.path
+        );
     }
-    match (&cause.exposure, &cause.next) {
-        (Exposure::Acknowledged, Some(next)) => {
-            format!("the acknowledgement came before `{}`: finish writing before acknowledging", next.text)
+    match (&cause.exposure, span_end, &cause.next) {
+        (Exposure::Survived(first), Some(last), _) => {
+            format!("a crash is unsafe from `{}` until `{}`: {REMEDY}", first.text, last.text)
         }
-        (Exposure::Survived(first), _) => format!("a crash is unsafe after `{}`: {REMEDY}", first.text),
+        (Exposure::Survived(first), None, _) => format!("a crash is unsafe after `{}`: {REMEDY}", first.text),
+        (Exposure::Acknowledged, Some(late), _) | (Exposure::Acknowledged, None, Some(late)) => {
+            format!("the acknowledgement came before `{}`: finish writing before acknowledging", late.text)
+        }
         _ => "the crash has lost or prevented no call: look for state outside the data directory".to_owned(),
     }
 }
 
 /// From when until when the crash fails.
-pub(crate) fn span(cause: &Cause) -> Option<String> {
+pub(super) fn span(cause: &Cause) -> Option<String> {
     let mut calls = Vec::from_iter(cause.lost.last());
     if let Exposure::Survived(call) = &cause.exposure {
         calls.push(call);
@@ -102,10 +101,11 @@ pub(crate) fn span(cause: &Cause) -> Option<String> {
     if let SpanEnd::After(call) = &cause.until {
         calls.push(call);
     }
+    // Processes are only worth naming if they differ.
     let has_one_process = calls.len() > 1 && calls.iter().all(|call| call.process == calls[0].process);
-    let named = |call: &Call| {
+    let named = |call: &CitedCall| {
         let process = if has_one_process { None } else { call.process.as_deref() };
-        format!("`{}`{}", call.text, of_process(process))
+        format!("`{}`{}", call.text, by_process(process))
     };
     let start = match (&cause.exposure, cause.lost.last()) {
         (Exposure::Survived(call), _) | (Exposure::Immediate, Some(call)) => named(call),
@@ -123,32 +123,30 @@ pub(crate) fn span(cause: &Cause) -> Option<String> {
     Some(format!("This happens if {crash} {when}."))
 }
 
-pub(crate) fn of_process(name: Option<&str>) -> String {
-    name.map(|name| format!(" by `{name}`")).unwrap_or_default()
-}
-
 /// What must be synced to make a call durable.
-fn to_sync(call: &Call, cause: &Cause) -> String {
-    match Path::new(&call.path).parent().filter(|parent| !parent.as_os_str().is_empty()) {
-        Some(parent) if call.is_in_directory => format!("the directory `{}`", parent.display()),
-        None if call.is_in_directory => "the data directory".to_owned(),
-        _ if cause.lost.iter().all(|other| other.path == call.path) => "the file".to_owned(),
-        _ => format!("`{}`", call.path),
+fn to_sync(call: &CitedCall, cause: &Cause) -> String {
+    if call.is_in_directory {
+        return match Path::new(&call.path).parent() {
+            Some(parent) if parent != Path::new("") => format!("the directory `{}`", parent.display()),
+            _ => "the data directory".to_owned(),
+        };
     }
+    let is_only_file = cause.lost.iter().all(|other| other.path == call.path);
+    if is_only_file { "the file".to_owned() } else { format!("`{}`", call.path) }
 }
 
-/// The crash that it takes.
-pub(crate) fn needs(cause: &Cause) -> String {
+/// Says which kind of crash it takes.
+pub(super) fn needed_crash(cause: &Cause) -> String {
     let lacks_stores = matches!(&cause.until, SpanEnd::After(call) if call.is_mapped);
+    let loses_something = !cause.lost.is_empty() || lacks_stores;
+    let may_be_kill = !loses_something && !cause.crash.hits_recovery();
     let crash = match cause.disk {
         None => "A kill is enough",
-        Some(_) if cause.lost.is_empty() && cause.crash.run == 0 && !lacks_stores => {
-            "A power loss does it, and `--crash kill` shows whether a kill is enough"
-        }
+        Some(_) if may_be_kill => "A power loss does it, and `--crash kill` shows whether a kill is enough",
         Some(DiskModel::Ext4) => "It takes a power loss",
         Some(DiskModel::Strict) => "It takes a power loss with `--disk strict`",
     };
-    let second = if cause.crash.run > 0 {
+    let second = if cause.crash.hits_recovery() {
         ", and two crashes: these are calls of the recovery from the first"
     } else {
         ""
@@ -159,7 +157,7 @@ pub(crate) fn needs(cause: &Cause) -> String {
 /// A sentence if ext4 does more by default than it promises, and so makes this state rare.
 fn rarity(cause: &Cause) -> &'static str {
     const ZEROS: &str = " By default (`data=ordered`), ext4 leaves such zeros mainly if an append fits into the file's last block.";
-    let [Call { allocates: true, path, .. }] = &cause.lost[..] else { return "" };
+    let [CitedCall { allocates: true, path, .. }] = &cause.lost[..] else { return "" };
     match (&cause.exposure, &cause.crash.loss) {
         (Exposure::Survived(call), _) if call.replaces && call.renames.as_ref() == Some(path) => {
             " By default (`auto_da_alloc`), ext4 hides this, because the rename replaces a file."
@@ -168,50 +166,4 @@ fn rarity(cause: &Cause) -> &'static str {
         (_, Loss::Torn { tear, .. }) if *tear != Tear::Cut => ZEROS,
         _ => "",
     }
-}
-
-/// Why no crash is tried, if the state after none or all of the calls does not pass. `loads_again`: `None` for a target.
-pub(crate) fn obstacle(loads_again: Option<bool>, calls: usize) -> &'static str {
-    match (loads_again, calls) {
-        (Some(true), _) => {
-            "--check fails without any crash, after --load has run again. Let it accept the data and the lines of two \
-             loads, or leave out --load-again."
-        }
-        (Some(false), 0) => {
-            "--check fails without any crash, before --load has begun. Let it accept that state, or create what it \
-                 needs with --setup."
-        }
-        (Some(false), _) => {
-            "--check fails without any crash, after the whole of --load. Make it pass there first."
-        }
-        (None, 0) => "the system does not pass its first start, without any crash.",
-        (None, _) => {
-            "the system does not pass a restart after the whole run, without any crash. All that it needs must be in \
-             its data directories, and survive a stop: test that with `ordeal run --faults 'kill(all, SIGTERM)'`."
-        }
-    }
-}
-
-pub(crate) fn listed(items: impl IntoIterator<Item = String>) -> String {
-    let mut items = Vec::from_iter(items);
-    if items.len() > NAMED_MAX + 1 {
-        let more = items.split_off(NAMED_MAX).len();
-        items.push(format!("{more} more"));
-    }
-    match items.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
-        _ => items.concat(),
-    }
-}
-
-/// Files stand for the lists of their directories.
-pub(crate) fn listed_paths(paths: &BTreeSet<String>) -> String {
-    let has_files = paths.iter().any(|path| !path.ends_with('/'));
-    listed(paths.iter().filter(|path| !(has_files && path.ends_with('/'))).map(|path| format!("`{path}`")))
-}
-
-pub(crate) fn capitalised(sentence: &str) -> String {
-    let mut sentence = sentence.to_owned();
-    sentence.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
-    sentence
 }

@@ -4,14 +4,14 @@ use std::path::Path;
 
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome, RuleResult};
+use ordeal_crash_test_decisions::{HANG, SubjectKind};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_report::count;
 use ordeal_report::internal::ListedRule;
 
 use crate::layout;
 use crate::results::CrashResults;
-use crate::results::status::{Mishap, Status};
-use crate::worker::system::HANG;
+use crate::results::status::{InjectionKind, TrialStatus};
 
 // Their anomalies are the symptoms of the user's commands or of the checkers. The findings name the cause of a crash.
 const CHECK_AFTER_CRASH: Rule =
@@ -39,99 +39,119 @@ pub static RULES: &[CheckerRules] = &[
     CheckerRules::new("--target", &[SYSTEM_AFTER_CRASH, SYSTEM_AFTER_ERROR, SYSTEM_STARTS]),
 ];
 
-impl CrashResults {
-    fn is_of_commands(&self) -> bool {
-        // Format 1 has only the arguments.
-        self.loads_again.is_some() || ["--setup ", "--load "].iter().any(|first| self.what.starts_with(first))
-    }
+/// Each of the two lists has one rule about each of these.
+#[derive(Clone, Copy, PartialEq)]
+enum RuleTopic {
+    Crashes,
+    FailedCalls,
+    Hangs,
+}
 
-    fn rule(&self, mishap: Mishap, is_hang: bool) -> &'static Rule {
-        match (self.is_of_commands(), is_hang, mishap) {
-            (true, true, _) => &COMMANDS_END,
-            (true, false, Mishap::Crash) => &CHECK_AFTER_CRASH,
-            (true, false, Mishap::FailedCall) => &CHECK_AFTER_ERROR,
-            (false, true, _) => &SYSTEM_STARTS,
-            (false, false, Mishap::Crash) => &SYSTEM_AFTER_CRASH,
-            (false, false, Mishap::FailedCall) => &SYSTEM_AFTER_ERROR,
+impl RuleTopic {
+    fn of(injection: InjectionKind, symptom: &str) -> RuleTopic {
+        match injection {
+            _ if symptom == HANG => RuleTopic::Hangs,
+            InjectionKind::Crash => RuleTopic::Crashes,
+            InjectionKind::FailedCall => RuleTopic::FailedCalls,
+        }
+    }
+}
+
+impl CrashResults {
+    fn subject_kind(&self) -> SubjectKind {
+        // Format 1 tells it only by the arguments.
+        let begins_with_command = ["--setup ", "--load "].iter().any(|flag| self.what.starts_with(flag));
+        if self.loads_again.is_some() || begins_with_command {
+            SubjectKind::Commands
+        } else {
+            SubjectKind::Target
         }
     }
 
-    /// The rule that a kept failure breaks. That of a target is the rule of its checker.
-    pub(crate) fn rule_broken_by(&self, mishap: Mishap, symptom: &str, saved: &Path) -> ListedRule {
-        let is_hang = symptom == HANG;
-        if !self.is_of_commands()
-            && !is_hang
+    fn rule(&self, topic: RuleTopic) -> &'static Rule {
+        match (self.subject_kind(), topic) {
+            (SubjectKind::Commands, RuleTopic::Crashes) => &CHECK_AFTER_CRASH,
+            (SubjectKind::Commands, RuleTopic::FailedCalls) => &CHECK_AFTER_ERROR,
+            (SubjectKind::Commands, RuleTopic::Hangs) => &COMMANDS_END,
+            (SubjectKind::Target, RuleTopic::Crashes) => &SYSTEM_AFTER_CRASH,
+            (SubjectKind::Target, RuleTopic::FailedCalls) => &SYSTEM_AFTER_ERROR,
+            (SubjectKind::Target, RuleTopic::Hangs) => &SYSTEM_STARTS,
+        }
+    }
+
+    /// The rule that a kept failure breaks. For a target, that is the rule of its checker, if there is one.
+    pub(super) fn rule_broken_by(&self, injection: InjectionKind, symptom: &str, saved: &Path) -> ListedRule {
+        let topic = RuleTopic::of(injection, symptom);
+        let is_of_checker = self.subject_kind() == SubjectKind::Target && topic != RuleTopic::Hangs;
+        let result = if is_of_checker
             && let Some(rule) = broken_rule(&saved.join(layout::RUN), &Symptom::from_stored(symptom))
         {
-            // The crash test knows the cause better.
-            let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: String::new() };
-            return ListedRule { result: RuleResult { outcome, ..rule.result }, examples: Vec::new() };
-        }
-        let &Rule { sentence: rule, cause, .. } = self.rule(mishap, is_hang);
-        let outcome = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: cause.to_owned() };
-        ListedRule { result: RuleResult { rule: rule.to_owned(), outcome }, examples: Vec::new() }
+            // The checker's guess at the cause is left out, because the crash test knows it better.
+            RuleResult { outcome: broken(1, ""), ..rule.result }
+        } else {
+            let rule = self.rule(topic);
+            RuleResult { rule: rule.sentence.to_owned(), outcome: broken(1, rule.cause) }
+        };
+        ListedRule { result, examples: Vec::new() }
     }
 
-    /// What its findings do not say about its rules. Those of a target's checkers only hold if nothing has failed.
-    pub(crate) fn rule_results(&self) -> Vec<RuleResult> {
+    /// What the findings do not say about the rules. Those of a target's checkers only hold if nothing has failed.
+    pub(super) fn rule_results(&self) -> Vec<RuleResult> {
         let mut rules = self.own_rules();
-        if self.failed == 0 && self.failing_calls.failed == 0 && self.doubt_about_states().is_none() {
+        let has_failed = self.failed > 0 || self.failing_calls.failed > 0;
+        if !has_failed && self.why_states_prove_nothing().is_none() {
             rules.extend(self.held.results("crash state"));
         }
         rules
     }
 
-    /// Those of them that only a crash test has.
+    /// What the findings do not say about the rules that only a crash test has.
     pub fn own_rules(&self) -> Vec<RuleResult> {
-        let calls = &self.failing_calls;
-        let failed_states = self.unexplained.iter().filter(|it| it.status == Status::Failed);
-        let mut failed = Vec::from_iter(failed_states.map(|it| (Mishap::Crash, &it.symptom)));
-        failed.extend(self.failures.iter().flat_map(|it| &it.cause.symptoms).map(|it| (Mishap::Crash, it)));
-        failed.extend(self.failures.iter().map(|it| (Mishap::Crash, &it.symptom)));
-        failed.extend(
-            calls.groups.iter().filter(|it| it.status == Status::Failed).map(|it| (it.mishap(), &it.symptom)),
-        );
-        let mut rules = Vec::new();
-        let mut list = |rule: &Rule, doubt: Option<&str>, passed: u64, unit: &str| {
-            let outcome = match doubt {
-                Some(reason) => RuleOutcome::NotTested { reason: reason.to_owned() },
-                None => RuleOutcome::Held { evidence: format!("in {}", count(passed, unit)) },
-            };
-            rules.push(RuleResult { rule: rule.sentence.to_owned(), outcome });
-        };
-        let is_broken =
-            |after: Mishap| failed.iter().any(|(mishap, symptom)| *mishap == after && *symptom != HANG);
-        if !is_broken(Mishap::Crash) {
-            list(self.rule(Mishap::Crash, false), self.doubt_about_states(), self.passed, "crash state");
+        let broken_topics = self.broken_topics();
+        let is_broken = |topic| broken_topics.contains(&topic);
+        let mut outcomes = Vec::new();
+        if !is_broken(RuleTopic::Crashes) {
+            let outcome = held_unless(self.why_states_prove_nothing(), self.passed, "crash state");
+            outcomes.push((RuleTopic::Crashes, outcome));
         }
-        if calls.has_errors && !is_broken(Mishap::FailedCall) {
-            list(self.rule(Mishap::FailedCall, false), self.doubt_about_calls(), calls.passed, "load");
+        if self.failing_calls.has_errors && !is_broken(RuleTopic::FailedCalls) {
+            let outcome = held_unless(self.why_calls_prove_nothing(), self.failing_calls.passed, "load");
+            outcomes.push((RuleTopic::FailedCalls, outcome));
         }
-        let has_hang = failed.iter().any(|(_, symptom)| *symptom == HANG);
-        if !has_hang {
-            let doubt = if self.suspected_hangs > 0 {
+        if !is_broken(RuleTopic::Hangs) {
+            let reason = if self.suspected_hangs > 0 {
                 Some("some starts were slow, and were not repeated alone; raise --budget")
             } else {
-                self.doubt_about_states()
+                self.why_states_prove_nothing()
             };
-            list(
-                self.rule(Mishap::Crash, true),
-                doubt,
-                self.passed.saturating_add(self.failed),
-                "crash state",
-            );
+            let ended_states = self.passed.saturating_add(self.failed);
+            outcomes.push((RuleTopic::Hangs, held_unless(reason, ended_states, "crash state")));
+            if self.subject_kind() == SubjectKind::Commands && is_broken(RuleTopic::Crashes) {
+                // All failed states have broken this rule. The findings count only those that were traced.
+                outcomes.push((RuleTopic::Crashes, broken(self.failed, "")));
+            }
         }
-        if self.is_of_commands() && is_broken(Mishap::Crash) && !has_hang {
-            // Its causes count only the states from which they were traced.
-            let outcome =
-                RuleOutcome::Broken { anomalies: Vec::new(), count: self.failed, cause: String::new() };
-            rules.push(RuleResult { rule: self.rule(Mishap::Crash, false).sentence.to_owned(), outcome });
-        }
-        rules
+        let result = |(topic, outcome)| RuleResult { rule: self.rule(topic).sentence.to_owned(), outcome };
+        outcomes.into_iter().map(result).collect()
     }
 
-    /// Why nothing that has passed means anything.
-    fn doubt_about_all(&self) -> Option<&'static str> {
+    /// The topic of each reported symptom.
+    fn broken_topics(&self) -> Vec<RuleTopic> {
+        let mut topics = Vec::new();
+        for example in self.unexplained.iter().filter(|example| example.status == TrialStatus::Failed) {
+            topics.push(RuleTopic::of(InjectionKind::Crash, &example.symptom));
+        }
+        for failure in &self.failures {
+            let symptoms = failure.cause.symptoms.iter().chain([&failure.symptom]);
+            topics.extend(symptoms.map(|symptom| RuleTopic::of(InjectionKind::Crash, symptom)));
+        }
+        for group in self.failing_calls.confirmed() {
+            topics.push(RuleTopic::of(group.injection_kind(), &group.symptom));
+        }
+        topics
+    }
+
+    fn why_no_pass_proves_anything(&self) -> Option<&'static str> {
         if self.obstacle.is_some() {
             Some("no crash could be tried")
         } else if self.is_blind {
@@ -145,31 +165,40 @@ impl CrashResults {
         }
     }
 
-    fn doubt_about_states(&self) -> Option<&'static str> {
-        if let Some(doubt) = self.doubt_about_all() {
-            Some(doubt)
-        } else if self.has(Status::Flaky)
-            || self.has(Status::Mapped)
-            || (self.failed > 0 && !self.has_failing_state())
-        {
+    fn why_states_prove_nothing(&self) -> Option<&'static str> {
+        if let Some(reason) = self.why_no_pass_proves_anything() {
+            Some(reason)
+        } else if self.has_unconfirmed_state() {
             Some("a state has failed, but that is not confirmed")
-        } else if self.passed == 0 || self.is_vacuous {
+        } else if !self.has_meaningful_pass() {
             Some("no state with acknowledged data has passed")
         } else {
             None
         }
     }
 
-    fn doubt_about_calls(&self) -> Option<&'static str> {
-        if let Some(doubt) = self.doubt_about_all() {
-            Some(doubt)
-        } else if self.failing_calls.has(Status::Flaky) {
+    fn why_calls_prove_nothing(&self) -> Option<&'static str> {
+        if let Some(reason) = self.why_no_pass_proves_anything() {
+            Some(reason)
+        } else if self.failing_calls.has(TrialStatus::Flaky) {
             Some("a load has failed, but that is not confirmed")
         } else if self.failing_calls.passed == 0 {
             Some("no load with a failed call has passed")
         } else {
             None
         }
+    }
+}
+
+fn broken(count: u64, cause: &str) -> RuleOutcome {
+    RuleOutcome::Broken { anomalies: Vec::new(), count, cause: cause.to_owned() }
+}
+
+/// The outcome of a rule that has held in this many trials, unless there is a reason why they prove nothing.
+fn held_unless(reason: Option<&str>, trials: u64, unit: &str) -> RuleOutcome {
+    match reason {
+        Some(reason) => RuleOutcome::NotTested { reason: reason.to_owned() },
+        None => RuleOutcome::Held { evidence: format!("in {}", count(trials, unit)) },
     }
 }
 
@@ -180,16 +209,19 @@ mod tests {
     #[test]
     fn a_rule_holds_only_if_its_passing_states_mean_something() {
         let passing = CrashResults { loads_again: Some(false), passed: 151, ..CrashResults::default() };
-        let first = |found: &CrashResults| found.rule_results().remove(0);
+        let first = |results: &CrashResults| results.rule_results().remove(0);
         assert_eq!(first(&passing).rule, "After any crash, the check passes");
         assert_eq!(first(&passing).outcome, RuleOutcome::Held { evidence: "in 151 crash states".to_owned() });
-        for doubtful in [
+        for inconclusive in [
             CrashResults { is_blind: true, ..passing.clone() },
             CrashResults { is_vacuous: true, ..passing.clone() },
             CrashResults { failed: 1, ..passing.clone() },
             CrashResults { passed: 0, ..passing.clone() },
         ] {
-            assert!(matches!(first(&doubtful).outcome, RuleOutcome::NotTested { .. }), "{doubtful:?}");
+            assert!(
+                matches!(first(&inconclusive).outcome, RuleOutcome::NotTested { .. }),
+                "{inconclusive:?}"
+            );
         }
     }
 }

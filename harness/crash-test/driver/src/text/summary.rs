@@ -1,4 +1,4 @@
-//! The result of a crash test, for the terminal and for the report.
+//! The summary of a crash test: its headline, what it has tried, and what it has left out.
 
 use std::path::{Path, PathBuf};
 
@@ -9,40 +9,22 @@ use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
 use ordeal_report::{count, thousands};
 
-use crate::results::calls::CallResults;
-use crate::results::status::Status;
+use super::phrases::{capitalised, listed, listed_paths};
+use crate::protocol::recording::LEFT_OUT;
+use crate::results::status::TrialStatus;
 use crate::results::{Coverage, CrashResults};
-use crate::text::cause::{capitalised, listed, listed_paths};
-use crate::worker::system::LEFT_OUT;
 
 impl Results for CrashResults {
     fn report(&self, dir: &Path) -> Report {
-        let states = count(self.states(), "crash state");
-        // States are listed as they are needed, so their number is only known in the end.
-        let mut tried = match self.coverage {
-            Coverage::AllStates => format!("{} of {states}", thousands(self.states())),
-            _ if self.states() == 0 => states,
-            _ if self.crashed_calls == 0 => format!("{states}, but not all"),
-            _ => format!(
-                "{states} (not all) at {} of {}",
-                thousands(self.crashed_calls),
-                count(self.calls, "call")
-            ),
-        };
-        let calls = &self.failing_calls;
-        if calls.total() > 0 {
-            tried +=
-                &format!(", and {} of {}", thousands(calls.tried()), count(calls.total(), self.call_unit()));
-        }
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
-        let mut report = Report::new(tried, self.headline(), exit);
+        let mut report = Report::new(self.tried(), self.headline(), exit);
         report.rules = Some(self.rule_results());
         report.findings = self.findings(dir);
         report.left_out.extend(self.left_out());
         if self.states() > 0 {
             report.remarks = self.crashes_tried();
         }
-        if self.states() > 0 || calls.tried() > 0 {
+        if self.has_tried_any() {
             report.remarks.extend(self.remarks());
         }
         report
@@ -54,6 +36,35 @@ impl Results for CrashResults {
 }
 
 impl CrashResults {
+    fn has_tried_any(&self) -> bool {
+        self.states() > 0 || self.failing_calls.tried() > 0
+    }
+
+    /// How many states and failing calls were tried, of how many.
+    fn tried(&self) -> String {
+        let states = count(self.states(), "crash state");
+        // States are listed as they are needed, so their number is only known in the end.
+        let mut tried = if self.coverage == Coverage::AllStates {
+            format!("{} of {states}", thousands(self.states()))
+        } else if self.states() == 0 {
+            states
+        } else if self.crashed_calls == 0 {
+            format!("{states}, but not all")
+        } else {
+            format!(
+                "{states} (not all) at {} of {}",
+                thousands(self.crashed_calls),
+                count(self.calls, "call")
+            )
+        };
+        let calls = &self.failing_calls;
+        if calls.total() > 0 {
+            tried +=
+                &format!(", and {} of {}", thousands(calls.tried()), count(calls.total(), self.call_unit()));
+        }
+        tried
+    }
+
     fn call_unit(&self) -> &'static str {
         if self.failing_calls.has_errors { "failing call" } else { "real kill" }
     }
@@ -61,8 +72,8 @@ impl CrashResults {
     fn headline(&self) -> String {
         let calls = &self.failing_calls;
         let reached = count(calls.tried() - calls.not_reached, self.call_unit());
-        let has_violation = self.has_failing_state() || self.has(Status::Recorded);
-        if calls.has(Status::Failed) {
+        let has_violation = self.has_failing_state() || self.has(TrialStatus::Recorded);
+        if calls.has(TrialStatus::Failed) {
             let of_states = if has_violation { self.headline_of_states() + " " } else { String::new() };
             format!("{of_states}{} of {reached} led to a violation.", thousands(calls.failed))
         } else if has_violation || !self.is_finished {
@@ -95,31 +106,37 @@ impl CrashResults {
         let states = count(self.states(), "crash state");
         let failed = thousands(self.failed);
         let causes = count(self.failures.len() as u64, "cause");
-        match &self.obstacle {
-            _ if !self.failures.is_empty() => format!("{failed} of {states} failed, with {causes}."),
-            _ if self.has_failing_state() => format!("{failed} of {states} failed."),
-            Some(obstacle) if self.has(Status::Recorded) => {
-                format!("The recorded run has a violation. No crash was tried: {obstacle}")
+        if !self.failures.is_empty() {
+            format!("{failed} of {states} failed, with {causes}.")
+        } else if self.has_failing_state() {
+            format!("{failed} of {states} failed.")
+        } else if self.has(TrialStatus::Recorded) {
+            match &self.obstacle {
+                Some(obstacle) => format!("The recorded run has a violation. No crash was tried: {obstacle}"),
+                None => "The recorded run has a violation.".to_owned(),
             }
-            _ if self.has(Status::Recorded) => "The recorded run has a violation.".to_owned(),
-            _ if self.is_conclusive() => format!("No violation in {states}."),
-            Some(obstacle) => format!("Undecided: {obstacle}"),
-            _ if !self.is_finished => format!("Undecided: the crash test is unfinished, after {states}."),
-            _ if self.suspected_hangs > 0 => "Undecided: some starts may hang; raise --budget.".to_owned(),
-            _ if self.states() == 0 => {
-                "Undecided: the time was over before the first crash; raise --budget.".to_owned()
-            }
-            _ if self.is_vacuous && self.passed == self.states() => {
-                "Undecided: no crash after an acknowledgement was tried; raise --budget.".to_owned()
-            }
-            _ => format!("Undecided: only {} of {states} passed.", thousands(self.passed)),
+        } else if self.is_conclusive() {
+            format!("No violation in {states}.")
+        } else if let Some(obstacle) = &self.obstacle {
+            format!("Undecided: {obstacle}")
+        } else if !self.is_finished {
+            format!("Undecided: the crash test is unfinished, after {states}.")
+        } else if self.suspected_hangs > 0 {
+            "Undecided: some starts may hang; raise --budget.".to_owned()
+        } else if self.states() == 0 {
+            "Undecided: the time was over before the first crash; raise --budget.".to_owned()
+        } else if self.is_vacuous && self.passed == self.states() {
+            "Undecided: no crash after an acknowledgement was tried; raise --budget.".to_owned()
+        } else {
+            format!("Undecided: only {} of {states} passed.", thousands(self.passed))
         }
     }
 
     /// Which crashes were tried, and what came of them.
     fn crashes_tried(&self) -> Vec<String> {
         let is_all = self.coverage == Coverage::AllStates && self.shard.is_none();
-        let (which, how_often) = if is_all { ("each", "Each time, tried") } else { ("some", "Tried") };
+        let which = if is_all { "each" } else { "some" };
+        let how_often = if is_all { "Each time, tried" } else { "Tried" };
         let recovery = if self.recoveries > 0 { ", and during recovery" } else { "" };
         let losses = match self.crash {
             CrashKind::Kill => "losing nothing, and cutting the last write short".to_owned(),
@@ -149,10 +166,10 @@ impl CrashResults {
 
     fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
-        let calls @ &CallResults { passed, failed, undecided, not_reached, .. } = &self.failing_calls;
+        let calls = &self.failing_calls;
         if calls.tried() > 0 {
             let [passed, failed, undecided, not_reached] =
-                [passed, failed, undecided, not_reached].map(thousands);
+                [calls.passed, calls.failed, calls.undecided, calls.not_reached].map(thousands);
             let kills = if calls.has_errors && calls.has_kills { ", with real kills" } else { "" };
             remarks.push(format!(
                 "{}s{kills}: {passed} passed, {failed} failed, {undecided} undecided, {not_reached} not reached.",
@@ -183,19 +200,23 @@ impl CrashResults {
         if !calls.is_complete() {
             rest.push(count(calls.left, self.call_unit()));
         }
-        let has_begun = self.states() > 0 || calls.tried() > 0;
-        (self.is_finished && has_begun && !rest.is_empty())
-            .then(|| format!("{} beyond --budget; a larger one with the same --out continues", listed(rest)))
+        if !self.is_finished || !self.has_tried_any() || rest.is_empty() {
+            return None;
+        }
+        Some(format!("{} beyond --budget; a larger one with the same --out continues", listed(rest)))
     }
 
+    /// What was not tested, each as a phrase.
     fn left_out(&self) -> Vec<String> {
         let noted = self.notes.iter().filter_map(|note| note.strip_prefix(LEFT_OUT)?.strip_suffix('.'));
         let mut left_out = Vec::from_iter(noted.map(str::to_owned));
         let calls = &self.failing_calls;
-        if self.is_conclusive() && !self.has_failing_state() && !calls.has(Status::Failed) {
-            left_out.extend(
-                (!calls.has_errors).then(|| "a full or failing disk; --io-errors tests that".to_owned()),
-            );
+        let has_failure = self.has_failing_state() || calls.has(TrialStatus::Failed);
+        // Further kinds of test are only suggested to those who have nothing to fix.
+        if self.is_conclusive() && !has_failure {
+            if !calls.has_errors {
+                left_out.push("a full or failing disk; --io-errors tests that".to_owned());
+            }
             if self.loads_again == Some(false) {
                 left_out.push("going on after a crash; --load-again tests that".to_owned());
             }
@@ -221,37 +242,49 @@ impl CrashResults {
         if self.has_overflowed {
             left_out.push("further causes or symptoms; fix these first".to_owned());
         }
-        for recorded in self.unexplained.iter().filter(|it| it.status == Status::Recorded) {
+        for recorded in self.unexplained.iter().filter(|example| example.status == TrialStatus::Recorded) {
             left_out.push(format!("whether crashes cause `{}` too", recorded.symptom));
         }
         if self.suspected_hangs > 0 {
             left_out.push(format!("repeating {} alone", count(self.suspected_hangs, "slow start")));
         }
+        left_out.extend(self.untested_mappings());
+        left_out
+    }
+
+    /// A recording lacks the stores to a mapped file that memory holds, so only a real kill tests those.
+    fn untested_mappings(&self) -> Option<String> {
+        if self.mapped.is_empty() {
+            return None;
+        }
         let mapped = listed(self.mapped.iter().map(|file| format!("`{file}`")));
-        if !mapped.is_empty() && self.crash == CrashKind::Power && !calls.has_kills {
+        let calls = &self.failing_calls;
+        if self.crash == CrashKind::Power && !calls.has_kills {
             // With --io-errors, a load that maps a file is killed for real.
             let advice = if calls.has_errors { "" } else { "; `--crash kill` and --io-errors test that" };
-            left_out.push(format!("what a kill leaves in {mapped} through `mmap`{advice}"));
-        } else if !mapped.is_empty() && self.recoveries > 0 {
-            left_out.push(format!("what a kill during recovery leaves in {mapped} through `mmap`"));
+            Some(format!("what a kill leaves in {mapped} through `mmap`{advice}"))
+        } else if self.recoveries > 0 {
+            Some(format!("what a kill during recovery leaves in {mapped} through `mmap`"))
+        } else {
+            None
         }
-        left_out
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::results::calls::CallResults;
 
     #[test]
     fn what_the_budget_left_out_is_named_by_its_kind() {
         let failing_calls = CallResults { has_errors: true, passed: 3, left: 40, ..CallResults::default() };
         let only_calls = CrashResults { is_finished: true, failing_calls, ..CrashResults::default() };
         let all_states = CrashResults { coverage: Coverage::AllStates, passed: 34, ..only_calls.clone() };
-        for (found, expected) in
+        for (results, expected) in
             [(only_calls, "the crash states and 40 failing calls"), (all_states, "40 failing calls")]
         {
-            let report = found.report(Path::new(""));
+            let report = results.report(Path::new(""));
             assert!(report.left_out.iter().any(|it| it.starts_with(expected)), "{:?}", report.left_out);
             assert!(report.remarks.iter().any(|it| it.starts_with("Failing calls: 3 passed")));
         }

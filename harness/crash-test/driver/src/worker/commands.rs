@@ -1,6 +1,7 @@
-//! Any program, described by three shell commands. Each runs as a node does, in a data directory at one fixed path.
+//! Tests any program through three shell commands. Each runs as a node does, in a data directory at one fixed path.
 
 mod load;
+pub(crate) mod output;
 mod overdue;
 mod path_calls;
 mod shell;
@@ -9,103 +10,85 @@ mod watch;
 use std::fs::{self, File};
 use std::future::{pending, ready};
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::general_line;
 use ordeal_core::internal::TimeLimit;
-use ordeal_crash_test_decisions::recovery_class;
+use ordeal_crash_test_decisions::{TrialResult, recovery_class};
 use ordeal_engine::error::{Context, Error, Result, unusable, usage};
 use ordeal_engine::event::Events;
 use ordeal_nemesis::internal::disk::{Files, Observers, Probe, Recorder};
-use serde::{Deserialize, Serialize};
 
-pub(crate) use self::shell::misplaced_file;
-use self::shell::{Shell, Step, copy_of, data, in_sandbox};
-use crate::results::outside::Paths;
-use crate::text::cause::listed_paths;
-use crate::worker::printed::{self, last_line};
-use crate::worker::system::{FirstRun, Outcome, RECORDING_BYTES_MAX, System, Trial, TrialOrder, TrialResult};
+pub(crate) use self::shell::misplaced_file_hint;
+use self::shell::{Shell, ShellStep, Streams, copy_of, data_dir, in_sandbox};
+use super::system::{FinishedTrial, RecordedRun, TestedSystem, Trial};
+use crate::layout;
+use crate::protocol::order::{FailingCall, TrialOrder};
+use crate::protocol::recording::{Paths, RECORDING_BYTES_MAX};
+use crate::request::Commands;
+use crate::text::phrases::listed_paths;
 
-/// In the directory of a trial: the check's input, and the end of its output.
+/// The check's standard input, in the directory of a trial.
 const CHECK_INPUT: &str = "check.in";
-pub(crate) const CHECK_LOG: &str = "check.log";
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Commands {
-    /// What it writes counts as synced.
-    pub setup: Option<String>,
-    pub load: String,
-    /// It reads what the load had printed, and fails by its exit code.
-    pub check: String,
-    /// Further directories with data, by their real paths. None is within another.
-    #[serde(default)]
-    pub data: Vec<PathBuf>,
-    /// Whether the load runs once more before the check.
-    #[serde(default)]
-    pub loads_again: bool,
-    /// Whether the check is meant to pass without the data.
-    #[serde(default)]
-    pub accepts_loss: bool,
-    /// The promised time within which each command ends after a crash or an error.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ends_within: Option<Duration>,
-}
-
-impl System for Commands {
-    fn record(&self, dir: &Path, _: &Events) -> Result<Option<FirstRun>> {
+impl TestedSystem for Commands {
+    fn record(&self, dir: &Path, _: &Events) -> Result<Option<RecordedRun>> {
         self.copy_data(dir)?;
         in_sandbox(async {
             let shell = Shell::new(dir, &self.data)?;
-            if let Some(setup) = &self.setup {
-                let ran = shell.run(Step::Setup, setup, (Stdio::null(), None), pending(), pending()).await?;
-                ran.expect_success("--setup", setup)?;
+            if let Some(script) = &self.setup {
+                let streams = Streams { stdin: Stdio::null(), stdout: None };
+                let setup = shell.run(ShellStep::Setup, script, streams, pending(), pending()).await?;
+                setup.expect_success("--setup", script)?;
             }
-            load::record(shell, &self.load).await.map(FirstRun::Recorded)
+            load::record(shell, &self.load).await.map(RecordedRun::Valid)
         })
     }
 
-    fn try_state(&self, trial: &Trial<'_>, _: &Events) -> Result<Option<Outcome>> {
+    fn try_state(&self, trial: &Trial<'_>, _: &Events) -> Result<Option<FinishedTrial>> {
         if let Some(missing) = self.data.iter().find(|folder| !folder.is_dir()) {
             return usage(format!(
                 "the directory {} of --data is missing: create it; it can be empty",
                 missing.display()
             ));
         }
-        trial.build(0, &data(trial.dir))?;
+        trial.move_disk(0, &data_dir(trial.dir))?;
         in_sandbox(async {
+            let order = trial.order;
             let mut shell = Shell::new(trial.dir, &self.data)?;
-            if trial.order.outside.is_some() {
+            if order.outside.is_some() {
                 shell.watch()?;
             }
-            let mut outcome = self.execute(&shell, trial).await?;
-            outcome.observed.outside = shell.finish(trial.order.outside.as_ref().unwrap_or(&Paths::new()));
-            let read = &outcome.observed.outside.read;
-            if let Some(complaint) = outcome.result.complaint().filter(|_| !read.is_empty()) {
+            let mut finished = match &order.failing_call {
+                Some(call) => self.try_failing_call(&shell, order, call).await?,
+                None => {
+                    self.recover(&shell, order, output::read(trial.recording, order.acknowledged)?).await?
+                }
+            };
+            finished.observed.outside = shell.finish(order.outside.as_ref().unwrap_or(&Paths::new()));
+            let read = &finished.observed.outside.read;
+            if !read.is_empty()
+                && let Some(detail) = finished.result.detail()
+            {
                 let why = format!(
-                    "The commands have read {}, which no state restores.\n{complaint}",
+                    "The commands have read {}, which no state restores.\n{detail}",
                     listed_paths(read)
                 );
-                outcome.result = TrialResult::Undecided { why };
+                finished.result = TrialResult::Undecided { why };
             }
-            Ok(outcome)
+            Ok(finished)
         })
     }
 }
 
 impl Commands {
-    pub(crate) fn scripts(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        self.setup
-            .iter()
-            .map(|setup| ("--setup", setup))
-            .chain([("--load", &self.load), ("--check", &self.check)])
-    }
-
+    /// Copies the directories of `--data` into that of the recording.
     fn copy_data(&self, dir: &Path) -> Result<()> {
         for folder in &self.data {
-            match Files::read(folder, RECORDING_BYTES_MAX) {
+            let files = match Files::read(folder, RECORDING_BYTES_MAX) {
                 Err(error) if error.kind() == ErrorKind::FileTooLarge => {
                     return usage(format!(
                         "--data {} holds more than {} MiB: name only the directories in it that the program changes",
@@ -113,105 +96,115 @@ impl Commands {
                         RECORDING_BYTES_MAX >> 20
                     ));
                 }
-                files => files.map_err(unusable(folder))?.write_to(&copy_of(folder, dir)).at(dir)?,
-            }
+                files => files.map_err(unusable(folder))?,
+            };
+            files.write_to(&copy_of(folder, dir)).at(dir)?;
         }
         Ok(())
     }
 
-    /// The limit of a command whose usual time gives this timeout.
+    /// The limit of a command for which the baseline suggests this timeout.
     fn limit(&self, order: &TrialOrder, timeout: Duration) -> TimeLimit {
         match (order.is_last_try, self.ends_within) {
             (true, Some(promised)) => TimeLimit::promised(promised),
             (true, None) => TimeLimit::chosen(timeout),
-            // A slow one is repeated alone.
-            (false, promised) => TimeLimit::promised(timeout.min(promised.unwrap_or(timeout))),
+            // Progress does not extend these limits, because a slow trial is repeated alone.
+            (false, Some(promised)) => TimeLimit::promised(timeout.min(promised)),
+            (false, None) => TimeLimit::promised(timeout),
         }
     }
 
-    async fn execute(&self, shell: &Shell<'_>, trial: &Trial<'_>) -> Result<Outcome> {
-        let Some(call) = &trial.order.failing_call else {
-            return self
-                .recover(shell, trial, printed::read(trial.recording, trial.order.acknowledged)?)
-                .await;
+    async fn try_failing_call(
+        &self,
+        shell: &Shell<'_>,
+        order: &TrialOrder,
+        call: &FailingCall,
+    ) -> Result<FinishedTrial> {
+        let limit = self.limit(order, call.load_timeout);
+        let Some((load, injection)) = load::with_failing_call(shell, &self.load, call, limit).await? else {
+            return Ok(FinishedTrial::of(TrialResult::Passed));
         };
-        let Some((loaded, disruption)) =
-            load::disrupt(shell, &self.load, call, self.limit(trial.order, call.load_timeout)).await?
-        else {
-            return Ok(Outcome::of(TrialResult::Passed));
+        let mut finished = match load.result {
+            Some(result) => FinishedTrial::of(result),
+            None => self.recover(shell, order, load.printed).await?,
         };
-        let mut outcome = match loaded.result {
-            Some(result) => Outcome::of(result),
-            None => self.recover(shell, trial, loaded.printed).await?,
-        };
-        outcome.observed.disruption = Some(disruption);
-        Ok(outcome)
+        finished.observed.injection = Some(injection);
+        Ok(finished)
     }
 
-    /// `printed`: what the load has acknowledged.
+    /// Runs the second load, if there is one, and the check. `printed`: what the first load has acknowledged.
     async fn recover(
         &self,
         shell: &Shell<'_>,
-        Trial { dir, order, .. }: &Trial<'_>,
+        order: &TrialOrder,
         mut printed: Vec<u8>,
-    ) -> Result<Outcome> {
+    ) -> Result<FinishedTrial> {
         let began = Instant::now();
         let limit = self.limit(order, order.timeout);
         let mut has_load_failed = false;
         if self.loads_again && !order.only_checks {
-            let loaded = load::repeat(shell, &self.load, limit).await?;
-            if let Some(result) = loaded.result {
-                return Ok(Outcome::of(result));
+            let load = load::repeat(shell, &self.load, limit).await?;
+            if let Some(result) = load.result {
+                return Ok(FinishedTrial::of(result));
             }
-            printed.extend(printed.last().is_some_and(|byte| *byte != b'\n').then_some(b'\n'));
-            printed.extend(loaded.printed);
-            has_load_failed = loaded.ran.code != Some(0);
+            if printed.last().is_some_and(|byte| *byte != b'\n') {
+                printed.push(b'\n');
+            }
+            printed.extend(load.printed);
+            has_load_failed = load.command.code != Some(0);
         }
-        fs::write(dir.join(CHECK_INPUT), printed).at(dir)?;
-        let mut outcome = if order.records_recovery() {
+        fs::write(shell.dir.join(CHECK_INPUT), printed).at(shell.dir)?;
+        let mut finished = if order.records_recovery() {
             self.record_check(shell, limit).await?
         } else {
-            self.check(shell, Step::Check, limit).await?
+            self.check(shell, ShellStep::Check, limit).await?
         };
-        outcome.observed.has_load_failed = has_load_failed;
-        Ok(Outcome { started_in: began.elapsed(), ..outcome })
+        finished.observed.has_load_failed = has_load_failed;
+        finished.started_in = began.elapsed();
+        Ok(finished)
     }
 
-    async fn record_check(&self, shell: &Shell<'_>, limit: TimeLimit) -> Result<Outcome> {
+    /// Runs the check on a recording disk, so that its recovery can be crashed too.
+    async fn record_check(&self, shell: &Shell<'_>, limit: TimeLimit) -> Result<FinishedTrial> {
         let recorder = Recorder::new(RECORDING_BYTES_MAX, || 0);
         let disk = shell
             .mount(Observers { probe: Probe::new(None, || 0), recorder: Some(Arc::clone(&recorder)) })?;
-        let outcome = self.check(shell, Step::RecordedCheck, limit).await?;
+        let mut finished = self.check(shell, ShellStep::RecordedCheck, limit).await?;
         disk.unmount().map_err(Error::Aborted)?;
-        let recovery = recorder.finish().ok().filter(|calls| recovery_class(calls, 0, None).is_some());
-        // A check that cannot run twice would fail after a crash for its own reasons.
-        let is_repeatable = outcome.result == TrialResult::Passed
-            && recovery.is_some()
-            && self.check(shell, Step::Check, limit).await?.result == TrialResult::Passed;
-        Ok(Outcome { recovery: recovery.filter(|_| is_repeatable), ..outcome })
+        let Ok(recovery) = recorder.finish() else { return Ok(finished) };
+        let changes_files = recovery_class(&recovery, 0, None).is_some();
+        if changes_files && finished.result == TrialResult::Passed {
+            // A check that cannot run twice would fail after a crash for its own reasons.
+            let second_check = self.check(shell, ShellStep::Check, limit).await?;
+            if second_check.result == TrialResult::Passed {
+                finished.recovery = Some(recovery);
+            }
+        }
+        Ok(finished)
     }
 
-    async fn check(&self, shell: &Shell<'_>, step: Step, limit: TimeLimit) -> Result<Outcome> {
+    async fn check(&self, shell: &Shell<'_>, step: ShellStep, limit: TimeLimit) -> Result<FinishedTrial> {
         let dir = shell.dir;
-        let input = File::open(dir.join(CHECK_INPUT)).at(dir)?;
-        let ran = shell.run(step, &self.check, (input.into(), None), pending(), ready(limit)).await?;
-        fs::write(dir.join(CHECK_LOG), &ran.log).at(dir)?;
-        let result = match (&ran.overdue, ran.code) {
-            (Some(overdue), _) => overdue.result("--check", "", &ran.quoted()),
-            (None, Some(0)) => TrialResult::Passed,
-            (None, code) => {
-                let code = code.unwrap_or_default();
-                let last =
-                    ran.log.trim_end().lines().next_back().map(|line| format!(": {}", general_line(line)));
-                let symptom = format!("exit code {code}{}", last.unwrap_or_default());
-                TrialResult::Failed {
-                    symptom,
-                    detail: format!("--check exited with code {code}{}", ran.quoted()),
-                }
+        let streams = Streams { stdin: File::open(dir.join(CHECK_INPUT)).at(dir)?.into(), stdout: None };
+        let check = shell.run(step, &self.check, streams, pending(), ready(limit)).await?;
+        fs::write(dir.join(layout::CHECK_LOG), &check.log).at(dir)?;
+        let result = if let Some(overdue) = &check.overdue {
+            overdue.result("--check", "", &check.quoted_log())
+        } else if check.code == Some(0) {
+            TrialResult::Passed
+        } else {
+            let code = check.code.unwrap_or_default();
+            let symptom = match check.log.trim_end().lines().next_back() {
+                Some(last_line) => format!("exit code {code}: {}", general_line(last_line)),
+                None => format!("exit code {code}"),
+            };
+            TrialResult::Failed {
+                symptom,
+                detail: format!("--check exited with code {code}{}", check.quoted_log()),
             }
         };
-        let mut outcome = Outcome::of(result);
-        outcome.observed.last_line = last_line(ran.log.as_bytes());
-        Ok(outcome)
+        let mut finished = FinishedTrial::of(result);
+        finished.observed.last_line = output::last_line(check.log.as_bytes());
+        Ok(finished)
     }
 }

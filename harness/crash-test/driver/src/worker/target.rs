@@ -1,9 +1,8 @@
-//! The crash test of a target: its workload is the load, and its checkers judge. All nodes crash at once.
+//! Tests a target: its workload is the load, and its checkers judge. All nodes crash at once.
 
 mod disks;
-mod disrupt;
-mod past;
-mod plan;
+mod failing_call;
+mod history;
 mod record;
 mod recover;
 mod trial;
@@ -14,6 +13,7 @@ use std::time::Duration;
 
 use ordeal_core::Plan;
 use ordeal_core::internal::{Settings, TimeLimit};
+use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Events;
 use ordeal_engine::run::recording::{Recording, RunFiles};
@@ -21,125 +21,141 @@ use ordeal_planner::{Resolved, RunRequest};
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{Entered, fork_supervised};
 
-pub(crate) use self::plan::plan;
-use self::record::Surroundings;
-use crate::layout;
-use crate::worker::system::{FailingCall, FirstRun, Outcome, System, Trial, TrialResult};
+use self::record::{RunContext, StoppedRun};
+use super::system::{FinishedTrial, RecordedRun, TestedSystem, Trial};
+use crate::protocol::order::{FailingCall, TrialOrder};
+use crate::protocol::recording::RecordedLoad;
+use crate::{layout, target_plan};
 
-/// What the recorded run leaves for the trials. It lies beside the run directory, which is tidied.
-const SURROUNDINGS: &str = "surroundings.json";
-/// The same for a run with a failing call, in the folder of its trial.
-const DISRUPTED: &str = "disrupted.json";
+/// The [`RunContext`] of the recorded run. It lies beside the run directory, because that is tidied.
+const CONTEXT_FILE: &str = "surroundings.json";
+/// The injection and the context of a run with a failing call, in the folder of its trial.
+const INJECTION_FILE: &str = "disrupted.json";
 
-pub(crate) struct Target {
+pub(super) struct Target {
     plan: Plan,
 }
 
-impl Target {
-    pub(crate) fn new(plan: Plan, is_short: bool) -> Self {
-        Target { plan: if is_short { plan::shortened(plan) } else { plan } }
-    }
-
-    /// How long each step of a recovery may take before it is a hang.
-    fn limit_of(&self, trial: &Trial<'_>) -> TimeLimit {
-        let Settings { recovery_ms, hang_ms, .. } = Settings::of(&self.plan);
-        let timeout = trial.order.timeout;
-        let at_least = |ms: Option<u64>| timeout.max(Duration::from_millis(ms.unwrap_or(0)));
-        if !trial.order.is_last_try {
-            // A slow one is repeated alone.
-            TimeLimit::promised(timeout)
-        } else if recovery_ms.is_some() {
-            TimeLimit::promised(at_least(recovery_ms))
-        } else {
-            TimeLimit::chosen(at_least(hang_ms))
+impl TestedSystem for Target {
+    fn record(&self, dir: &Path, events: &Events) -> Result<Option<RecordedRun>> {
+        let files = RunFiles { out: Some(dir.to_owned()), ..RunFiles::default() };
+        let Some((run, resolved)) = enter_run(dir, &self.plan, &files, events)? else { return Ok(None) };
+        let (runtime, interrupt) = run.begin()?;
+        let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
+        let stopped = runtime.block_on(record::run(config, None));
+        runtime.shutdown_background();
+        run.drop_data();
+        let stopped = stopped.and_then(StoppedRun::expect_complete).context(run.ended_early())?;
+        let violation = verdict::of_recording(&run, resolved.workload.clone())?;
+        let recorded = save_context(stopped, dir);
+        match violation {
+            // A violation wins over whatever makes the recording useless.
+            Some(violation) => Ok(Some(RecordedRun::Violated(violation, recorded.ok()))),
+            None => Ok(Some(RecordedRun::Valid(recorded?))),
         }
     }
 
-    /// The plan of a trial with this limit.
-    fn plan_of(&self, limit: TimeLimit) -> Plan {
-        let mut plan = Plan { faults: Vec::new(), ..self.plan.clone() };
-        Settings::edit(&mut plan, |settings| settings.recovery_ms = None);
-        Plan { ready_timeout_ms: limit.timeout().as_millis() as u64, ..plan }
+    fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<FinishedTrial>> {
+        if let Some(call) = &trial.order.failing_call {
+            return self.try_failing_call(trial, call, events);
+        }
+        let context = layout::read(trial.recording.parent().unwrap_or(trial.recording), CONTEXT_FILE)?;
+        self.recover(trial, context, events)
+    }
+}
+
+impl Target {
+    pub(super) fn new(plan: Plan, is_short: bool) -> Self {
+        Target { plan: if is_short { target_plan::shortened(plan) } else { plan } }
+    }
+
+    fn try_failing_call(
+        &self,
+        trial: &Trial<'_>,
+        call: &FailingCall,
+        events: &Events,
+    ) -> Result<Option<FinishedTrial>> {
+        let out = trial.dir.parent().unwrap_or(trial.dir);
+        // The load and the recovery each need a sandbox, so a child runs the load.
+        if matches!(fork_supervised()?, Entered::Inside) {
+            self.load_with_failing_call(trial, out, call, events)?;
+            return Ok(None);
+        }
+        if !out.join(INJECTION_FILE).exists() {
+            // The child has replied with its error.
+            return Ok(None);
+        }
+        let Some((injection, context)) = layout::read(out, INJECTION_FILE)? else {
+            // The load has not reached the call.
+            return Ok(Some(FinishedTrial::of(TrialResult::Passed)));
+        };
+        let Some(mut finished) = self.recover(trial, context, events)? else { return Ok(None) };
+        finished.observed.injection = Some(injection);
+        Ok(Some(finished))
     }
 
     /// Runs the load with a failing call, and makes what it leaves the state of the trial in `out`.
-    fn disrupt(&self, trial: &Trial<'_>, out: &Path, call: &FailingCall, events: &Events) -> Result<()> {
+    fn load_with_failing_call(
+        &self,
+        trial: &Trial<'_>,
+        out: &Path,
+        call: &FailingCall,
+        events: &Events,
+    ) -> Result<()> {
         let dir = &out.join(layout::RECORDING);
         let files = RunFiles { out: Some(dir.clone()), ..RunFiles::default() };
-        let Some((run, resolved)) = enter(dir, &self.plan, &files, events)? else { return Ok(()) };
+        let Some((run, resolved)) = enter_run(dir, &self.plan, &files, events)? else { return Ok(()) };
         let (runtime, interrupt) = run.begin()?;
         let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
-        let ended = runtime.block_on(record::run(config, Some(call)));
+        let stopped = runtime.block_on(record::run(config, Some(call)));
         runtime.shutdown_background();
-        let disrupted = disrupt::leave_state(ended?, trial.state)?;
-        layout::write_unsynced(out, DISRUPTED, &disrupted)
+        let injection = failing_call::leave_state(stopped?, trial.state)?;
+        layout::write_unsynced(out, INJECTION_FILE, &injection)
     }
 
     fn recover(
         &self,
         trial: &Trial<'_>,
-        surroundings: Surroundings,
+        context: RunContext,
         events: &Events,
-    ) -> Result<Option<Outcome>> {
+    ) -> Result<Option<FinishedTrial>> {
+        let limit = step_limit(&Settings::of(&self.plan), trial.order);
+        let mut plan = self.plan.clone();
+        plan.faults.clear();
+        plan.ready_timeout_ms = limit.timeout().as_millis() as u64;
+        // The limit stands for this promise now.
+        Settings::edit(&mut plan, |settings| settings.recovery_ms = None);
+
         let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
-        let limit = self.limit_of(trial);
-        let Some((run, resolved)) = enter(trial.dir, &self.plan_of(limit), &files, events)? else {
-            return Ok(None);
-        };
-        trial::execute(trial, &run, &resolved, surroundings, limit, self.plan.ready_timeout()).map(Some)
+        let Some((run, resolved)) = enter_run(trial.dir, &plan, &files, events)? else { return Ok(None) };
+        trial::execute(trial, &run, &resolved, context, limit, self.plan.ready_timeout()).map(Some)
     }
 }
 
-impl System for Target {
-    fn record(&self, dir: &Path, events: &Events) -> Result<Option<FirstRun>> {
-        let files = RunFiles { out: Some(dir.to_owned()), ..RunFiles::default() };
-        let Some((run, resolved)) = enter(dir, &self.plan, &files, events)? else { return Ok(None) };
-        let (runtime, interrupt) = run.begin()?;
-        let config = resolved.config(run.dir.clone(), Default::default(), interrupt)?;
-        let ended = runtime.block_on(record::run(config, None));
-        runtime.shutdown_background();
-        run.drop_data();
-        let ended = ended.and_then(record::Ended::completed).context(run.ended_early())?;
-        let violation = verdict::of_recording(&run, resolved.workload.clone())?;
-        let recorded = ended.recorded().context(format!("cannot crash-test the run in {}", dir.display()));
-        let recorded = recorded.and_then(|(recorded, surroundings)| {
-            layout::write(dir.parent().unwrap_or(dir), SURROUNDINGS, &surroundings).map(|()| recorded)
-        });
-        Ok(Some(match violation {
-            // It wins over whatever makes the recording useless.
-            Some(violation) => FirstRun::Violated(violation, recorded.ok()),
-            None => FirstRun::Recorded(recorded?),
-        }))
+/// How long each step of a recovery may take before it is a hang.
+fn step_limit(settings: &Settings, order: &TrialOrder) -> TimeLimit {
+    if !order.is_last_try {
+        // Progress does not extend this limit, because a slow trial is repeated alone.
+        return TimeLimit::promised(order.timeout);
     }
-
-    fn try_state(&self, trial: &Trial<'_>, events: &Events) -> Result<Option<Outcome>> {
-        let Some(call) = &trial.order.failing_call else {
-            let surroundings =
-                layout::read(trial.recording.parent().unwrap_or(trial.recording), SURROUNDINGS)?;
-            return self.recover(trial, surroundings, events);
-        };
-        let out = trial.dir.parent().unwrap_or(trial.dir);
-        // The load and the recovery each need a sandbox.
-        if matches!(fork_supervised()?, Entered::Inside) {
-            return self.disrupt(trial, out, call, events).map(|()| None);
-        }
-        if !out.join(DISRUPTED).exists() {
-            // The child has replied with its error.
-            return Ok(None);
-        }
-        let Some((disruption, surroundings)) = layout::read(out, DISRUPTED)? else {
-            return Ok(Some(Outcome::of(TrialResult::Passed)));
-        };
-        let mut outcome = self.recover(trial, surroundings, events)?;
-        if let Some(outcome) = &mut outcome {
-            outcome.observed.disruption = Some(disruption);
-        }
-        Ok(outcome)
+    if let Some(promised_ms) = settings.recovery_ms {
+        return TimeLimit::promised(order.timeout.max(Duration::from_millis(promised_ms)));
     }
+    let of_earlier_release = settings.hang_ms.map(Duration::from_millis);
+    let hang_time_min = order.hang_time_min.or(of_earlier_release).unwrap_or_default();
+    TimeLimit::chosen(order.timeout.max(hang_time_min))
 }
 
-/// Creates a run of this plan, and enters its sandbox. `None` outside, once the inside has ended.
-fn enter<'a>(
+/// Saves what the trials need of the run in `dir`, and returns its recording.
+fn save_context(stopped: StoppedRun, dir: &Path) -> Result<RecordedLoad> {
+    let (recorded, context) =
+        stopped.into_recording().context(format!("cannot crash-test the run in {}", dir.display()))?;
+    layout::write(dir.parent().unwrap_or(dir), CONTEXT_FILE, &context)?;
+    Ok(recorded)
+}
+
+/// Creates a run of this plan, and enters its sandbox. Outside, it returns `None` once the inside has ended.
+fn enter_run<'a>(
     dir: &Path,
     plan: &Plan,
     files: &'a RunFiles,
@@ -150,5 +166,25 @@ fn enter<'a>(
     let mut request = RunRequest::default();
     request.plan = Some(run.dir.plan());
     let resolved = ordeal_planner::resolve(&request)?;
-    Ok(run.enter_sandbox(&resolved)?.is_none().then_some((run, resolved)))
+    let is_inside = run.enter_sandbox(&resolved)?.is_none();
+    Ok(if is_inside { Some((run, resolved)) } else { None })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_least_time_for_a_hang_comes_from_the_order_or_from_the_plan_of_an_earlier_release() {
+        let seconds = Duration::from_secs;
+        let old_order = TrialOrder { timeout: seconds(10), is_last_try: true, ..TrialOrder::default() };
+        let order = TrialOrder { hang_time_min: Some(seconds(30)), ..old_order.clone() };
+        let old_settings = Settings::parse(&[("hang".to_owned(), "45s".to_owned())].into()).unwrap();
+
+        assert_eq!(step_limit(&Settings::default(), &old_order), TimeLimit::chosen(seconds(10)));
+        assert_eq!(step_limit(&Settings::default(), &order), TimeLimit::chosen(seconds(30)));
+        assert_eq!(step_limit(&old_settings, &old_order), TimeLimit::chosen(seconds(45)));
+        let among_others = TrialOrder { is_last_try: false, ..order };
+        assert_eq!(step_limit(&old_settings, &among_others), TimeLimit::promised(seconds(10)));
+    }
 }

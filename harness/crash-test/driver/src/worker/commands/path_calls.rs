@@ -11,13 +11,13 @@ use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use nix::libc::{self, c_long, seccomp_notif};
 
 use self::Argument::{At, Plain};
-use self::Verb::{Change, Look, Open, OpenWith};
+use self::PathUse::{Change, Look, Open, OpenWith};
 
 #[derive(Clone, Copy)]
-enum Verb {
-    /// Its flags follow the path.
+enum PathUse {
+    /// The call opens the file, and its flags follow the path.
     Open,
-    /// A structure that begins with them does.
+    /// The call opens the file, and a structure that begins with its flags follows the path.
     OpenWith,
     Change,
     Look,
@@ -27,13 +27,14 @@ enum Verb {
 #[derive(Clone, Copy)]
 enum Argument {
     Plain(usize),
-    /// The one before it is its directory.
+    /// The argument before it is the descriptor of its directory.
     At(usize),
 }
 
-type Row = (c_long, Verb, &'static [Argument]);
+/// The number of a system call, what it does, and its paths.
+type PathCall = (c_long, PathUse, &'static [Argument]);
 
-const CALLS: &[Row] = &[
+const CALLS: &[PathCall] = &[
     (libc::SYS_openat, Open, &[At(1)]),
     (libc::SYS_openat2, OpenWith, &[At(1)]),
     (libc::SYS_mkdirat, Change, &[At(1)]),
@@ -50,7 +51,7 @@ const CALLS: &[Row] = &[
     (libc::SYS_execve, Look, &[Plain(0)]),
 ];
 #[cfg(target_arch = "x86_64")]
-const OLDER_CALLS: &[Row] = &[
+const OLDER_CALLS: &[PathCall] = &[
     (libc::SYS_open, Open, &[Plain(0)]),
     (libc::SYS_creat, Change, &[Plain(0)]),
     (libc::SYS_mkdir, Change, &[Plain(0)]),
@@ -67,10 +68,10 @@ const OLDER_CALLS: &[Row] = &[
 ];
 /// renameat(2), which the libc crate does not name on aarch64.
 #[cfg(not(target_arch = "x86_64"))]
-const OLDER_CALLS: &[Row] = &[(38, Change, &[At(1), At(3)])];
+const OLDER_CALLS: &[PathCall] = &[(38, Change, &[At(1), At(3)])];
 
-pub(super) struct Access {
-    /// As the caller sees it, but absolute and without links.
+pub(super) struct PathAccess {
+    /// The path as the caller sees it, but absolute and without links.
     pub(super) path: PathBuf,
     pub(super) writes: bool,
     /// Whether the caller learns something about the file.
@@ -84,42 +85,70 @@ pub(super) fn numbers() -> impl Iterator<Item = c_long> {
 }
 
 /// What a suspended call is about to do; `None` if its process has gone, or it names no path.
-pub(super) fn accesses(call: &seccomp_notif) -> Option<Vec<Access>> {
-    let (_, verb, arguments) =
-        CALLS.iter().chain(OLDER_CALLS).find(|row| row.0 == c_long::from(call.data.nr))?;
+pub(super) fn accesses(call: &seccomp_notif) -> Option<Vec<PathAccess>> {
+    let wanted = c_long::from(call.data.nr);
+    let (_, path_use, arguments) = CALLS.iter().chain(OLDER_CALLS).find(|(number, ..)| *number == wanted)?;
     let process = PathBuf::from(format!("/proc/{}", call.pid));
     let memory = File::open(process.join("mem")).ok()?;
-    let values = call.data.args;
-    let access = |argument: &Argument| {
-        let (Plain(index) | At(index)) = *argument;
-        let mut bytes = [0; libc::PATH_MAX as usize];
-        memory.read_at(&mut bytes, values[index]).ok()?;
-        let name = CStr::from_bytes_until_nul(&bytes).ok().filter(|name| !name.is_empty())?;
-        let base = match argument {
-            At(_) if values[index - 1] as i32 >= 0 => format!("fd/{}", values[index - 1] as i32),
-            _ => "cwd".to_owned(),
-        };
-        let path = read_link(process.join(base)).ok()?.join(OsStr::from_bytes(name.to_bytes()));
-        let flags = match verb {
-            Open => values[index + 1] as i32,
-            OpenWith => {
-                let mut flags = [0; 8];
-                memory.read_exact_at(&mut flags, values[index + 1]).ok()?;
-                u64::from_ne_bytes(flags) as i32
-            }
-            Change => libc::O_RDWR | libc::O_NOFOLLOW,
-            Look => libc::O_RDONLY,
-        };
-        Some(Access {
-            path: resolved(&process, &path, flags & libc::O_NOFOLLOW == 0).unwrap_or(path),
+    let caller = Caller { process, memory, values: call.data.args };
+    arguments.iter().map(|argument| caller.access(*path_use, *argument)).collect()
+}
+
+/// A process that is suspended in a call.
+struct Caller {
+    /// Its folder in `/proc`.
+    process: PathBuf,
+    memory: File,
+    /// The arguments of the call.
+    values: [u64; 6],
+}
+
+impl Caller {
+    fn access(&self, path_use: PathUse, argument: Argument) -> Option<PathAccess> {
+        let path = self.absolute_path(argument)?;
+        let flags = self.flags(path_use, argument)?;
+        let follows_last = flags & libc::O_NOFOLLOW == 0;
+        Some(PathAccess {
+            path: resolved(&self.process, &path, follows_last).unwrap_or(path),
             writes: flags & (libc::O_ACCMODE | libc::O_CREAT) != 0,
             reads: flags & (libc::O_ACCMODE | libc::O_EXCL) != libc::O_WRONLY,
             lists: flags & (libc::O_DIRECTORY | libc::O_PATH) == libc::O_DIRECTORY,
         })
-    };
-    arguments.iter().map(access).collect()
+    }
+
+    fn absolute_path(&self, argument: Argument) -> Option<PathBuf> {
+        let (Plain(index) | At(index)) = argument;
+        let mut bytes = [0; libc::PATH_MAX as usize];
+        self.memory.read_at(&mut bytes, self.values[index]).ok()?;
+        let name = CStr::from_bytes_until_nul(&bytes).ok()?;
+        if name.is_empty() {
+            return None;
+        }
+        let directory = match argument {
+            At(_) => self.values[index - 1] as i32,
+            Plain(_) => libc::AT_FDCWD,
+        };
+        let base = if directory >= 0 { format!("fd/{directory}") } else { "cwd".to_owned() };
+        Some(read_link(self.process.join(base)).ok()?.join(OsStr::from_bytes(name.to_bytes())))
+    }
+
+    /// The flags of the call, or those of an `open` that uses the file in the same way.
+    fn flags(&self, path_use: PathUse, argument: Argument) -> Option<i32> {
+        let (Plain(index) | At(index)) = argument;
+        match path_use {
+            Open => Some(self.values[index + 1] as i32),
+            OpenWith => {
+                let mut flags = [0; 8];
+                self.memory.read_exact_at(&mut flags, self.values[index + 1]).ok()?;
+                Some(u64::from_ne_bytes(flags) as i32)
+            }
+            Change => Some(libc::O_RDWR | libc::O_NOFOLLOW),
+            Look => Some(libc::O_RDONLY),
+        }
+    }
 }
 
+/// Resolves the links in a path within the root of a process. The file itself need not exist.
 fn resolved(process: &Path, path: &Path, follows_last: bool) -> Option<PathBuf> {
     let root = File::open(process.join("root")).ok()?;
     let existing = |path: &Path| {
@@ -128,8 +157,8 @@ fn resolved(process: &Path, path: &Path, follows_last: bool) -> Option<PathBuf> 
         let opened = openat2(&root, path, how).ok()?;
         read_link(format!("/proc/self/fd/{}", opened.as_raw_fd())).ok()
     };
-    follows_last
-        .then(|| existing(path))
-        .flatten()
-        .or_else(|| Some(existing(path.parent()?)?.join(path.file_name()?)))
+    if follows_last && let Some(file) = existing(path) {
+        return Some(file);
+    }
+    Some(existing(path.parent()?)?.join(path.file_name()?))
 }

@@ -19,22 +19,24 @@ use ordeal_runner::sandbox::{self, Entered};
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
-use super::overdue::Overdue;
-use super::watch::Watch;
-use crate::results::outside::{Accesses, Paths};
+use super::overdue::OverdueCommand;
+use super::watch::PathWatch;
+use crate::protocol::recording::Paths;
+use crate::protocol::reply::OutsideAccesses;
 
+/// How much of the end of a command's output is kept.
 const LOG_BYTES: usize = 64 << 10;
 /// How much of it is read at a time.
 const PART_BYTES: usize = 8 << 10;
 /// How much of the log a message quotes.
 const QUOTED_LINES: usize = 5;
 const QUOTED_LINE_CHARS: usize = 300;
-/// In the `/tmp` of a command: the names of the processes that have outlived it.
+/// This file in the `/tmp` of a command names the processes that have outlived it.
 const BACKGROUND: &str = ".ordeal-background";
 
-/// Each has its own process ids, so that the id in a stale lock file is not in use.
+/// The commands of a trial. Each has its own process ids, so that the id in a stale lock file is not in use.
 #[derive(Clone, Copy)]
-pub(super) enum Step {
+pub(super) enum ShellStep {
     Setup,
     Load,
     LoadAgain,
@@ -46,18 +48,26 @@ pub(super) struct Shell<'a> {
     pub(super) dir: &'a Path,
     /// The directories of `--data`.
     mirrored: &'a [PathBuf],
-    watch: Option<Watch>,
+    watch: Option<PathWatch>,
 }
 
-pub(super) fn data(dir: &Path) -> PathBuf {
+pub(super) struct Streams {
+    pub(super) stdin: Stdio,
+    /// Without this, the standard output goes into the log, as the standard error does.
+    pub(super) stdout: Option<Stdio>,
+}
+
+/// The folder with the data, within that of a trial.
+pub(super) fn data_dir(dir: &Path) -> PathBuf {
     dir.join("data")
 }
 
 /// Where the copy of a directory of `--data` is.
 pub(super) fn copy_of(folder: &Path, dir: &Path) -> PathBuf {
-    data(dir).join(folder.strip_prefix("/").unwrap_or(folder))
+    data_dir(dir).join(folder.strip_prefix("/").unwrap_or(folder))
 }
 
+/// Forks, and does the work in a sandbox. Outside, it returns `None` once the inside has ended.
 pub(super) fn in_sandbox<T>(work: impl Future<Output = Result<T>>) -> Result<Option<T>> {
     match sandbox::enter()? {
         Entered::Inside => signals::runtime()?.block_on(work).map(Some),
@@ -80,47 +90,49 @@ impl<'a> Shell<'a> {
 
     /// Watches what the later commands do outside the data. That makes them slower.
     pub(super) fn watch(&mut self) -> Result<()> {
-        self.watch = Some(Watch::start(self.dir, self.mirrored).context("cannot watch the commands")?);
+        self.watch = Some(PathWatch::start(self.dir, self.mirrored).context("cannot watch the commands")?);
         Ok(())
     }
 
-    /// `earlier`: what other commands have changed.
-    pub(super) fn finish(self, earlier: &Paths) -> Accesses {
+    /// Ends the watching. `earlier`: what other commands have changed.
+    pub(super) fn finish(self, earlier: &Paths) -> OutsideAccesses {
         self.watch.map(|watch| watch.finish(earlier)).unwrap_or_default()
     }
 
+    /// Puts a disk with these observers over the data.
     pub(super) fn mount(&self, observers: Observers) -> Result<Arc<MountedFolder>> {
-        let disk = MountedFolder::mount(&data(self.dir), observers, !self.mirrored.is_empty());
+        let disk = MountedFolder::mount(&data_dir(self.dir), observers, !self.mirrored.is_empty());
         let disk = Arc::new(disk.map_err(Error::Aborted)?);
-        self.watch.iter().for_each(|watch| watch.forward_syncs(&disk));
+        if let Some(watch) = &self.watch {
+            watch.forward_syncs(&disk);
+        }
         Ok(disk)
     }
 
-    /// Runs a script until its end, until `stop`, or until the limit is over that begins with the end of `timed`. Without
-    /// `stdout`, that is logged too.
+    /// Runs a script until it ends, `stop` is ready, or it is out of time. Its time begins when `limit` is ready.
     pub(super) async fn run(
         &self,
-        step: Step,
+        step: ShellStep,
         script: &str,
-        (stdin, stdout): (Stdio, Option<Stdio>),
+        streams: Streams,
         stop: impl Future<Output = ()>,
-        timed: impl Future<Output = TimeLimit>,
-    ) -> Result<Ran> {
+        limit: impl Future<Output = TimeLimit>,
+    ) -> Result<FinishedCommand> {
         let (writer, mut reader) = pipe::pipe()?;
         let writer = writer.into_blocking_fd()?;
-        let streams = [stdin, stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
+        let streams = [streams.stdin, streams.stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
         let started = sandbox::start_shell(script, self.dir, step as u64, self.mirrored, streams).await;
         let (mut child, init) = started.context("cannot start a shell")?;
         let deadline = OnceLock::new();
         let time_up = async {
-            let limit = timed.await;
+            let limit = limit.await;
             let command = Watched {
-                data: data(self.dir),
+                data: data_dir(self.dir),
                 logs: Vec::new(),
                 init: Box::new(move || Some(init.as_raw())),
             };
-            Overdue::wait(deadline.get_or_init(|| Deadline::watching(limit, vec![command])), init.as_raw())
-                .await
+            let deadline = deadline.get_or_init(|| Deadline::watching(limit, vec![command]));
+            OverdueCommand::wait(deadline, init.as_raw()).await
         };
         let mut overdue = None;
         let ended = async {
@@ -130,7 +142,7 @@ impl<'a> Shell<'a> {
                 () = stop => {}
                 how = time_up => overdue = Some(how),
             }
-            // It ends last, so no process writes after that. An error means that it has just ended.
+            // The init process ends last, so nothing writes after that. An error means that it has just ended.
             let _ = kill(init, Signal::SIGKILL);
             child.wait().await.map(|_| None)
         };
@@ -150,10 +162,10 @@ impl<'a> Shell<'a> {
         discard(&tmp);
         let code = code?;
         if code.is_some_and(signals::may_be_eviction) {
-            // If it is one, this process ends too, and accuses nobody.
+            // If the machine is evicting the job, this process ends too in this time, and accuses nobody.
             tokio::time::sleep(signals::EVICTION_TIME).await;
         }
-        Ok(Ran {
+        Ok(FinishedCommand {
             code,
             overdue,
             log: log.text(),
@@ -162,7 +174,7 @@ impl<'a> Shell<'a> {
     }
 }
 
-/// The same script, for which [`Ran::background`] is known.
+/// Wraps a script so that it reports [`FinishedCommand::background`].
 pub(super) fn noting_background(script: &str) -> String {
     let script = script.replace('\'', r"'\''");
     format!(
@@ -176,50 +188,54 @@ pub(super) fn noting_background(script: &str) -> String {
     )
 }
 
-/// A line for a script that has failed, if it names a file as if it ran in the user's working directory.
-pub(crate) fn misplaced_file(script: &str) -> String {
+/// A line for a script that has failed, if it names a file as if it ran in the user's working directory. Otherwise the
+/// string is empty.
+pub(crate) fn misplaced_file_hint(script: &str) -> String {
     let mut words = script.split(|c: char| c.is_whitespace() || "'\"<>|&;=()".contains(c));
     let file = words.find(|word| {
         !word.starts_with('/') && Path::new(word).file_name().is_some() && Path::new(word).exists()
     });
-    file.map_or_else(String::new, |file| {
-        let file = file.trim_start_matches("./");
-        format!(
-            "\nThe commands run in a new data directory. To name `{file}` of this folder, write $PWD/{file}, and put \
-             the command in double quotes."
-        )
-    })
+    let Some(file) = file else { return String::new() };
+    let file = file.trim_start_matches("./");
+    format!(
+        "\nThe commands run in a new data directory. To name `{file}` of this folder, write $PWD/{file}, and put \
+         the command in double quotes."
+    )
 }
 
-pub(super) struct Ran {
+pub(super) struct FinishedCommand {
     /// `None` if it was stopped.
     pub(super) code: Option<i32>,
-    /// Set if that was because its time was up.
-    pub(super) overdue: Option<Overdue>,
+    /// This is set if it was stopped because its time was up.
+    pub(super) overdue: Option<OverdueCommand>,
     pub(super) log: String,
     /// The processes that were killed at its end.
     pub(super) background: Vec<String>,
 }
 
-impl Ran {
+impl FinishedCommand {
     /// Its last lines, to end a sentence.
-    pub(super) fn quoted(&self) -> String {
-        let lines: Vec<&str> =
-            self.log.lines().rev().filter(|it| !it.trim().is_empty()).take(QUOTED_LINES).collect();
-        let quote = |line: &&str| format!("\n  {}", String::from_iter(line.chars().take(QUOTED_LINE_CHARS)));
+    pub(super) fn quoted_log(&self) -> String {
+        let lines: Vec<&str> = self.log.lines().filter(|line| !line.trim().is_empty()).collect();
         if lines.is_empty() {
-            ".".to_owned()
-        } else {
-            format!(":{}", String::from_iter(lines.iter().rev().map(quote)))
+            return ".".to_owned();
         }
+        let mut quoted = ":".to_owned();
+        for line in &lines[lines.len().saturating_sub(QUOTED_LINES)..] {
+            quoted += "\n  ";
+            quoted.extend(line.chars().take(QUOTED_LINE_CHARS));
+        }
+        quoted
     }
 
+    /// Fails if the script of this flag has exited with an error.
     pub(super) fn expect_success(&self, flag: &str, script: &str) -> Result<()> {
-        let Some(code) = self.code.filter(|code| *code != 0) else { return Ok(()) };
-        Err(Error::Aborted(format!(
-            "{flag} exited with code {code}{}{}",
-            self.quoted(),
-            misplaced_file(script)
-        )))
+        match self.code {
+            None | Some(0) => Ok(()),
+            Some(code) => {
+                let hint = misplaced_file_hint(script);
+                Err(Error::Aborted(format!("{flag} exited with code {code}{}{hint}", self.quoted_log())))
+            }
+        }
     }
 }

@@ -15,7 +15,7 @@ use ordeal_nemesis::internal::disk::{
 };
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};
 
-use crate::worker::system::CLUSTER_BYTES_MAX;
+use crate::protocol::recording::CLUSTER_BYTES_MAX;
 
 /// The fault that stops the nodes.
 pub(super) const KILL: &str = "kill";
@@ -59,13 +59,18 @@ impl RecordedDisks {
         let all = 0..cluster.spec().founders;
         for node in all.clone() {
             nodes.expect_death(node);
-            // An error means that it has just ended.
-            _ = nodes.init_pid(node).map(|init| kill(Pid::from_raw(init), Signal::SIGKILL));
+            if let Some(init) = nodes.init_pid(node) {
+                // An error means that it has just ended.
+                let _ = kill(Pid::from_raw(init), Signal::SIGKILL);
+            }
         }
         for node in all {
             nodes.gone(node).await;
         }
-        self.probe.power_loss().map_or(Ok(()), |_| Ok(disk::cut_power(&self.context.disks)?))
+        if self.probe.power_loss().is_some() {
+            disk::cut_power(&self.context.disks)?;
+        }
+        Ok(())
     }
 
     pub(super) fn use_clock_of(&self, cluster: &LiveCluster) {
@@ -77,9 +82,9 @@ impl RecordedDisks {
         let refused = |error| Error::Usage(format!("{error}, as with `-- --for 1s --rate 50`"));
         let mut recording = self.recorder.finish().map_err(refused)?;
         let later = recording.calls.split_off(recording.calls.partition_point(|call| call.mark < until_ns));
-        // An empty write-back says that memory may hold stores to the file.
-        let mut mapped = BTreeSet::new();
         let earlier = recording.calls.partition_point(|call| call.mark < from_ns);
+        // Each file that is written back later gets an empty write-back, which says that memory may hold stores to it.
+        let mut mapped = BTreeSet::new();
         for mut recorded in later {
             if let FileCall::Write { file, is_mapped: true, .. } = recorded.call
                 && mapped.insert((recorded.disk, file))
@@ -104,13 +109,25 @@ pub(super) fn unrecorded_folders(nodes: usize) -> impl Iterator<Item = PathBuf> 
     layers.chain([Container::SHARED.into()])
 }
 
-/// Those that exist, as they are now.
-pub(super) fn unrecorded(cluster: &LiveCluster) -> Result<Vec<(PathBuf, Files)>> {
+/// Reads those of these folders that exist, as they are now.
+pub(super) fn read_unrecorded_folders(cluster: &LiveCluster) -> Result<Vec<(PathBuf, Files)>> {
     let run = cluster.config().dir.path();
-    let read = |folder: PathBuf| {
-        let once = || Files::read(&run.join(&folder), CLUSTER_BYTES_MAX);
-        let files = (1..READ_ATTEMPTS).fold(once(), |files, _| files.or_else(|_| once())).at(&folder)?;
-        Ok((folder, files))
-    };
-    unrecorded_folders(cluster.spec().founders).filter(|folder| run.join(folder).is_dir()).map(read).collect()
+    let mut folders = Vec::new();
+    for folder in unrecorded_folders(cluster.spec().founders) {
+        let path = run.join(&folder);
+        if path.is_dir() {
+            let files = read_changing_folder(&path).at(&folder)?;
+            folders.push((folder, files));
+        }
+    }
+    Ok(folders)
+}
+
+fn read_changing_folder(path: &Path) -> std::io::Result<Files> {
+    for _ in 1..READ_ATTEMPTS {
+        if let Ok(files) = Files::read(path, CLUSTER_BYTES_MAX) {
+            return Ok(files);
+        }
+    }
+    Files::read(path, CLUSTER_BYTES_MAX)
 }

@@ -2,6 +2,7 @@
 //! call that is to fail.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
@@ -13,12 +14,13 @@ use ordeal_runner::internal::{enter, open, start_timing_setup};
 use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError};
 use serde_json::json;
 
-use super::disks::{KILL, RecordedDisks, unrecorded};
-use super::past::Past;
-use super::plan::action_of;
+use super::disks::{KILL, RecordedDisks, read_unrecorded_folders};
+use super::history::RecordedHistory;
 use super::recover::is_acknowledgement;
-use crate::results::outside::Paths;
-use crate::worker::system::{FailingCall, LEFT_OUT, Recorded};
+use crate::protocol::order::FailingCall;
+use crate::protocol::recording::{LEFT_OUT, Paths, RecordedLoad};
+use crate::target_plan::action_of;
+use crate::worker::system::heal_when_due;
 
 /// Nodes that have not stopped after this time are killed.
 const STOP_TIMEOUT_MS: u64 = 5_000;
@@ -27,13 +29,14 @@ const POLL: Duration = Duration::from_millis(5);
 
 /// What a trial needs beside the state of the disks.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(super) struct Surroundings {
-    pub(super) past: Past,
+pub(super) struct RunContext {
+    #[serde(rename = "past")]
+    pub(super) history: RecordedHistory,
     /// The folders of containers that are on no disk, as the first start has left them.
     pub(super) folders: Vec<(PathBuf, Files)>,
 }
 
-/// How far a run has come. Times are those of the history.
+/// How far a run has come. RecoveryTimes are those of the history.
 #[derive(Default)]
 struct Milestones {
     setup_ns: OnceLock<u64>,
@@ -44,7 +47,7 @@ struct Milestones {
 }
 
 /// A run whose nodes have ended.
-pub(super) struct Ended {
+pub(super) struct StoppedRun {
     pub(super) cluster: LiveCluster,
     pub(super) disks: RecordedDisks,
     began: SystemTime,
@@ -54,7 +57,8 @@ pub(super) struct Ended {
     error: Option<Error>,
 }
 
-pub(super) async fn run(mut config: RunConfig, call: Option<&FailingCall>) -> Result<Ended> {
+/// Runs the plan on recorded disks. With a failing call, the nodes are killed in the end.
+pub(super) async fn run(mut config: RunConfig, call: Option<&FailingCall>) -> Result<StoppedRun> {
     let disks = RecordedDisks::add_to(&mut config, call.map(|call| &call.fault))?;
     let began = SystemTime::now();
     let cluster = LiveCluster::create(config).await?;
@@ -63,34 +67,42 @@ pub(super) async fn run(mut config: RunConfig, call: Option<&FailingCall>) -> Re
     let mut milestones = Milestones::default();
     let error = tokio::select! {
         driven = drive(&cluster, &mut milestones) => driven.err(),
-        Some(()) = supervise(&disks.probe, call) => None,
+        () = supervise(&disks.probe, call) => None,
     };
     if call.is_some() {
         disks.crash(&cluster).await?;
         cluster.stop_load().await?;
     }
     match cluster.stop_completely(Ok(())).await {
-        Ok(()) => Ok(Ended { cluster, disks, began, created_ns, milestones, error }),
+        Ok(()) => Ok(StoppedRun { cluster, disks, began, created_ns, milestones, error }),
         Err(not_stopped) => Err(error.unwrap_or(not_stopped.into())),
     }
 }
 
-/// Ends the errors in time. Returns when the nodes are to be killed.
-async fn supervise(probe: &Probe, call: Option<&FailingCall>) -> Option<()> {
-    let call = call?;
-    while !call.is_over(probe) {
+/// Ends the errors in time, and returns when the nodes are to be killed. Without a failing call, that is never.
+async fn supervise(probe: &Probe, call: Option<&FailingCall>) {
+    let Some(call) = call else { return pending().await };
+    loop {
+        let is_overdue =
+            heal_when_due(call, probe).is_some_and(|since_healed| since_healed >= call.load_timeout);
+        if is_overdue || probe.awaits_kill() {
+            return;
+        }
         tokio::time::sleep(POLL).await;
     }
-    Some(())
 }
 
-impl Ended {
-    pub(super) fn completed(mut self) -> Result<Self> {
-        self.error.take().map_or(Ok(self), Err)
+impl StoppedRun {
+    /// Fails if the run has ended early.
+    pub(super) fn expect_complete(mut self) -> Result<Self> {
+        match self.error.take() {
+            Some(error) => Err(error),
+            None => Ok(self),
+        }
     }
 
     /// Puts the file calls in one order with the history.
-    pub(super) fn recorded(mut self) -> Result<(Recorded, Surroundings)> {
+    pub(super) fn into_recording(mut self) -> Result<(RecordedLoad, RunContext)> {
         let config = self.cluster.config();
         let load_time = Duration::from_millis(config.plan.duration_ms);
         let History { events, .. } = read_history(config)?;
@@ -108,26 +120,24 @@ impl Ended {
         let notes = notes.iter().map(|what| format!("{LEFT_OUT}{what}.")).collect();
         let recording = self.disks.finish(from_ns, u64::MAX)?;
         let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
-        let surroundings = self.surroundings(events, from_ns);
+        let context = self.into_context(events, from_ns);
         let marks = recording.calls.iter().map(|call| call.mark).chain([u64::MAX]);
-        let acknowledged = marks.map(|time_ns| surroundings.past.seen(time_ns)).collect();
-        let first_write = surroundings.past.seen(written_ns + 1);
-        Ok((
-            Recorded {
-                recording,
-                acknowledged,
-                first_write,
-                notes,
-                points,
-                load_time,
-                outside: Paths::new(),
-            },
-            surroundings,
-        ))
+        let acknowledged = marks.map(|time_ns| context.history.events_before(time_ns)).collect();
+        let first_write = context.history.events_before(written_ns + 1);
+        let recorded = RecordedLoad {
+            recording,
+            acknowledged,
+            first_write,
+            notes,
+            points,
+            load_time,
+            outside: Paths::new(),
+        };
+        Ok((recorded, context))
     }
 
-    /// From when on the system must survive a crash; `None` if it has not come so far. Neither an entrypoint nor a command
-    /// such as `initdb` claims that.
+    /// From when on the system must survive a crash; `None` if it has not come so far. Neither an entrypoint nor a
+    /// command such as `initdb` claims to survive one, so a note says that their time is left out.
     pub(super) fn prepared_ns(&mut self, events: &[Event]) -> Option<u64> {
         let Milestones { ready_ns, notes, .. } = &mut self.milestones;
         let target = &self.cluster.config().target;
@@ -149,13 +159,19 @@ impl Ended {
                 starts.insert(node, event.time);
             }
         }
-        starts.values().copied().max().filter(|_| starts.len() >= spec.founders)
+        if starts.len() < spec.founders {
+            return None;
+        }
+        starts.into_values().max()
     }
 
-    pub(super) fn surroundings(self, events: Vec<Event>, from_ns: u64) -> Surroundings {
+    pub(super) fn into_context(self, events: Vec<Event>, from_ns: u64) -> RunContext {
         let Milestones { setup_ns, folders, .. } = self.milestones;
         let path = self.cluster.config().dir.path().to_owned();
-        Surroundings { past: Past::new(path, self.began, events, setup_ns.into_inner(), from_ns), folders }
+        RunContext {
+            history: RecordedHistory::new(path, self.began, events, setup_ns.into_inner(), from_ns),
+            folders,
+        }
     }
 }
 
@@ -166,10 +182,11 @@ pub(super) fn read_history(config: &RunConfig) -> Result<History> {
         .at(&file)
 }
 
+/// Starts the system, runs the load, and stops the system cleanly.
 async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()> {
     let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
     start_timing_setup(cluster, setup_ns).await?;
-    *folders = unrecorded(cluster)?;
+    *folders = read_unrecorded_folders(cluster)?;
     enter(cluster, Phase::WarmUp).await?;
     *ready_ns = Some(cluster.journal().now());
     open(cluster).await?;
@@ -200,24 +217,28 @@ async fn load(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<(), RunE
     cluster.begin_faults().await?;
     cluster.start_load().await?;
     let mut loaded_ms = 0;
-    let mut load_until = |ms: u64| {
-        tokio::time::sleep(Duration::from_millis(ms.saturating_sub(std::mem::replace(&mut loaded_ms, ms))))
-    };
-    // `None` if the action has succeeded on some node.
+    // The first error of each action; `None` if it has succeeded on some node.
     let mut errors: BTreeMap<String, Option<CallError>> = BTreeMap::new();
     for step in &plan.faults {
-        load_until(step.at_ms).await;
+        tokio::time::sleep(Duration::from_millis(step.at_ms.saturating_sub(loaded_ms))).await;
+        loaded_ms = step.at_ms;
         let action = action_of(step).unwrap_or_default();
         match cluster.inject(step.clone()).await {
-            Ok(_) => _ = errors.insert(action, None),
+            Ok(_) => {
+                errors.insert(action, None);
+            }
             Err(CallError::Run(error)) => return Err(error),
-            Err(error) => _ = errors.entry(action).or_insert(Some(error)),
+            Err(error) => {
+                errors.entry(action).or_insert(Some(error));
+            }
         }
         cluster.heal(None).await?;
     }
-    notes.extend(
-        errors.into_iter().filter_map(|(action, error)| Some(format!("the action `{action}` ({})", error?))),
-    );
-    load_until(plan.duration_ms).await;
+    for (action, error) in errors {
+        if let Some(error) = error {
+            notes.push(format!("the action `{action}` ({error})"));
+        }
+    }
+    tokio::time::sleep(Duration::from_millis(plan.duration_ms.saturating_sub(loaded_ms))).await;
     cluster.stop_load().await
 }

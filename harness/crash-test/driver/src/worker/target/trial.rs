@@ -7,6 +7,7 @@ use std::time::Duration;
 use nix::mount::{MsFlags, mount};
 use ordeal_core::EventKind;
 use ordeal_core::internal::TimeLimit;
+use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result, usage};
 use ordeal_engine::run::recording::Recording;
 use ordeal_engine::stored::outcome::RunOutcome;
@@ -16,73 +17,77 @@ use ordeal_runner::internal::Recovery;
 use ordeal_runner::{RunConfig, RunDir, cluster_spec};
 
 use super::disks::{RecordedDisks, unrecorded_folders};
-use super::past::Crashed;
-use super::record::{Surroundings, read_history};
-use super::recover::{RecoveryPlan, Times, is_acknowledgement, recover};
+use super::history::CrashedHistory;
+use super::record::{RunContext, read_history};
+use super::recover::{RecoveryOptions, RecoveryTimes, is_acknowledgement, recover};
 use super::verdict;
-use crate::worker::system::{Outcome, Trial, TrialResult};
+use crate::worker::system::{FinishedTrial, Trial};
 
 /// The recorded run, a recorded recovery and any other start each have their own process ids.
 const EARLIER_STARTS: u64 = 100;
 
-/// `limit`: that of each step of the recovery. `catch_up`: that of the wait for replicas.
+/// Starts and judges the system. `limit` applies to each step of the recovery, and `catch_up` to the wait for replicas.
 pub(super) fn execute(
     trial: &Trial<'_>,
     run: &Recording<'_>,
     resolved: &Resolved,
-    Surroundings { past, folders }: Surroundings,
+    RunContext { history, folders }: RunContext,
     limit: TimeLimit,
     catch_up: Duration,
-) -> Result<Outcome> {
+) -> Result<FinishedTrial> {
     // Only a recorded run with a violation has a verdict. The state is about to be mounted over it.
     let inherited = RunOutcome::read(trial.recording).map(|run| run.symptoms()).unwrap_or_default();
-    let dir = lay_out(trial, resolved.plan.nodes, folders, &past.path)?;
+    let dir = lay_out(trial, resolved.plan.nodes, folders, &history.path)?;
     let (runtime, interrupt) = run.begin()?;
     let mut config = resolved.config(dir, Default::default(), interrupt)?;
-    let Crashed { events, stage, actions } = past.crash(trial.order.acknowledged);
+    let CrashedHistory { events, stage, actions } = history.crash_after(trial.order.acknowledged);
     let restart_ns = events.last().map_or(0, |event| event.time);
     let has_data = events.iter().any(|event| is_acknowledgement(&config, event));
     // One recovery stands for all that make the same calls, so it must have something to lose.
-    let disks = (trial.order.records_recovery() && has_data)
-        .then(|| RecordedDisks::add_to(&mut config, None))
-        .transpose()?;
+    let disks = if trial.order.records_recovery() && has_data {
+        Some(RecordedDisks::add_to(&mut config, None)?)
+    } else {
+        None
+    };
     // The user's checks may expect data.
     if !has_data {
         config.plan.checks.clear();
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
     let earlier_starts = EARLIER_STARTS * if trial.order.records_recovery() { 2 } else { 1 };
-    let steps = RecoveryPlan {
+    let options = RecoveryOptions {
         stage,
         actions,
-        is_hasty: !trial.order.is_last_try,
+        may_skip_settling: !trial.order.is_last_try,
         catch_up,
         catch_up_alone: trial.order.catch_up_alone,
         short_wait: trial.order.short_wait,
         earlier_starts,
         inherited,
     };
-    let mut times = Times::default();
+    let mut times = RecoveryTimes::default();
     let end = runtime.block_on(async {
         let recovery = Recovery::create(config.clone(), events, stage, limit).await?;
-        disks.as_ref().inspect(|disks| disks.use_clock_of(recovery.cluster()));
-        let end = recover(&recovery, &steps, &mut times).await;
+        if let Some(disks) = &disks {
+            disks.use_clock_of(recovery.cluster());
+        }
+        let end = recover(&recovery, &options, &mut times).await;
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
-    let outcome =
-        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &steps.inherited)?;
+    let finished =
+        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &options.inherited)?;
     run.drop_data();
     runtime.shutdown_background();
-    let recovery = match disks.filter(|_| outcome.result == TrialResult::Passed) {
-        Some(disks) => {
+    let recovery = match disks {
+        Some(disks) if finished.result == TrialResult::Passed => {
             let changed_ns = first_write_ns(&config, restart_ns)?.into_iter().chain(times.disturbed_ns).min();
             // A recovery that is too large is not crashed.
             disks.finish(0, changed_ns.unwrap_or(u64::MAX)).ok()
         }
-        None => None,
+        _ => None,
     };
-    Ok(Outcome { started_in: times.until_served, catch_up: times.catch_up, recovery, ..outcome })
+    Ok(FinishedTrial { started_in: times.until_served, catch_up: times.catch_up, recovery, ..finished })
 }
 
 /// Puts the files into the trial's directory, and mounts that where the run was recorded.
@@ -93,7 +98,7 @@ fn lay_out(
     recorded: &Path,
 ) -> Result<RunDir> {
     for node in cluster_spec(nodes, 0, &RunDir::open(trial.dir)).nodes {
-        trial.build(node.index, &node.data_dir)?;
+        trial.move_disk(node.index, &node.data_dir)?;
     }
     for (folder, files) in folders {
         if !unrecorded_folders(nodes).any(|known| known == folder) {
@@ -116,6 +121,7 @@ fn lay_out(
 /// When a client first changed data after the restart, as by draining a queue. The recorded history knows nothing of it.
 fn first_write_ns(config: &RunConfig, restart_ns: u64) -> Result<Option<u64>> {
     let later = read_history(config)?.events.into_iter().filter(|event| event.time >= restart_ns);
-    let mut invocations = later.filter(|it| it.kind == EventKind::Invoke && it.process.client().is_some());
-    Ok(invocations.find(|it| config.workload.is_write(&it.f, &it.value)).map(|event| event.time))
+    let mut invocations =
+        later.filter(|event| event.kind == EventKind::Invoke && event.process.client().is_some());
+    Ok(invocations.find(|event| config.workload.is_write(&event.f, &event.value)).map(|event| event.time))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ordeal_campaign::internal::{Symptom, general_line};
 use ordeal_core::internal::rules::RuleOutcome;
 use ordeal_core::{Anomaly, Judgement, Workload};
+use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::Result;
 use ordeal_engine::run::judge;
 use ordeal_engine::run::recording::{Recording, mask_secrets};
@@ -14,56 +15,61 @@ use ordeal_judge::internal::{has_excused_exit, timeless_violation};
 use ordeal_report::internal::rule_results_of;
 use ordeal_runner::internal::Stage;
 
-use super::recover::End;
-use crate::worker::system::{Outcome, TrialResult, Violation};
+use super::recover::RecoveryEnd;
+use crate::worker::system::{FinishedTrial, Violation};
 
 /// The violation that the recorded run shows without any crash. Then that run gets its verdict and its report.
 pub(super) fn of_recording(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<Option<Violation>> {
-    let judged = judged(run, workload)?;
-    let violation = timeless_violation(&judged.judgement)
-        .map(|anomaly| Violation { symptom: symptom(anomaly), detail: anomaly.message.clone() });
-    Ok(violation.inspect(|_| _ = judge::save(&run.dir, &judged, run.events)))
+    let judged = judge_masked(run, workload)?;
+    let Some(anomaly) = timeless_violation(&judged.judgement) else { return Ok(None) };
+    judge::save(&run.dir, &judged, run.events);
+    Ok(Some(Violation { symptom: symptom(anomaly), detail: anomaly.message.clone() }))
 }
 
-/// `has_data`: whether a write was acknowledged before the crash. `recorded`: how the recorded run has failed.
+/// Judges the history of a trial.
+///
+/// `has_data`: whether a write was acknowledged before the crash. `inherited`: how the recorded run has failed.
 pub(super) fn of_recovery(
     run: &Recording<'_>,
     workload: Arc<dyn Workload>,
-    end: &End,
+    end: &RecoveryEnd,
     stage: Stage,
     has_data: bool,
-    recorded: &[Symptom],
-) -> Result<Outcome> {
-    let judged = judged(run, workload)?;
-    let result = result_of(end, stage, has_data, &without(&judged.judgement, recorded));
+    inherited: &[Symptom],
+) -> Result<FinishedTrial> {
+    let judged = judge_masked(run, workload)?;
+    let result = result_of(end, stage, has_data, &without_inherited(&judged.judgement, inherited));
     if result != TrialResult::Passed {
         // Only now is a report worth its time.
         judge::save(&run.dir, &judged, run.events);
     }
-    let mut outcome = Outcome::of(result);
-    outcome.observed.held = rule_results_of(&judged.judgement);
-    outcome.observed.held.retain(|rule| matches!(rule.outcome, RuleOutcome::Held { .. }));
-    Ok(outcome)
+    let mut finished = FinishedTrial::of(result);
+    finished.observed.held = rule_results_of(&judged.judgement);
+    finished.observed.held.retain(|rule| matches!(rule.outcome, RuleOutcome::Held { .. }));
+    Ok(finished)
 }
 
 /// Each state inherits the history of the recorded run, so the symptoms of that say nothing about the crash.
-fn without(judgement: &Judgement, recorded: &[Symptom]) -> Judgement {
+fn without_inherited(judgement: &Judgement, inherited: &[Symptom]) -> Judgement {
     let mut findings = judgement.findings.clone();
     findings.retain_mut(|finding| {
         let had_none = finding.anomalies.is_empty();
-        finding.anomalies.retain(|anomaly| recorded.iter().all(|it| it.to_stored() != symptom(anomaly)));
+        finding
+            .anomalies
+            .retain(|anomaly| inherited.iter().all(|known| known.to_stored() != symptom(anomaly)));
         had_none || !finding.anomalies.is_empty()
     });
     Judgement::of(findings)
 }
 
-fn judged(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<RunJudged> {
+fn judge_masked(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<RunJudged> {
     let mut judged = judge::judge_run(&run.dir, &ordeal_judge::usual_limits(), run.events, |_| Ok(workload))?;
     mask_secrets(&mut judged.judgement)?;
     Ok(judged)
 }
 
-fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
+/// A violation in the history decides. Without one, the way in which the recovery has ended does.
+fn result_of(end: &RecoveryEnd, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
     let hint = match stage {
         Stage::Starting => {
             "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
@@ -71,34 +77,42 @@ fn result_of(end: &End, stage: Stage, has_data: bool, judgement: &Judgement) -> 
         _ => "",
     };
     match (timeless_violation(judgement), end) {
-        // It is tried again, with all its time.
-        (found, End::Unsettled) if found.is_some() || has_data => ordeal_report::headline(judgement)
-            .map_or(TrialResult::Passed, |detail| TrialResult::Hung { detail }),
-        (Some(anomaly), End::Down(why)) => {
-            let fatal = fatal_line(anomaly).map_or_else(String::new, |line| repeated(&line, why));
+        // Without the time to settle, only a pass counts. As a hang, anything else is tried again with all its time.
+        (violation, RecoveryEnd::Unsettled) if violation.is_some() || has_data => {
+            match ordeal_report::headline(judgement) {
+                Some(detail) => TrialResult::Hung { detail },
+                None => TrialResult::Passed,
+            }
+        }
+        (Some(anomaly), RecoveryEnd::Down(why)) => {
+            let fatal = fatal_line(anomaly).map_or_else(String::new, |line| fatal_line_note(&line, why));
             TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{why}{fatal}{hint}") }
         }
         (Some(anomaly), _) => {
             TrialResult::Failed { symptom: symptom(anomaly), detail: format!("{}{hint}", anomaly.message) }
         }
-        (None, End::Stuck(why)) => TrialResult::Hung {
+        (None, RecoveryEnd::Stuck(why)) => TrialResult::Hung {
             detail: format!(
                 "{why}{hint}\nIf it only needs more time, say so, as with `-- --promise recovery=2m`."
             ),
         },
-        (None, End::Slow(why)) => TrialResult::Undecided {
+        (None, RecoveryEnd::Slow(why)) => TrialResult::Undecided {
             why: format!(
                 "{why}\nGive it more time with `-- --ready-timeout`, or promise one with `-- --promise recovery=2m`."
             ),
         },
-        (None, End::Down(why)) if has_excused_exit(judgement) => TrialResult::Undecided { why: why.clone() },
+        (None, RecoveryEnd::Down(why)) if has_excused_exit(judgement) => {
+            TrialResult::Undecided { why: why.clone() }
+        }
         // A command of the start has failed. Like a hang, that counts if it happens again alone.
-        (None, End::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
-        (None, End::Complete | End::Unsettled | End::Violated) => match ordeal_report::headline(judgement) {
-            // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
-            Some(why) if has_data => TrialResult::Undecided { why },
-            _ => TrialResult::Passed,
-        },
+        (None, RecoveryEnd::Down(why)) => TrialResult::Hung { detail: format!("{why}{hint}") },
+        (None, RecoveryEnd::Complete | RecoveryEnd::Unsettled | RecoveryEnd::Violated) => {
+            match ordeal_report::headline(judgement) {
+                // Until a write is acknowledged, checkers may lack evidence, but nothing can be lost.
+                Some(why) if has_data => TrialResult::Undecided { why },
+                _ => TrialResult::Passed,
+            }
+        }
     }
 }
 
@@ -107,7 +121,7 @@ fn symptom(anomaly: &Anomaly) -> String {
 }
 
 /// The fatal line once more, unless the log ends with it: a long stack trace can follow it.
-fn repeated(fatal: &str, log: &str) -> String {
+fn fatal_line_note(fatal: &str, log: &str) -> String {
     let is_last = log.lines().next_back().is_some_and(|last| general_line(last).contains(fatal));
     if is_last { String::new() } else { format!("\nThe fatal line: {fatal}") }
 }
@@ -118,9 +132,10 @@ mod tests {
 
     #[test]
     fn a_fatal_line_is_repeated_after_a_stack_trace() {
-        assert_eq!(repeated("panic: page …", "n1 exited:\n    panic: page 7"), "");
+        assert_eq!(fatal_line_note("panic: page …", "n1 exited:\n    panic: page 7"), "");
         assert!(
-            repeated("panic: page …", "n1 exited:\n    runtime.goexit()").ends_with("line: panic: page …")
+            fatal_line_note("panic: page …", "n1 exited:\n    runtime.goexit()")
+                .ends_with("line: panic: page …")
         );
     }
 }

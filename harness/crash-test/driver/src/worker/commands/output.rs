@@ -9,26 +9,26 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use ordeal_engine::error::{Context, Result};
 use ordeal_os::beneath;
 
-pub(crate) const BYTES_MAX: usize = 16 << 20;
-/// In the directory of the recording.
-pub(crate) const FILE: &str = "load.out";
+pub(super) const BYTES_MAX: usize = 16 << 20;
+/// The saved output, in the directory of the recording.
+pub(super) const FILE: &str = "load.out";
 
-pub(crate) struct Printed {
+pub(super) struct LoadOutput {
     pipe: PipeReader,
-    pub(crate) bytes: Vec<u8>,
+    pub(super) bytes: Vec<u8>,
     /// The length of the whole lines. A part of one could be taken for another acknowledgement, as `1` of `17`.
     whole: usize,
 }
 
-impl Printed {
-    pub(crate) fn new() -> io::Result<(Printed, PipeWriter)> {
+impl LoadOutput {
+    pub(super) fn new() -> io::Result<(LoadOutput, PipeWriter)> {
         let (pipe, writer) = io::pipe()?;
         fcntl(&pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        Ok((Printed { pipe, bytes: Vec::new(), whole: 0 }, writer))
+        Ok((LoadOutput { pipe, bytes: Vec::new(), whole: 0 }, writer))
     }
 
     /// Reads what has arrived, and returns the length of all whole lines.
-    pub(crate) fn catch_up(&mut self) -> u64 {
+    pub(super) fn catch_up(&mut self) -> u64 {
         let known = self.bytes.len();
         // It fails when the pipe is empty, and keeps what it has read.
         let _ = (&self.pipe).take((BYTES_MAX + 1 - known) as u64).read_to_end(&mut self.bytes);
@@ -38,12 +38,12 @@ impl Printed {
         self.whole as u64
     }
 
-    pub(crate) fn is_too_long(&self) -> bool {
+    pub(super) fn is_too_long(&self) -> bool {
         self.bytes.len() > BYTES_MAX
     }
 }
 
-/// The first bytes of the saved output.
+/// Reads the first bytes of the saved output.
 pub(crate) fn read(recording: &Path, length: u64) -> Result<Vec<u8>> {
     let file = recording.join(FILE);
     let mut bytes = Vec::new();
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn a_line_counts_as_soon_as_it_is_whole() {
-        let (mut printed, mut writer) = Printed::new().unwrap();
+        let (mut printed, mut writer) = LoadOutput::new().unwrap();
         for (piece, whole) in [("", 0), ("16\n1", 3), ("7", 3), ("\n", 6)] {
             writer.write_all(piece.as_bytes()).unwrap();
             assert_eq!(printed.catch_up(), whole);

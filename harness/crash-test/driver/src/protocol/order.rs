@@ -1,0 +1,66 @@
+//! `order.json`: what a worker is to do. A saved trial keeps its order, so the format must stay readable.
+
+use std::time::Duration;
+
+use ordeal_crash_test_decisions::Tear;
+use ordeal_nemesis::internal::disk::CallFault;
+use serde::{Deserialize, Serialize};
+
+use super::recording::Paths;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[allow(clippy::large_enum_variant, reason = "nearly all are trials")]
+pub(crate) enum WorkerOrder {
+    Record { is_short: bool },
+    Try(TrialOrder),
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct TrialOrder {
+    /// Whether the trial belongs to the short recording.
+    pub(crate) is_short: bool,
+    /// How much the load had acknowledged before the crash.
+    pub(crate) acknowledged: u64,
+    /// How long the start may take.
+    #[serde(rename = "patience")]
+    pub(crate) timeout: Duration,
+    /// Whether the trial gets all its time, because a hang will not be tried again.
+    pub(crate) is_last_try: bool,
+    /// The least time that a target has on its last try, unless it promises one. Earlier releases had it in the plan.
+    pub(crate) hang_time_min: Option<Duration>,
+    /// How long a store may lack data after it is ready, if it has no peer to get it from.
+    pub(crate) catch_up_alone: Duration,
+    /// This replaces any longer wait for missing data.
+    pub(crate) short_wait: Option<Duration>,
+    /// With this, the recovery is recorded, and is saved unless it is of one of these classes.
+    pub(crate) known_recoveries: Option<Vec<u64>>,
+    /// How the crash has torn a write, which is part of that class.
+    pub(crate) tear: Option<Tear>,
+    /// This replaces the stored `--check`.
+    pub(crate) check: Option<String>,
+    /// This replaces the stored `--ends-within`.
+    pub(crate) ends_within: Option<Duration>,
+    /// Whether `--load-again` is left out.
+    pub(crate) only_checks: bool,
+    /// With this, the commands are watched. It names what other commands have changed outside the data.
+    pub(crate) outside: Option<Paths>,
+    /// With this, the load runs first, and the start is on what that leaves.
+    pub(crate) failing_call: Option<FailingCall>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct FailingCall {
+    pub(crate) fault: CallFault,
+    /// How long errors persist.
+    pub(crate) error_time: Duration,
+    /// How long the load may take after that.
+    pub(crate) load_timeout: Duration,
+}
+
+impl TrialOrder {
+    pub(crate) fn records_recovery(&self) -> bool {
+        self.known_recoveries.is_some()
+    }
+}
