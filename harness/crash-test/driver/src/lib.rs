@@ -21,6 +21,8 @@ mod request;
 mod results;
 mod stages;
 mod target_plan;
+#[cfg(test)]
+mod tests;
 mod text;
 mod worker;
 
