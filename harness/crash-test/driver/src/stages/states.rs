@@ -1,16 +1,16 @@
-//! The stage that tries crash states.
+//! The stage that tries crash states. This file chooses the next trial, and `states/judge.rs` takes its result.
 //!
 //! Two controls without a crash come first; they also measure the baseline of a start. Then the explorer lists states,
 //! and traces each failure to its cause. A start that is too slow is repeated alone. The state of a new cause is
 //! repeated until [`StateConfirmation`] has a verdict: see the table in `decisions/src/confirm_state.rs`.
 
+mod judge;
+
 use std::collections::VecDeque;
-use std::path::Path;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::{
-    CatchUp, Cause, Company, Crash, CrashState, Explanation, Explorer, ExplorerStep, Moment,
-    StateConfirmation, StateId, StateResult, StateVerdict, Symptoms, TrialResult,
+    Cause, Company, Crash, Explanation, Explorer, ExplorerStep, Moment, StateConfirmation, StateId, Symptoms,
 };
 use ordeal_engine::campaign::journal;
 use ordeal_engine::error::{Error, Result};
@@ -18,7 +18,6 @@ use ordeal_engine::pool::limits::cores;
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::folder;
 use ordeal_engine::stored::outcome::discard;
-use ordeal_runner::internal::names_full_disk;
 
 use super::attempt::{Purpose, StateAttempt, UnconfirmedCause};
 use super::context::StageContext;
@@ -27,16 +26,9 @@ use super::recoveries::Recoveries;
 use crate::layout;
 use crate::protocol::job::worker_job;
 use crate::protocol::order::{TrialOrder, WorkerOrder};
-use crate::protocol::reply::Reply;
 use crate::results::Coverage;
 use crate::results::journal::JournalEntry;
-use crate::results::keep::{self, StateEvidence, TrialFolder};
-use crate::results::status::TrialStatus;
-use crate::text::{cause, obstacle};
-use crate::worker::commands::misplaced_file_hint;
 
-const CUT_SHORT: &str = "The counts include states that had only a short wait for their missing data. \
-                         The saved ones had the whole wait.";
 const CUT_OFF: &str = "The last states were cut off when the time of the search was up.";
 /// How long the explorer may look for a state before the engine gets its turn.
 const SLICE: Duration = Duration::from_millis(20);
@@ -262,152 +254,6 @@ impl<'a, 'c> StateTrials<'a, 'c> {
             outside: campaign.results.outside.to_watch(attempt.is_control_or_confirmation()),
             ..self.context.last_try_order(attempt.state.acknowledged, timeout)
         }
-    }
-
-    /// Takes the reply of a trial, and queues the trial again if it had too little time to count.
-    fn judge(&mut self, attempt: StateAttempt, out: &Path) -> Result<()> {
-        let reply = match Reply::read(out) {
-            // If not even a control can be run, no trial can.
-            Err(error) if matches!(attempt.purpose, Purpose::Control) => return Err(error),
-            reply => self.context.take_reply(reply)?,
-        };
-        let has_hung = matches!(reply.result, TrialResult::Hung { .. });
-        // Once a hang is real, tracing takes slow starts for hangs. The cause to which that leads is confirmed alone.
-        let traces_hang = self.suspects.has_hung_alone() && matches!(attempt.purpose, Purpose::Trace);
-        if attempt.is_alone() {
-            self.suspects.ended_alone(has_hung);
-        } else if has_hung && !traces_hang {
-            self.log_if_listed(&attempt);
-            self.suspects.add(attempt);
-            return Ok(());
-        }
-
-        let symptom = reply.result.symptom();
-        let timeouts = &mut self.context.timeouts;
-        timeouts.add_catch_up(reply.catch_up, symptom.as_deref());
-        if timeouts.needs_whole_wait(reply.catch_up, symptom.as_deref()) {
-            self.log_if_listed(&attempt);
-            self.waiting.push_front(StateAttempt { needs_whole_wait: true, ..attempt });
-            return Ok(());
-        }
-        let has_passed = reply.result == TrialResult::Passed;
-        if has_passed && attempt.is_alone() {
-            timeouts.add_baseline(reply.started_in);
-        }
-        if !has_passed && reply.catch_up == CatchUp::CutShort {
-            self.context.campaign.results.notes.insert(CUT_SHORT.to_owned());
-        }
-        self.count(attempt, reply, out)
-    }
-
-    /// Notes in the journal that a listed state needs further trials. Those of a trace follow from that state's line.
-    fn log_if_listed(&mut self, attempt: &StateAttempt) {
-        if matches!(attempt.purpose, Purpose::Explore { .. }) {
-            self.context.campaign.log(JournalEntry::StateDue(attempt.state.id, attempt.state.crash.clone()));
-        }
-    }
-
-    /// Uses the result of a trial for its purpose.
-    fn count(&mut self, attempt: StateAttempt, reply: Reply, out: &Path) -> Result<()> {
-        let result = state_result(&reply.result);
-        if matches!(result, StateResult::Failed(_)) {
-            self.log_if_listed(&attempt);
-        }
-        let timeout = attempt.timeout(&self.context.timeouts, Company::Alone);
-        let order = self.context.last_try_order(attempt.state.acknowledged, timeout);
-        let StateAttempt { state, purpose, .. } = attempt;
-        let evidence = StateEvidence::of(&reply.result, TrialFolder { out, files: &state.files, order });
-        match purpose {
-            Purpose::Control => match evidence {
-                Some(evidence) => self.fail_control(&state, evidence),
-                None => Ok(()),
-            },
-            Purpose::Explore { .. } | Purpose::Trace => {
-                if let Some(class) = reply.recovery {
-                    self.recoveries.adopt(
-                        self.context.campaign,
-                        class,
-                        &state.crash,
-                        out,
-                        &mut self.explorer,
-                    )?;
-                }
-                if result == StateResult::Passed {
-                    self.context.campaign.results.held.add(reply.observed.held);
-                }
-                self.count_state(&state, result, evidence)
-            }
-            Purpose::Confirm(unconfirmed) => self.count_repetition(unconfirmed, &result, evidence),
-        }
-    }
-
-    /// A failure without any crash makes all other trials meaningless.
-    fn fail_control(&mut self, state: &CrashState, mut evidence: StateEvidence<'_>) -> Result<()> {
-        let commands = self.context.request.commands();
-        let obstacle = obstacle::of_control(commands, state.crash.moment.calls());
-        self.context.campaign.results.obstacle = Some(obstacle.to_owned());
-        if let Some(commands) = commands {
-            evidence.detail += &misplaced_file_hint(&commands.check);
-        }
-        keep::add_unexplained(self.context.campaign, TrialStatus::Undecided, evidence)
-    }
-
-    fn count_state(
-        &mut self,
-        state: &CrashState,
-        result: StateResult,
-        evidence: Option<StateEvidence<'_>>,
-    ) -> Result<()> {
-        let campaign = &mut *self.context.campaign;
-        let status =
-            if result == StateResult::Undecided { TrialStatus::Undecided } else { TrialStatus::Failed };
-        campaign.results.count(&result, state.acknowledged >= self.first_write);
-        campaign.log(JournalEntry::Tried(state.id, result.clone()));
-        self.explorer.observe(state.id, result);
-        match evidence {
-            Some(evidence) => keep::add_unexplained(campaign, status, evidence),
-            None => Ok(()),
-        }
-    }
-
-    fn count_repetition(
-        &mut self,
-        mut unconfirmed: UnconfirmedCause,
-        result: &StateResult,
-        evidence: Option<StateEvidence<'_>>,
-    ) -> Result<()> {
-        let verdict = unconfirmed.confirmation.add(result);
-        if verdict == StateVerdict::Repeat {
-            self.repeat(unconfirmed);
-            return Ok(());
-        }
-        self.is_confirming = false;
-        let campaign = &mut *self.context.campaign;
-        campaign.log(JournalEntry::Explained(unconfirmed.explains));
-        let cause = *unconfirmed.cause;
-        match (verdict, evidence) {
-            (StateVerdict::Confirmed, Some(evidence)) => {
-                let sentence = cause::sentence(&cause);
-                let saved = keep::add_failure(campaign, cause, evidence)?;
-                campaign.announce(&format!("found, in {}: {sentence}", saved.display()));
-            }
-            (StateVerdict::Flaky, _) => campaign.results.withdraw(&cause, TrialStatus::Flaky),
-            (StateVerdict::Undecided, _) => campaign.results.withdraw(&cause, TrialStatus::Undecided),
-            // The first failure of an untraced cause stays in the results as it is.
-            _ => {}
-        }
-        Ok(())
-    }
-}
-
-/// What a trial that had enough time shows about its state.
-fn state_result(result: &TrialResult) -> StateResult {
-    match (result, result.symptom()) {
-        (_, None) => StateResult::Passed,
-        (TrialResult::Undecided { .. }, _) => StateResult::Undecided,
-        // A quota of this machine can cause that, although the disk has room.
-        (_, Some(symptom)) if names_full_disk(std::slice::from_ref(&symptom)) => StateResult::Undecided,
-        (_, Some(symptom)) => StateResult::Failed(symptom),
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) struct RunContext {
     pub(super) folders: Vec<(PathBuf, Files)>,
 }
 
-/// How far a run has come. RecoveryTimes are those of the history.
+/// How far a run has come. Times are those of the history.
 #[derive(Default)]
 struct Milestones {
     setup_ns: OnceLock<u64>,
