@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use ordeal_campaign::Decided;
 use ordeal_core::Plan;
-use ordeal_engine::pool::backend::Outcome;
+use ordeal_engine::pool::backend::JobResult;
 use ordeal_engine::quote::argument;
 use ordeal_engine::{Engine, Event, Events};
 use ordeal_os::mutex::lock;
@@ -157,14 +157,14 @@ fn announce(plan: &Plan, target: &str, dir: &Path) {
     }
 }
 
-fn in_words(outcome: &Outcome) -> String {
+fn in_words(outcome: &JobResult) -> String {
     match outcome {
-        Outcome::Passed => "valid".to_owned(),
-        Outcome::Failed(failures) => {
+        JobResult::Passed => "valid".to_owned(),
+        JobResult::Failed(failures) => {
             Vec::from_iter(failures.iter().map(|it| &*it.symptom.anomaly)).join(", ")
         }
-        Outcome::Undecided(why) => format!("undecided: {why}"),
-        Outcome::NotRun(why) => format!("not carried out: {why}"),
+        JobResult::Undecided(why) => format!("undecided: {why}"),
+        JobResult::NotRun(why) => format!("not carried out: {why}"),
     }
 }
 

@@ -15,7 +15,7 @@ use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::exit::Conclusion;
 use ordeal_engine::pool::Engine;
-use ordeal_engine::pool::backend::{Backend, Outcome};
+use ordeal_engine::pool::backend::{Backend, JobResult};
 use ordeal_engine::pool::run_backend::{Run, RunCommand};
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::log;
@@ -114,7 +114,7 @@ impl Stage for Repeat<'_> {
         }
         self.campaign.events.send(Event::Repeated { number, outcome: &outcome });
         let results = &mut self.campaign.results;
-        if let Outcome::NotRun(why) = &outcome {
+        if let JobResult::NotRun(why) = &outcome {
             // It is not in the journal, so a continuation tries it again.
             results.not_run.push(why.clone());
             return self.campaign.count_error(Some(why));

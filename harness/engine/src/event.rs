@@ -10,7 +10,7 @@ use ordeal_core::Plan;
 use ordeal_runner::{Progress, RunError};
 
 use crate::error::Error;
-use crate::pool::backend::Outcome;
+use crate::pool::backend::JobResult;
 
 /// Receives the events, on any thread.
 #[derive(Clone)]
@@ -84,7 +84,7 @@ pub enum Event<'a> {
     /// The counts so far. Each replaces the last one, until `ProgressEnded`.
     Status { after_s: u64, text: &'a str },
     RepeatBegan { runs: u64, dir: &'a Path },
-    Repeated { number: u64, outcome: &'a Outcome },
+    Repeated { number: u64, outcome: &'a JobResult },
     /// Faster runs cannot show this time-bound anomaly.
     RepeatTooFast(&'a str),
     ShrinkBegan { run: &'a Path, dir: &'a Path },

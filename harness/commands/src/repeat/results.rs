@@ -12,7 +12,7 @@ use ordeal_engine::campaign::results::{Format, Header};
 use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::campaign::{journal, shard};
 use ordeal_engine::error::Result;
-use ordeal_engine::pool::backend::Outcome;
+use ordeal_engine::pool::backend::JobResult;
 use ordeal_engine::stored::folder;
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +51,7 @@ struct Constants {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(super) number: u64,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: JobResult,
     /// Always false; the released format has it.
     pub(super) is_flaky: bool,
     /// The kinds of fault that took effect.

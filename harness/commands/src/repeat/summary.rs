@@ -10,7 +10,7 @@ use ordeal_engine::campaign::report::{Finding, Report, UNRECORDED, link};
 use ordeal_engine::campaign::results::{Format, Results};
 use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
-use ordeal_engine::pool::backend::Outcome;
+use ordeal_engine::pool::backend::JobResult;
 use ordeal_engine::quote::argument;
 use ordeal_engine::stored::outcome::shows;
 use ordeal_report::internal::campaign::{RunRow, Section};
@@ -62,11 +62,11 @@ impl Results for Repetitions {
 
 fn row(Entry { number, outcome, faults, place, .. }: &Entry, dir: &Path) -> RunRow {
     let (verdict, found) = match outcome {
-        Outcome::Passed => (Verdict::Valid, String::new()),
-        Outcome::Failed(failures) => {
+        JobResult::Passed => (Verdict::Valid, String::new()),
+        JobResult::Failed(failures) => {
             (Verdict::Invalid, Vec::from_iter(failures.iter().map(|it| it.symptom.to_stored())).join("; "))
         }
-        Outcome::Undecided(why) | Outcome::NotRun(why) => (Verdict::Unknown, why.clone()),
+        JobResult::Undecided(why) | JobResult::NotRun(why) => (Verdict::Unknown, why.clone()),
     };
     RunRow { number: *number, verdict, faults: faults.clone(), found, link: link(dir, place) }
 }
@@ -75,8 +75,8 @@ impl Repetitions {
     /// The failed runs among the decided ones.
     fn share(&self) -> Share {
         let outcomes = || self.entries.values().map(|entry| &entry.outcome);
-        let failed = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed(_))).count() as u32;
-        let passed = outcomes().filter(|outcome| matches!(outcome, Outcome::Passed)).count() as u32;
+        let failed = outcomes().filter(|outcome| matches!(outcome, JobResult::Failed(_))).count() as u32;
+        let passed = outcomes().filter(|outcome| matches!(outcome, JobResult::Passed)).count() as u32;
         Share { hits: failed, runs: failed + passed }
     }
 
@@ -84,7 +84,7 @@ impl Repetitions {
         let share = self.share();
         let undecided = (self.entries.len() + self.not_run.len()) as u32 - share.runs;
         let is_nameless =
-            |entry: &Entry| matches!(&entry.outcome, Outcome::Failed(failures) if failures.is_empty());
+            |entry: &Entry| matches!(&entry.outcome, JobResult::Failed(failures) if failures.is_empty());
         // A part may have no run.
         let is_empty_part = self.header.shard.is_some() && self.runs_in_part() == 0;
         if self.entries.values().any(is_nameless) {
@@ -135,7 +135,7 @@ impl Repetitions {
 
     fn undecided(&self, dir: &Path) -> Option<Finding> {
         let mut runs = self.entries.values().filter_map(|entry| match &entry.outcome {
-            Outcome::Undecided(why) => Some((&entry.place, why)),
+            JobResult::Undecided(why) => Some((&entry.place, why)),
             _ => None,
         });
         let (place, why) = runs.next()?;
@@ -156,10 +156,10 @@ mod tests {
     #[test]
     fn undecided_runs_are_not_passes() {
         let mut runs = Repetitions::new(String::new(), 3, Vec::new());
-        let undecided = || Outcome::Undecided(String::new());
+        let undecided = || JobResult::Undecided(String::new());
         for (number, outcome, exit) in [
             (1, undecided(), Exit::Undecided),
-            (2, Outcome::Passed, Exit::Valid),
+            (2, JobResult::Passed, Exit::Valid),
             (3, undecided(), Exit::Undecided),
         ] {
             runs.entries.insert(

@@ -162,7 +162,7 @@ impl Report {
     }
 
     /// `save` gets the page, and may note something in it.
-    pub fn conclude_with(
+    pub(crate) fn conclude_with(
         mut self,
         known: &BTreeSet<KnownCause>,
         is_finished: bool,

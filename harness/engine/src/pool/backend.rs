@@ -15,7 +15,7 @@ pub trait Backend: Send + Sync {
     fn prepare(&self, out: &Path) -> Result<Vec<OsString>>;
 
     /// Reads what the process has left.
-    fn outcome(&self, out: &Path) -> Outcome;
+    fn outcome(&self, out: &Path) -> JobResult;
 
     /// Whether an interrupted process has evidence to save. If not, it is killed.
     fn stops_gracefully(&self) -> bool;
@@ -28,7 +28,7 @@ pub trait Backend: Send + Sync {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum JobResult {
     Passed,
     /// With one failure for each symptom.
     Failed(Vec<Failure>),
@@ -48,8 +48,8 @@ pub struct Failure {
     pub after_s: Option<f64>,
 }
 
-impl Outcome {
+impl JobResult {
     pub fn failures(&self) -> &[Failure] {
-        if let Outcome::Failed(failures) = self { failures } else { &[] }
+        if let JobResult::Failed(failures) = self { failures } else { &[] }
     }
 }

@@ -15,7 +15,7 @@ pub fn cores() -> usize {
 }
 
 /// The limit of this job under which the least memory is left. `used_bytes`: by this process and its descendants.
-pub fn job_memory(used_bytes: u64) -> Option<Memory> {
+pub(crate) fn job_memory(used_bytes: u64) -> Option<Memory> {
     let of_slurm = slurm_bytes(variable).map(|limit_bytes| Memory { limit_bytes, used_bytes });
     let of_cgroups = cgroup::memory(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"));
     let total_bytes = machine_bytes("MemTotal:")?;

@@ -11,7 +11,7 @@ use ordeal_planner::RunRequest;
 use ordeal_runner::RunDir;
 
 use crate::error::{Context, Result};
-use crate::pool::backend::{Backend, Failure, Outcome};
+use crate::pool::backend::{Backend, Failure, JobResult};
 use crate::stored::outcome::{RunOutcome, fatal_line, order_file, plan_file, why_not_run};
 use crate::stored::saved;
 
@@ -91,12 +91,12 @@ impl Backend for Run {
         Ok(arguments)
     }
 
-    fn outcome(&self, out: &Path) -> Outcome {
-        let Some(run) = RunOutcome::read(out) else { return Outcome::NotRun(why_not_run(out)) };
+    fn outcome(&self, out: &Path) -> JobResult {
+        let Some(run) = RunOutcome::read(out) else { return JobResult::NotRun(why_not_run(out)) };
         match run.judgement.verdict {
-            Verdict::Valid => Outcome::Passed,
-            Verdict::Invalid => Outcome::Failed(failures(&run, out)),
-            Verdict::Unknown | Verdict::Vacuous => Outcome::Undecided(
+            Verdict::Valid => JobResult::Passed,
+            Verdict::Invalid => JobResult::Failed(failures(&run, out)),
+            Verdict::Unknown | Verdict::Vacuous => JobResult::Undecided(
                 run.cut_short.or(ordeal_report::headline(&run.judgement)).unwrap_or_default(),
             ),
         }

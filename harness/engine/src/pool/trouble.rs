@@ -8,7 +8,7 @@ use ordeal_core::HarnessEvent;
 use ordeal_runner::RunDir;
 use ordeal_runner::internal::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
 
-use crate::pool::backend::{Backend, Failure, Outcome};
+use crate::pool::backend::{Backend, Failure, JobResult};
 use crate::stored::saved;
 
 /// With more free space, a complaint about a full disk has another reason, which a retry would not remove.
@@ -25,7 +25,7 @@ pub(super) enum Trouble {
 impl Trouble {
     /// What may have kept the job in this directory from passing.
     pub(super) fn of(backend: &dyn Backend, out: &Path, exit_code: i32) -> Option<Trouble> {
-        if exit_code == 128 + Signal::SIGKILL as i32 && matches!(backend.outcome(out), Outcome::NotRun(_)) {
+        if exit_code == 128 + Signal::SIGKILL as i32 && matches!(backend.outcome(out), JobResult::NotRun(_)) {
             return Some(Trouble::Killed);
         }
         let folder = out.parent()?;
@@ -33,11 +33,11 @@ impl Trouble {
             return None;
         }
         let is_spoiled = match backend.outcome(out) {
-            Outcome::Passed => false,
+            JobResult::Passed => false,
             _ if disk_full(folder) => true,
-            Outcome::Failed(failures) => failures.iter().any(lacked_space),
-            Outcome::Undecided(why) => why.contains(FAILED_ON_FULL_DISK) || has_node_lacked_space(out),
-            Outcome::NotRun(why) => names_full_disk(&[why]),
+            JobResult::Failed(failures) => failures.iter().any(lacked_space),
+            JobResult::Undecided(why) => why.contains(FAILED_ON_FULL_DISK) || has_node_lacked_space(out),
+            JobResult::NotRun(why) => names_full_disk(&[why]),
         };
         if is_spoiled { Some(Trouble::DiskFull) } else { None }
     }

@@ -85,7 +85,7 @@ impl<'a> Recording<'a> {
     }
 
     /// Removes the run directory, if nothing was started yet.
-    pub fn remove_if_unused(&self) {
+    pub(crate) fn remove_if_unused(&self) {
         if !self.dir.history().exists() {
             let run = self.dir.path();
             let _ = beneath::remove(run.parent().unwrap_or(run), run);
@@ -93,7 +93,7 @@ impl<'a> Recording<'a> {
     }
 
     /// Deletes what was recorded, and stores the plan of the next attempt.
-    pub fn begin_again(&self, plan: &Plan) -> Result<()> {
+    pub(crate) fn begin_again(&self, plan: &Plan) -> Result<()> {
         let emptied = || -> io::Result<()> {
             let run = self.dir.path();
             beneath::list(run, run)?.iter().try_for_each(|path| beneath::remove(run, path))?;
@@ -105,7 +105,7 @@ impl<'a> Recording<'a> {
     }
 
     /// The exit code of the process that has executed the run; `None` in that process.
-    pub fn code_of(&self, entered: &Entered) -> Result<Option<i32>> {
+    pub(crate) fn code_of(&self, entered: &Entered) -> Result<Option<i32>> {
         match *entered {
             Entered::Inside => Ok(None),
             Entered::Outside(Ok(code)) => Ok(Some(code)),

@@ -18,7 +18,7 @@ pub const EVICTION_TIME: Duration = Duration::from_secs(2);
 static IS_TERMINATED: AtomicBool = AtomicBool::new(false);
 
 /// Whether [`interrupted`] has seen SIGTERM. Unlike the signals of a terminal, that may have reached the nodes too.
-pub fn is_terminated() -> bool {
+pub(crate) fn is_terminated() -> bool {
     IS_TERMINATED.load(Ordering::Relaxed)
 }
 

@@ -15,7 +15,7 @@ use crate::error::Result;
 use crate::event::{Event, Events};
 
 /// The exit code of a run that the machine could not keep up with. Its directory then has the plan for the next attempt.
-pub const TOO_SLOW: u8 = 75;
+pub(crate) const TOO_SLOW: u8 = 75;
 
 /// The timer whose lateness is measured, in the time of the run.
 const BEAT: Duration = Duration::from_millis(50);
@@ -43,7 +43,7 @@ pub fn lowered(factor: u32) -> u32 {
 
 /// Interrupts a faster run if the machine does not keep up; the flag then becomes true. Must be called in the runtime of
 /// the run, before that starts.
-pub fn interrupt_if_late(config: &mut RunConfig, is_late: &Arc<AtomicBool>) {
+pub(crate) fn interrupt_if_late(config: &mut RunConfig, is_late: &Arc<AtomicBool>) {
     if config.plan.speed() == 1 {
         return;
     }

@@ -99,7 +99,7 @@ impl Read for Counting {
 }
 
 /// Tells the user about a named pipe, because opening one blocks until something writes to it.
-pub fn announce_pipe(path: &Path, events: &Events) {
+pub(crate) fn announce_pipe(path: &Path, events: &Events) {
     // A pipe that a shell opened for `<(command)` already has a writer.
     let by_shell = path.starts_with("/dev/fd") || path.starts_with("/proc");
     if !by_shell && path.metadata().is_ok_and(|metadata| metadata.file_type().is_fifo()) {

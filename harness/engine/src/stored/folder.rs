@@ -27,7 +27,7 @@ pub fn expect_plain(dir: &Path) -> Result<()> {
 }
 
 /// Whether a folder is missing, or has nothing but entries of these names. An empty one may be a mount point.
-pub fn has_only(dir: &Path, names: &[&str]) -> bool {
+pub(crate) fn has_only(dir: &Path, names: &[&str]) -> bool {
     // A kill may have interrupted `beneath::replace`.
     let is_unfinished = |name: &str| name.starts_with('.') && name.ends_with(".new");
     let is_listed = |name: &str| name == LOST_AND_FOUND || names.contains(&name) || is_unfinished(name);

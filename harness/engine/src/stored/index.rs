@@ -49,7 +49,7 @@ pub fn campaign_dir(out: Option<&Path>, kind: &str) -> PathBuf {
 }
 
 /// Updates the page after a campaign in the directory that [`campaign_dir`] has returned.
-pub fn update_after(out: Option<&Path>, dir: &Path, events: &Events) {
+pub(crate) fn update_after(out: Option<&Path>, dir: &Path, events: &Events) {
     if out.is_some() {
         elsewhere::record(dir);
         update_around(dir, events);

@@ -49,7 +49,7 @@ impl RunOutcome {
     }
 
     /// Whether the harness did not get its turn in time.
-    pub fn has_stalled(&self) -> bool {
+    pub(crate) fn has_stalled(&self) -> bool {
         self.judgement.findings.iter().any(|finding| finding.checker == ordeal_judge::STALLS)
     }
 
@@ -240,12 +240,12 @@ pub fn plan_file(out: &Path) -> PathBuf {
 }
 
 /// The file from which it has read its order, if it has one.
-pub fn order_file(out: &Path) -> PathBuf {
+pub(crate) fn order_file(out: &Path) -> PathBuf {
     beside(out, ".order.json")
 }
 
 /// Deletes the plan and the order of a job that has ended.
-pub fn remove_inputs(out: &Path) {
+pub(crate) fn remove_inputs(out: &Path) {
     for file in [plan_file(out), order_file(out)] {
         let _ = std::fs::remove_file(file);
     }

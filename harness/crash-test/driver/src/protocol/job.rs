@@ -8,7 +8,7 @@ use ordeal_campaign::internal::Symptom;
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::pool::Engine;
-use ordeal_engine::pool::backend::{Backend, Failure, Outcome};
+use ordeal_engine::pool::backend::{Backend, Failure, JobResult};
 use ordeal_engine::pool::clock::Clock;
 use ordeal_engine::pool::stage::{Completion, Directive, Ended, Job, Stage};
 use ordeal_nemesis::internal::disk::Files;
@@ -38,15 +38,22 @@ impl Backend for WorkerBackend {
         Ok(vec![TRIAL_COMMAND.into()])
     }
 
-    fn outcome(&self, out: &Path) -> Outcome {
+    fn outcome(&self, out: &Path) -> JobResult {
         match Reply::read(out).map(|reply| reply.result) {
-            Ok(TrialResult::Passed) => Outcome::Passed,
+            Ok(TrialResult::Passed) => JobResult::Passed,
             Ok(TrialResult::Failed { symptom, detail }) => {
                 let symptom = Symptom::from_stored(&symptom);
-                Outcome::Failed(vec![Failure { symptom, impacts: [].into(), message: detail, after_s: None }])
+                JobResult::Failed(vec![Failure {
+                    symptom,
+                    impacts: [].into(),
+                    message: detail,
+                    after_s: None,
+                }])
             }
-            Ok(TrialResult::Hung { detail: why } | TrialResult::Undecided { why }) => Outcome::Undecided(why),
-            Err(error) => Outcome::NotRun(error.with_causes()),
+            Ok(TrialResult::Hung { detail: why } | TrialResult::Undecided { why }) => {
+                JobResult::Undecided(why)
+            }
+            Err(error) => JobResult::NotRun(error.with_causes()),
         }
     }
 

@@ -81,7 +81,7 @@ impl Tested {
     }
 
     /// What the record cannot vouch for, as lines for the result.
-    pub fn doubts(&self) -> Vec<String> {
+    pub(crate) fn doubts(&self) -> Vec<String> {
         let mut doubts = Vec::new();
         if let Some(names) = listed(self.ignored.iter().cloned().collect()) {
             doubts

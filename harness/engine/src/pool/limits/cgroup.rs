@@ -11,7 +11,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    pub fn left_bytes(&self) -> u64 {
+    pub(crate) fn left_bytes(&self) -> u64 {
         self.limit_bytes.saturating_sub(self.used_bytes)
     }
 }

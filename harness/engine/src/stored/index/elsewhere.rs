@@ -26,7 +26,7 @@ struct Entry {
 }
 
 /// Whether the directory is one of the runs of a campaign.
-pub fn is_in_campaign(dir: &Path) -> bool {
+pub(crate) fn is_in_campaign(dir: &Path) -> bool {
     let dir = fs::canonicalize(dir).unwrap_or_default();
     dir.ancestors().skip(1).take(CAMPAIGN_DEPTH).any(|above| above.join(journal::FILE).exists())
 }

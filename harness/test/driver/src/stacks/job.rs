@@ -6,7 +6,7 @@ use std::path::Path;
 use ordeal_core::Event;
 use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_engine::error::Result;
-use ordeal_engine::pool::backend::{Backend, Outcome};
+use ordeal_engine::pool::backend::{Backend, JobResult};
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
@@ -19,11 +19,11 @@ impl Backend for StackJob {
         self.0.prepare(out)
     }
 
-    fn outcome(&self, out: &Path) -> Outcome {
+    fn outcome(&self, out: &Path) -> JobResult {
         match self.0.outcome(out) {
             // The space may be free again by now, so only the history shows that the stack is worth another try.
-            Outcome::Undecided(_) if has_lacked_space(out) => {
-                Outcome::Undecided(FAILED_ON_FULL_DISK.to_owned())
+            JobResult::Undecided(_) if has_lacked_space(out) => {
+                JobResult::Undecided(FAILED_ON_FULL_DISK.to_owned())
             }
             outcome => outcome,
         }
