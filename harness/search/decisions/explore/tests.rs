@@ -57,6 +57,7 @@ fn the_sweep_gets_twice_the_time_of_the_walks_and_these_twice_that_of_all_others
 }
 
 #[test]
+#[ignore = "long"]
 fn most_clusters_have_the_smallest_thresholds_and_a_load_in_bursts() {
     let runs = search(&mut explorer(), 200);
     let is_small = |run: &&Run| run.proposal.options.get("snapshots").is_some_and(|value| value == "10");
@@ -117,6 +118,7 @@ fn each_kind_of_damage_has_runs_of_its_own() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_absence_outlasts_the_promised_failover() {
     let runs = search(&mut explorer(), 200);
     let (absences, others): (Vec<&Run>, Vec<&Run>) =

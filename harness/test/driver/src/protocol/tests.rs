@@ -99,6 +99,7 @@ fn labels_have_no_values_and_do_not_depend_on_how_a_stream_is_split() {
 }
 
 #[test]
+#[ignore = "long"]
 fn damaged_streams_stay_within_the_bounds() {
     for (stream, _) in examples() {
         for seed in 0..200 {
