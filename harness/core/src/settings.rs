@@ -108,7 +108,7 @@ settings! {
     damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
     /// How soon after the healing every node is ready and serves clients again: a duration, such as `30s`.
     recovery_ms: u64 = Settings::RECOVERY, parse_recovery, write_recovery;
-    /// The least time that a start has before a crash test calls it a hang, which that sets itself: a duration.
+    /// The least time that a start has before a crash test calls it a hang, only in plans of earlier releases: a duration.
     hang_ms: u64 = "hang", parse_recovery, write_recovery;
     /// The kinds of fault that the system does not claim to survive, which each run records itself: `NAME,NAME`.
     unclaimed: Vec<String> = Settings::UNCLAIMED, parse_names, write_names;

@@ -84,7 +84,7 @@ pub(crate) struct CrashTestArgs {
     /// [default: results/crash-test/TIME]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Only repeat this saved state or failing call, with the stored commands or another --check
+    /// Only repeat this saved state or failing call, with the stored commands, or another --check or --ends-within
     #[arg(long, value_name = "DIR", conflicts_with_all = OF_TARGETS)]
     #[arg(conflicts_with_all = ["workload", "setup", "load", "crash", "disk", "single_crash", "budget", "shard", "known", "out"])]
     #[arg(conflicts_with_all = ["data", "load_again", "accept_loss", "io_errors"])]
