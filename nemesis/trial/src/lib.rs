@@ -64,7 +64,7 @@ pub fn choose(asked: Option<&str>, nodes: usize) -> Result<Vec<Trial>, String> {
     let mut asked = ordeal_nemesis::parse(asked.unwrap_or(&all))?;
     // Some kinds cannot do without arguments.
     for clause in asked.iter_mut().filter(|clause| clause.by_name && clause.words.is_empty()) {
-        clause.words = Words::parse(&clause.kind.example_args());
+        clause.words = Words::parse(clause.kind.example_args());
     }
     let trial = |clause: Clause| {
         let fault = clause.kind.usable(&context, nodes);

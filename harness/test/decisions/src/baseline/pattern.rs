@@ -265,7 +265,8 @@ mod tests {
     #[test]
     fn ids_and_times_may_differ_but_results_may_not() {
         let job = |id, at, state| format!(r#"{{"id":{id},"at":"2026-01-01T{at}Z","state":"{state}"}}"#);
-        let (first, second) = (job(1, "10:00:01", "done"), job(2, "10:00:02", "done"));
+        let first = job(1, "10:00:01", "done");
+        let second = job(2, "10:00:02", "done");
         assert!(allows(&first, &second, &job(30, "11:05:00", "done")));
         assert!(!allows(&first, &second, &job(30, "11:05:00", "queued")));
     }

@@ -239,7 +239,7 @@ fn why_undecided(record: &StackRecord, role: StackRole) -> Option<&str> {
 
 fn notes(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<String> {
     let outcomes = stacks.iter().filter_map(|(record, _)| record.outcome.as_ref());
-    outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)).map(Into::into).collect()
+    outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)).collect()
 }
 
 fn rules(stacks: &[(&StackRecord, StackRole)]) -> Vec<RuleResult> {

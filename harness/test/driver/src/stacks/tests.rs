@@ -167,7 +167,8 @@ fn a_stack_that_was_interrupted_at_its_start_has_tried_no_fault() {
 
 #[test]
 fn a_setting_that_changes_what_a_run_means_is_neither_continued_nor_merged() {
-    let changes: [(&str, fn(&mut RunRequest)); 3] = [
+    type Change = fn(&mut RunRequest);
+    let changes: [(&str, Change); 3] = [
         ("ready_timeout_ms (`60000` and `90000`)", |run| run.ready_timeout = Some(Duration::from_secs(90))),
         ("max_outage_ms (`null` and `5000`)", |run| run.max_outage = Some(Duration::from_secs(5))),
         ("promise", |run| run.availability = Some("total".to_owned())),

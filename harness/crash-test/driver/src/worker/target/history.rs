@@ -144,7 +144,7 @@ impl<'a> ClusterAtCrash<'a> {
     fn interrupted_actions(&self, timeline: &Timeline) -> Vec<(String, usize)> {
         match (self.last_action.as_str(), timeline.injections.last()) {
             (Some(action), Some(unhealed)) if unhealed.to_ns == u64::MAX => {
-                let nodes = unhealed.effects.nodes(Effect::Operated).into_iter();
+                let nodes = unhealed.effects.nodes(Effect::Operated);
                 nodes.filter_map(|node| Some((action.to_owned(), names::index(node)?))).collect()
             }
             _ => Vec::new(),
