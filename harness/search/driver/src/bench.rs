@@ -234,7 +234,7 @@ impl Stage for Comparison<'_> {
             side.state = SideState::FoundBug;
         }
         if let (PlanSource::Search(plans), Some(planned)) = (&mut side.source, planned) {
-            plans.learn(&planned, &Observed::read(run.out).shown);
+            plans.learn(&planned, &Observed::read(run.out).feedback);
         }
         let source = match side.source {
             PlanSource::DefaultSchedule(_) => "default schedule",

@@ -30,7 +30,7 @@ pub(crate) struct Observed {
     /// What they did, each with its start.
     pub(super) impacts: Vec<(u64, Impact)>,
     /// What the explorer learns from, without what the verdict says.
-    pub(crate) shown: RunFeedback,
+    pub(crate) feedback: RunFeedback,
     /// The length of its history, and of the phase `settle`.
     pub(super) run_ns: u64,
     pub(super) settle_ns: u64,
@@ -75,27 +75,32 @@ impl Observed {
         };
         observed.add_steps(&history, &injections);
         observed.add_recordings(&history, &run);
-        observed.shown.work = work(&history, operations, run_ns / 1_000_000_000);
+        observed.feedback.work = work(&history, operations, run_ns / 1_000_000_000);
         observed
     }
 
     /// Adds that the run has a violation that no earlier one has, which was complete at this time.
     pub(super) fn add_new_failure(&mut self, time_ns: u64) {
-        self.shown.new_failure_in = self.beginnings.range(..=time_ns).next_back().map(|(_, number)| *number);
+        self.feedback.new_failure_in =
+            self.beginnings.range(..=time_ns).next_back().map(|(_, number)| *number);
     }
 
     /// Adds how long the whole run took, as the system sees it.
     pub(super) fn add_duration(&mut self, took: Duration) {
-        let load_ns =
-            Some(self.load_ns.end.saturating_sub(self.load_ns.start)).filter(|_| self.load_ns.end < u64::MAX);
-        self.shown.overhead_ms =
-            load_ns.map(|ns| took.saturating_sub(Duration::from_nanos(ns)).as_millis() as u64);
+        let has_load_ended = self.load_ns.end < u64::MAX;
+        if has_load_ended {
+            let load = Duration::from_nanos(self.load_ns.end.saturating_sub(self.load_ns.start));
+            self.feedback.overhead_ms = Some(took.saturating_sub(load).as_millis() as u64);
+        }
     }
 
     /// Adds what became of its steps.
     fn add_steps(&mut self, history: &[ordeal_core::Event], injections: &[Injection]) {
         // Only its healing tells whether a fault on connections has hit anything.
-        let has_missed = |event: &&ordeal_core::Event| matches!(HarnessEvent::of(event), Some(HarnessEvent::Healed(it)) if Reach::of(&it.seen).missed.is_some());
+        let has_missed = |event: &&ordeal_core::Event| match HarnessEvent::of(event) {
+            Some(HarnessEvent::Healed(report)) => Reach::of(&report.seen).missed.is_some(),
+            _ => false,
+        };
         let missed = Vec::from_iter(history.iter().filter(has_missed).filter_map(InjectionId::of));
         for event in history {
             match HarnessEvent::of(event) {
@@ -115,10 +120,10 @@ impl Observed {
 
     fn add_step(&mut self, fault: &str, args: &Value, has_effect: bool) {
         let label = args["action"].as_str().unwrap_or(fault);
-        *self.shown.effects.entry(label.to_owned()).or_default() |= has_effect;
+        *self.feedback.effects.entry(label.to_owned()).or_default() |= has_effect;
         if let Some(mark) = Marks::of(args).scenario.filter(|mark| mark.part == Some(TrialPart::Strike)) {
             let outcome = if has_effect { TrialOutcome::Hit } else { TrialOutcome::Missed };
-            self.shown.trials.insert(mark.number, outcome);
+            self.feedback.trials.insert(mark.number, outcome);
         }
     }
 
@@ -150,7 +155,7 @@ impl Observed {
                 events
                     .extend(paths.into_iter().map(|(path, count)| (Event::File(call.clone(), path), count)));
             }
-            self.shown.trials.insert(scenario, TrialOutcome::Recorded(events));
+            self.feedback.trials.insert(scenario, TrialOutcome::Recorded(events));
             self.beginnings.insert(during_ns.start, scenario);
         }
     }

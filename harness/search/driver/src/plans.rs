@@ -169,9 +169,9 @@ impl Plans {
     }
 
     /// Tells the explorer what a run has shown. Returns what a later explorer needs to learn the same.
-    pub(crate) fn learn(&mut self, run: &PlannedRun, shown: &RunFeedback) -> Option<Lesson> {
+    pub(crate) fn learn(&mut self, run: &PlannedRun, feedback: &RunFeedback) -> Option<Lesson> {
         let proposal = run.proposal.as_ref()?;
-        Some(self.explorer.learn(proposal, shown))
+        Some(self.explorer.learn(proposal, feedback))
     }
 
     /// Tells the explorer that a run has shown nothing, so that its trials are proposed again.
@@ -297,17 +297,17 @@ mod tests {
                 assert!(plans.has_programs_of(plan), "{plan:?}");
                 std::fs::write(&file, plan.to_json()).unwrap();
                 ordeal_planner::resolve(&stored).map(drop).unwrap();
-                let mut shown = RunFeedback { work: 10, ..RunFeedback::default() };
+                let mut feedback = RunFeedback { work: 10, ..RunFeedback::default() };
                 for mark in plan.faults.iter().filter_map(|step| Marks::of(&step.args).scenario) {
                     let name = format!("{seed}-{}", mark.number);
                     let events = vec![(Event::Log(name.clone()), 1), (Event::File("rename".into(), name), 1)];
-                    shown.trials.extend(match mark.part {
+                    feedback.trials.extend(match mark.part {
                         Some(TrialPart::Recording) => Some((mark.number, TrialOutcome::Recorded(events))),
                         Some(TrialPart::Strike) => Some((mark.number, TrialOutcome::Hit)),
                         _ => None,
                     });
                 }
-                plans.learn(&run, &shown);
+                plans.learn(&run, &feedback);
             }
         }
     }

@@ -90,7 +90,7 @@ impl Search<'_> {
         let mut observed = Observed::read(out);
         let detections = outcome.detections(out);
         let variants = failing::variants(outcome, &detections, &run.plan, &observed, after_s);
-        observed.shown.has_failed = !variants.is_empty();
+        observed.feedback.has_failed = !variants.is_empty();
         if variants.is_empty() {
             observed.add_duration(took * run.plan.speed());
         }
@@ -105,7 +105,7 @@ impl Search<'_> {
             verdict: outcome.judgement.verdict,
             headline: ordeal_report::headline(&outcome.judgement),
             anomalies: journal::anomalies(&outcome.judgement),
-            lesson: self.plans.learn(run, &observed.shown),
+            lesson: self.plans.learn(run, &observed.feedback),
             faults: observed.faults,
             steps: observed.steps,
             run_ms: observed.run_ns / 1_000_000,
