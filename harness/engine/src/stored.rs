@@ -4,6 +4,7 @@ pub mod file;
 pub mod folder;
 pub mod index;
 pub mod outcome;
+pub mod programs;
 pub mod saved;
 pub mod source;
 pub mod stamp;

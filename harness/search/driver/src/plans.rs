@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::{Choices, Explorer, FaultKind, Lesson, Proposal, Tactic};
+use ordeal_campaign::explore::{Choices, Explorer, Lesson, Proposal, Tactic};
 use ordeal_campaign::internal::RunFeedback;
 use ordeal_campaign::{Shard, end_load_at};
-use ordeal_core::internal::{Marks, Settings};
-use ordeal_core::{Effect, FaultStep, Plan};
+use ordeal_core::Plan;
+use ordeal_core::internal::Settings;
 use ordeal_engine::campaign::tested::{Compare, Subject};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_engine::run::resolve;
+use ordeal_engine::stored::programs::starts_only_programs_of;
 use ordeal_planner::{RATE_MIN, RunRequest};
 use ordeal_targets::internal::Selection;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::coverage::ManifestGaps;
 use crate::crash_claim::CrashClaim;
@@ -24,8 +24,6 @@ use crate::space::Scope;
 
 /// In a load of this length, every kind of fault gets a step.
 const SAMPLE_DURATION: Duration = Duration::from_secs(60);
-/// The arguments of a restart that differ between runs.
-const DRAWN_ARGUMENTS: [&str; 3] = ["nodes", "order", "signal"];
 
 /// A run that the search has chosen.
 #[derive(Clone, Serialize, Deserialize)]
@@ -185,33 +183,13 @@ impl Plans {
             && plan.checks == self.sample.checks
             && Selection::of(plan) == Selection::of(&self.sample)
             && plan.options.iter().all(|(name, value)| self.has_option(name, value))
-            && plan.faults.iter().all(|step| self.has_programs_of_step(step))
+            && plan.faults.iter().all(|step| starts_only_programs_of(step, &self.sample))
     }
 
     fn has_option(&self, name: &str, value: &String) -> bool {
         let is_given = self.sample.options.get(name) == Some(value);
         let is_drawn = self.varied_options.get(name).is_some_and(|values| values.contains(value));
         is_given || is_drawn
-    }
-
-    /// A fault that restarts a node can change what is started. Such an argument is never drawn.
-    fn has_programs_of_step(&self, step: &FaultStep) -> bool {
-        let kind = FaultKind::of(step);
-        if !kind.has(Effect::Restarted) || kind.has(Effect::DataDamaged) {
-            return true;
-        }
-        // The marks say when the step happens, and to which scenario it belongs.
-        let mut without_marks = step.args.clone();
-        Marks::default().store(&mut without_marks);
-        let mut arguments = without_marks.as_object().into_iter().flatten();
-        arguments.all(|(name, value)| self.has_restart_argument(name, value))
-    }
-
-    fn has_restart_argument(&self, name: &str, value: &Value) -> bool {
-        let names_no_program = DRAWN_ARGUMENTS.contains(&name) || value.is_boolean();
-        names_no_program
-            || self.sample.faults.iter().any(|step| step.args[name] == *value)
-            || self.sample.options.values().any(|option| value == option)
     }
 }
 
@@ -242,7 +220,7 @@ fn fit(plan: &mut Plan, room_ms: u64) {
 mod tests {
     use ordeal_campaign::explore::Event;
     use ordeal_campaign::internal::TrialOutcome;
-    use ordeal_core::internal::TrialPart;
+    use ordeal_core::internal::{Marks, TrialPart};
 
     use super::*;
 

@@ -6,10 +6,11 @@ use ordeal_campaign::Shard;
 use ordeal_campaign::internal::{FaultShare, Order};
 use ordeal_core::{FaultStep, Plan};
 use ordeal_engine::campaign::Campaign;
-use ordeal_engine::error::Result;
+use ordeal_engine::error::{Result, usage};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::pool::stage::Completion;
+use ordeal_engine::stored::programs::starts_only_programs_of;
 
 use super::follow::{RunningStacks, WaitingStack};
 use super::request::TestRequest;
@@ -32,7 +33,14 @@ pub(super) fn execute(
     let failures = stacks.unexamined_failures();
     if !failures.is_empty() {
         engine.events.note("examining what had failed before the interruption");
-        let run = Run::of_plan(&reexamination_plan(plan, &failures));
+        let stored = reexamination_plan(plan, &failures);
+        if !stored.faults.iter().all(|step| starts_only_programs_of(step, plan)) {
+            let dir = campaign.dir.display();
+            return usage(format!(
+                "a fault that is stored in {dir} starts another program than this test: use another --out"
+            ));
+        }
+        let run = Run::of_plan(&stored);
         runs.push((stacks.add_reexamination(), run));
     }
     if let Some(left_ms) = left_ms {

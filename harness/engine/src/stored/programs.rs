@@ -1,0 +1,56 @@
+//! A stored campaign may be somebody else's, so a step that is read from it must not decide which program is started.
+
+use ordeal_core::internal::Marks;
+use ordeal_core::{Effect, FaultStep, Plan};
+use ordeal_nemesis::internal::Registry;
+use serde_json::Value;
+
+/// The arguments of a restart that differ between runs.
+const DRAWN_ARGUMENTS: [&str; 3] = ["nodes", "order", "signal"];
+
+/// Whether a step starts only what the user's own plan starts.
+///
+/// A fault that restarts a node can change what is started. Such an argument is never drawn.
+pub fn starts_only_programs_of(step: &FaultStep, own: &Plan) -> bool {
+    let effects = Registry::BUILT_IN.effects(step);
+    if !effects.has(Effect::Restarted) || effects.has(Effect::DataDamaged) {
+        return true;
+    }
+    // The marks say when the step happens, and to which scenario it belongs.
+    let mut without_marks = step.args.clone();
+    Marks::default().store(&mut without_marks);
+    let mut arguments = without_marks.as_object().into_iter().flatten();
+    arguments.all(|(name, value)| is_harmless(name, value, own))
+}
+
+fn is_harmless(name: &str, value: &Value, own: &Plan) -> bool {
+    let names_no_program = DRAWN_ARGUMENTS.contains(&name) || value.is_boolean();
+    names_no_program
+        || own.faults.iter().any(|step| step.args[name] == *value)
+        || own.options.values().any(|option| value == option)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_restart_may_choose_its_nodes_but_not_its_program() {
+        let own = Plan::nothing("register", "mine");
+        let step = |fault: &str, args| FaultStep {
+            at_ms: 0,
+            for_ms: 1,
+            fault: fault.to_owned(),
+            args,
+            trigger: None,
+        };
+        assert!(starts_only_programs_of(&step("kill", json!({ "nodes": [1] })), &own));
+        assert!(starts_only_programs_of(&step("rolling-restart", json!({ "nodes": [1] })), &own));
+        assert!(!starts_only_programs_of(
+            &step("upgrade", json!({ "nodes": [1], "to": "/bin/other" })),
+            &own
+        ));
+    }
+}
