@@ -37,7 +37,7 @@ impl SimulatedBackend for ThirdFails {
                 details: serde_json::Value::Null,
             });
         }
-        job.leave_run(&self.0, &[], Judgement::of(vec![finding]))
+        job.write_run(&self.0, &[], Judgement::of(vec![finding]))
     }
 }
 

@@ -1,8 +1,9 @@
 //! Decides whether a failing crash state is confirmed.
 //!
 //! A state that has failed is first reduced to its cause: the crash that loses least and still fails. If that cause is
-//! new, its state is tried again, one repetition at a time, until this table gives a verdict. The first failure is not
-//! counted. If the cause has ever hung, the repetitions run alone.
+//! new and the results have room for it, or if it is simpler than a similar known one, its state is tried again. The
+//! driver's `stages/states/judge.rs` passes on one repetition at a time, until this table gives a verdict. The first
+//! failure is not counted. If the cause has ever hung, the repetitions run with no other trial beside them.
 //!
 //! | tested | repetitions | verdict | exit code |
 //! |---|---|---|---|
@@ -32,9 +33,9 @@ pub enum StateVerdict {
     Repeat,
     /// The cause is a violation.
     Confirmed,
-    /// The state has both failed and passed, so its failure accuses nobody.
+    /// The state has both failed and passed, so its failure is not a violation.
     Flaky,
-    /// The last repetition was undecided, so the failure accuses nobody.
+    /// The last repetition was undecided, so the failure is not a violation.
     Undecided,
     /// The cause is dropped, but the first failure remains a violation.
     Untraced,

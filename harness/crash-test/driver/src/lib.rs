@@ -69,9 +69,10 @@ fn run_campaign(
     target: Option<&TargetPlan>,
 ) -> Result<CrashTested> {
     let (mut campaign, journal) = open::open(engine, request, target)?;
-    campaign.has_run = !open::has_ended(&campaign);
+    let has_work = !open::has_ended(&campaign);
+    campaign.has_run = has_work;
     let mut completion = Ok(Completion::Finished);
-    if campaign.has_run {
+    if has_work {
         let hang_time_min = target.and_then(|target| target.hang_time_min);
         completion = stages::execute(engine, request, hang_time_min, &mut campaign, journal);
         campaign.remove(layout::TRIALS);

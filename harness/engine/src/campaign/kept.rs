@@ -23,7 +23,7 @@ pub struct KeptRun {
 }
 
 impl KeptRun {
-    /// `None` if it is gone, or has no verdict.
+    /// `None` if it is gone, or its plan or verdict cannot be read.
     pub fn read(dir: &Path) -> Option<KeptRun> {
         let run = RunDir::open(dir);
         let VerdictFile { mut judgement, totals, .. } = saved::read_verdict(&run).ok()?;
@@ -55,7 +55,7 @@ impl KeptRun {
             logs: &[],
         };
         let mut rule = RuleList::of(&judged).rules.into_iter().find(|rule| !rule.examples.is_empty())?;
-        // Its requests come from the history.
+        // The examples quote requests from the history, so their secrets must be masked.
         let mut masked = serde_json::to_value(&rule.examples).ok()?;
         mask_json(&mut masked);
         rule.examples = serde_json::from_value(masked).ok()?;

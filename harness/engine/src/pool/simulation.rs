@@ -42,7 +42,7 @@ impl SimulatedJob {
     }
 
     /// Writes the directory of a run that was judged.
-    pub fn leave_run(&self, plan: &Plan, history: &[Event], judgement: Judgement) -> Result<()> {
+    pub fn write_run(&self, plan: &Plan, history: &[Event], judgement: Judgement) -> Result<()> {
         let run = RunDir::create(&self.out).at(&self.out)?;
         let mut lines = String::new();
         for event in history {
@@ -89,7 +89,8 @@ impl Simulation {
             let now = self.clock.now();
             if self.interrupt_at.is_some_and(|at| now >= at) {
                 for job in active {
-                    let directive = stage.directive(&job.id).max(Directive::Interrupt);
+                    let is_cancelled = stage.directive(&job.id) == Directive::Cancel;
+                    let directive = if is_cancelled { Directive::Cancel } else { Directive::Interrupt };
                     self.end(stage, job, directive)?;
                 }
                 return Ok(Completion::Interrupted);

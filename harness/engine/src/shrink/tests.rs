@@ -38,7 +38,7 @@ impl SimulatedBackend for FailsIfPaused {
 
     fn finish(&self, job: &SimulatedJob, directive: Directive) -> Result<()> {
         let plan = job.plan()?;
-        if directive == Directive::Continue { job.leave_run(&plan, &[], judgement(&plan)) } else { Ok(()) }
+        if directive == Directive::Continue { job.write_run(&plan, &[], judgement(&plan)) } else { Ok(()) }
     }
 }
 
@@ -60,7 +60,7 @@ fn it_continues_after_an_interruption_and_keeps_only_the_fault_that_matters() {
     run.seed = Some(1);
     let plan = ordeal_planner::resolve(&run).unwrap().plan;
     let original = SimulatedJob { arguments: Vec::new(), out: dir.path().join("original") };
-    original.leave_run(&plan, &[], judgement(&plan)).unwrap();
+    original.write_run(&plan, &[], judgement(&plan)).unwrap();
     let request = ShrinkRequest {
         run: original.out,
         changes: RunCommand::default(),

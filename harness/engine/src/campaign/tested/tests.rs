@@ -44,11 +44,11 @@ const USED: [(&str, &str); 14] = [
     ("library/lib/table.dat", ""),
 ];
 
-struct Copy(TempDir);
+struct Fixture(TempDir);
 
-impl Copy {
-    fn new() -> Copy {
-        let copy = Copy(tempfile::tempdir().unwrap());
+impl Fixture {
+    fn new() -> Fixture {
+        let copy = Fixture(tempfile::tempdir().unwrap());
         for (name, text) in USED {
             copy.append(name, text);
         }
@@ -82,7 +82,7 @@ impl Copy {
 #[test]
 fn a_change_of_any_file_that_the_target_uses_is_refused_by_its_name() {
     for (file, _) in USED {
-        let copy = Copy::new();
+        let copy = Fixture::new();
         copy.watch(false).unwrap();
         copy.append(file, if file.ends_with("toml") { "operations.put.weight = 1\n" } else { "\n" });
         let name = match file {
@@ -97,8 +97,8 @@ fn a_change_of_any_file_that_the_target_uses_is_refused_by_its_name() {
 
 #[test]
 fn neither_the_place_nor_results_and_caches_matter() {
-    let here = Copy::new();
-    let there = Copy::new();
+    let here = Fixture::new();
+    let there = Fixture::new();
     for file in [
         "mine/__pycache__/helper.pyc",
         "mine/pkg/__pycache__/x.pyc",
@@ -119,7 +119,7 @@ fn neither_the_place_nor_results_and_caches_matter() {
 
 #[test]
 fn during_a_campaign_programs_must_stay_and_data_may_be_written() {
-    let copy = Copy::new();
+    let copy = Fixture::new();
     let mut watch = copy.watch(false).unwrap();
     for _ in 0..2 {
         copy.append("mine/state", "x");
@@ -135,7 +135,7 @@ fn during_a_campaign_programs_must_stay_and_data_may_be_written() {
 #[test]
 fn configuration_that_a_node_names_and_new_programs_stop_a_campaign() {
     for file in ["mine/settings.json", "library/new.py"] {
-        let copy = Copy::new();
+        let copy = Fixture::new();
         let mut watch = copy.watch(false).unwrap();
         copy.append(file, "x");
         assert!(matches!(watch.check(), Err(Error::Changed(what)) if file.ends_with(&what)), "{file}");
@@ -144,7 +144,7 @@ fn configuration_that_a_node_names_and_new_programs_stop_a_campaign() {
 
 /// The names of the programs that `add` finds in a folder with these files, all executable, where nodes write in `data`.
 fn programs(files: &[(&str, &str)], add: impl Fn(&mut files::Files<'_>, &Path)) -> String {
-    let copy = Copy(tempfile::tempdir().unwrap());
+    let copy = Fixture(tempfile::tempdir().unwrap());
     let folder = copy.0.path().canonicalize().unwrap();
     for (name, text) in files {
         copy.append(name, text);

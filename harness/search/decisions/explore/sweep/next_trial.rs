@@ -1,16 +1,16 @@
-//! Chooses the next trials of the sweep.
+//! Chooses the next trials of the sweep. Whether the next run belongs to the sweep is decided in `explore.rs`.
 //!
 //! A trial records a phase, or injects one fault at one point of a phase. Few searches get through all of them, so the
 //! order matters:
 //!
-//! 1. A trial that may have caused a new violation is repeated alone, which gives a short plan.
+//! 1. The trial during which a new violation appeared is a suspect. It is repeated alone, which gives a short plan.
 //! 2. Otherwise each trial that is still due gets a rank, and the lowest comes next. The first recording of a phase
 //!    ranks below everything else. The rank of a fault is the sum of the [penalties](penalty) that apply to it, plus up to
 //!    1 by a hash. So the first occurrences of rare calls come first, and writes, syncs and log lines come later.
 //! 3. The trials that follow in this order fill the run, as far as they can share its cluster.
 //!
 //! A trial is due until it is done, has missed its point twice, or was omitted from five runs. The choice depends only on
-//! the results so far, so a continued search makes the same one.
+//! the results so far and on the runs in progress, so a continued search makes the same one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ const RISKY_RECORDINGS: u32 = 4;
 const MISSES_MAX: u32 = 2;
 /// A trial is given up when so many runs have ended before its turn.
 const OMISSIONS_MAX: u32 = 5;
-/// It is below every sum of penalties.
+/// The rank of a first recording, which is below every sum of penalties.
 const FIRST_RECORDING_RANK: f64 = -1.0;
 
 /// What puts a trial further back in the order.
@@ -82,6 +82,7 @@ pub(in crate::search::explore) fn next_batch(
     effective: &BTreeSet<String>,
     dropped: &BTreeSet<String>,
 ) -> Option<Batch> {
+    // These actions follow each injection, so that the system uses the files that it has left.
     let epilogue_actions = actions_that_change_files(sweep).intersection(effective).cloned().collect();
     if let Some(suspect) = sweep.suspects.first() {
         return Some(Batch { trials: vec![suspect.clone()], epilogue_actions });
@@ -168,20 +169,20 @@ fn due_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Vec
     due
 }
 
-/// All trials that this part of the search has at the points of a phase.
+/// All trials that this shard has at the points of a phase.
 fn rank_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Vec<RankedTrial> {
     let phase = listed.phase;
     let allows_damage = phase.allows_damage(space);
     let mut misses_by_event: BTreeMap<Event, u32> = BTreeMap::new();
     let mut ranked = Vec::new();
     for point in &listed.points {
-        let is_of_this_part = sweep.shard.is_none_or(|shard| shard.has(digest(&(phase, point))));
-        if !is_of_this_part {
+        let is_of_this_shard = sweep.shard.is_none_or(|shard| shard.has(digest(&(phase, point))));
+        if !is_of_this_shard {
             continue;
         }
         let trial_with = |injection| Trial { phase: phase.clone(), fault: Some((point.clone(), injection)) };
         if allows_damage && is_first_write(listed, point) {
-            // Each file is damaged only once in each way, so these trials have no penalty.
+            // Each file is damaged only once in each way, so these trials have no penalty for their point.
             for kind in damaging_kinds(space) {
                 let trial = trial_with(Injection::Damage(kind.name.clone()));
                 ranked.push(RankedTrial { rank: jitter(&trial), trial });
@@ -209,7 +210,8 @@ fn point_penalty(listed: &ListedPhase<'_>, point: &Point) -> f64 {
         };
     };
     let mut sum = 0.0;
-    // A known call is as good as a new one in a relay, where the system depends on what this one node has stored.
+    // In a relay, a node rejoins just as the primary is lost. The system then depends on what this one node has stored,
+    // so a known call is as good as a new one.
     if !listed.new_events.contains(&event) && listed.phase.recipe != Recipe::Relay {
         let has_new_calls = listed.new_events.iter().any(|event| event.is_file_call());
         sum += if has_new_calls { penalty::KNOWN_CALL } else { penalty::ORDINARY_PHASE };

@@ -84,7 +84,7 @@ impl SimulatedBackend for SimulatedSystem {
             Behaviour::DoesNotStart => return Ok(()),
             Behaviour::FillsDisk => return Err(Error::Spoiled("the disk is full".to_owned())),
         };
-        job.leave_run(&run.plan, &[], Judgement::of(findings))
+        job.write_run(&run.plan, &[], Judgement::of(findings))
     }
 }
 

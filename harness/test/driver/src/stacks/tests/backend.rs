@@ -135,7 +135,7 @@ impl StackHistory {
         }
         // No fault is really injected, so the plan must not ask for a proof of one.
         let plan = Plan { faults: Vec::new(), fault_kinds: Vec::new(), ..plan.clone() };
-        job.leave_run(&plan, &events, Judgement::of(Vec::new()))?;
+        job.write_run(&plan, &events, Judgement::of(Vec::new()))?;
         self.write_fault_log(&job.out)?;
 
         let run = RunDir::open(&job.out);
