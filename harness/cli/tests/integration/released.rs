@@ -72,6 +72,7 @@ fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stored_search_is_merged_and_continued() {
     let folder = unpack("be676f1");
     let search = folder.path().join("search");

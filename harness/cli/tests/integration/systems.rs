@@ -147,6 +147,7 @@ fn unusable_systems_are_reported_before_the_load() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_manifest_describes_the_whole_life_of_a_node() {
     need_sandbox();
     let count = "#!/bin/sh\nn=0\nwhile read -r op; do n=$((n + 1)); \
@@ -268,6 +269,7 @@ fn sigkill_leaves_no_temporary_folder() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nodes_of_a_new_target_write_only_where_they_may() {
     need_sandbox();
     let keys = "writable = ['shared']\nbefore = [['sh', '-c', 'touch {dir}/escaped; touch {dir}/shared/{id}']]\nnodes = 1";

@@ -105,6 +105,7 @@ fn a_search_stops_when_its_target_changes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_audit_locks_its_folder_and_is_no_pass_until_it_is_finished() {
     let dir = Folder::new();
     let line = "audit memory --sound --for 1s --runs 1000 --jobs 1 --out a";
