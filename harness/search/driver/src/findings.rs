@@ -38,17 +38,16 @@ impl Preconditions {
         Preconditions { introduction, faults: shrunk.faults.clone(), disk: shrunk.disk.min(cause.disk()) }
     }
 
-    /// `schedule` has the faults of the search.
-    fn add_to(self, section: &mut Section, schedule: &str) {
+    fn add_to(self, section: &mut Section, explored: &Exploration) {
         let introduction = self.introduction;
         if !self.faults.is_empty() {
             let faults = Vec::from_iter(self.faults);
             section.facts.push(format!("{introduction} {}.", faults.join(", ")));
-            add_command(
-                section,
-                "to search without",
-                format!("--faults {}", faults_without(schedule, &faults)),
-            );
+            // A search without any fault would pass, and say nothing.
+            if explored.kinds.keys().any(|kind| !faults.contains(kind)) {
+                let others = faults_without(&explored.schedule, &faults);
+                add_command(section, "to search without", format!("--faults {others}"));
+            }
         }
         match self.disk {
             Some(DiskModel::Ext4) => section.facts.push("It occurs on the default disk, `ext4`.".to_owned()),
@@ -94,7 +93,7 @@ pub(crate) fn of_violation(cause: &Cause<'_>, explored: &Exploration, dir: &Path
         section.facts.push(format!("The smallest plan has {faults} and {load_s:.1} s of load."));
         add_command(&mut section, "find cause", format!("ordeal shrink {shown_path}"));
     }
-    Preconditions::of(cause, shrunk).add_to(&mut section, &explored.schedule);
+    Preconditions::of(cause, shrunk).add_to(&mut section, explored);
     let kept = cause.variants.iter().flat_map(|variant| &variant.kept);
     section.facts.extend(also_kept(kept.filter(|run| *run != shown_run), dir));
     let signatures = cause.variants.iter().map(|variant| signature(variant)).collect();
@@ -140,4 +139,27 @@ fn add_command(section: &mut Section, purpose: &str, command: String) {
 fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<String> {
     let runs: Vec<String> = runs.take(NAMED_MAX).map(|run| argument(dir.join(run))).collect();
     if runs.is_empty() { None } else { Some(format!("Also kept: {}", runs.join(" "))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_without_the_needed_faults_is_only_suggested_if_others_remain() {
+        let suggested = |kinds: &[&str]| {
+            let explored = Exploration {
+                schedule: kinds.join(","),
+                kinds: kinds.iter().map(|kind| ((*kind).to_owned(), 1)).collect(),
+                ..Exploration::default()
+            };
+            let needed =
+                Preconditions { introduction: "It needs", faults: ["kill".to_owned()].into(), disk: None };
+            let mut section = Section::default();
+            needed.add_to(&mut section, &explored);
+            section.commands.pop().map(|(_, command)| command)
+        };
+        assert_eq!(suggested(&["kill", "pause"]).as_deref(), Some("--faults 'kill,pause; -kill'"));
+        assert_eq!(suggested(&["kill"]), None);
+    }
 }
