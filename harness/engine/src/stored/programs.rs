@@ -12,8 +12,8 @@ const DRAWN_ARGUMENTS: [&str; 3] = ["nodes", "order", "signal"];
 ///
 /// A fault that restarts a node can change what is started. Such an argument is never drawn.
 pub fn starts_only_programs_of(step: &FaultStep, own: &Plan) -> bool {
-    let effects = Registry::BUILT_IN.effects(step);
-    if !effects.has(Effect::Restarted) || effects.has(Effect::DataDamaged) {
+    let kind = Registry::BUILT_IN.spec(&step.fault);
+    if !kind.has(Effect::Restarted) || kind.has(Effect::DataDamaged) {
         return true;
     }
     // The marks say when the step happens, and to which scenario it belongs.
@@ -46,7 +46,7 @@ mod tests {
             args,
             trigger: None,
         };
-        assert!(starts_only_programs_of(&step("kill", json!({ "nodes": [1] })), &own));
+        assert!(starts_only_programs_of(&step("kill", json!({ "restart": "at-once" })), &own));
         assert!(starts_only_programs_of(&step("rolling-restart", json!({ "nodes": [1] })), &own));
         assert!(!starts_only_programs_of(
             &step("upgrade", json!({ "nodes": [1], "to": "/bin/other" })),
