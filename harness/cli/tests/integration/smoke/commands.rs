@@ -88,7 +88,8 @@ fn repeat() {
 
 #[test]
 fn shrink() {
-    with_failing_run().call("shrink run --jobs 2").exits(0).prints("10 of 10 runs fail");
+    // It reduces the load until the plan fails just often enough. Exit code 0 says that it does.
+    with_failing_run().call("shrink run --jobs 2").exits(0).prints("of 10 runs fail with `nonlinearizable`");
 }
 
 #[test]
