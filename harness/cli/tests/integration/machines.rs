@@ -95,16 +95,19 @@ fn a_silent_kill_hides_no_fault_on_links() {
 #[ignore = "long"]
 fn a_wiped_node_has_only_the_files_of_a_first_start() {
     need_disk_and_clock_faults();
+    // A node sees what the host has in /tmp, so its own file goes into a folder that is known to be empty.
+    let empty = tempfile::tempdir_in("/tmp").unwrap();
     let manifest = r#"
 name = "two"
 workload = "command"
 roles.web.image = "./images:busybox-1"
 [roles.plain]
 program = "sh"
-args = ["-c", "cd {data_dir}; echo has $(ls . /tmp/old); touch old /tmp/old; sync .; echo ready; exec sleep 600"]
+args = ["-c", "cd {data_dir}; echo has $(ls . OLD); touch old OLD; sync .; echo ready; exec sleep 600"]
 files = { "settings" = "settings" }
 ready = { log = "ready" }
-"#;
+"#
+    .replace("OLD", empty.path().join("old").to_str().unwrap());
     let look = r#"
 ordeal exec web -- sh -c 'rm seed; dd of=old conv=fsync count=0'
 ordeal inject 'wipe(all)'
@@ -113,7 +116,7 @@ ordeal exec web -- sh -c 'echo web has $(ls old seed) after $(grep -c . /starts)
 ordeal logs plain | grep ^has
 "#;
     let user =
-        User::with(&["busybox-1"], &[("target.toml", manifest), ("look", look), ("settings", "given")]);
+        User::with(&["busybox-1"], &[("target.toml", &manifest), ("look", look), ("settings", "given")]);
     for prepared in ["none", "disk"] {
         let parts = ["web has seed after 1 start\nhas .: settings\nhas .: settings\n", "wipe 1 (1 proved)"];
         user.expect(&format!("ordeal up --target . --prepare {prepared} -- sh -e look"), 0, &parts);
