@@ -217,9 +217,9 @@ impl Chain {
         }
         let mut order = Order::new(position, step.clone());
         order.is_last_chance = true;
-        let is_strike = mark.part == Some(TrialPart::Strike);
-        order.stays = is_strike || step.trigger.is_none();
-        self.strike = is_strike.then_some(position).or(self.strike);
+        let is_injection = mark.part == Some(TrialPart::Injection);
+        order.stays = is_injection || step.trigger.is_none();
+        self.strike = is_injection.then_some(position).or(self.strike);
         self.steps[position].planned = step;
         self.has_waited_in_vain = false;
         self.finish_task(now_ms);

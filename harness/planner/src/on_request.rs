@@ -165,7 +165,7 @@ pub fn requested_step(faults: &FaultParser, kind: &str, arguments: Words) -> Res
     let Some(kind) = ordeal_nemesis::find(kind) else {
         return invalid(format!("there is no fault `{kind}`"));
     };
-    faults.step_of(&Clause { kind, words: arguments, when: When::Drawn, trigger: None, by_name: true })
+    faults.step_of(&Clause::untimed(kind, arguments))
 }
 
 /// The plan that repeats the faults of a session, under the load of its workload.

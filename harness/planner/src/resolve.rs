@@ -254,7 +254,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         let Some(kind) = ordeal_nemesis::find(ordeal_nemesis::UPGRADE) else {
             return invalid("--upgrade: this build has no such fault");
         };
-        asked.push(Clause { kind, words, when: When::Drawn, trigger: None, by_name: true });
+        asked.push(Clause::untimed(kind, words));
     }
     Ok((plan, system, asked))
 }

@@ -235,7 +235,7 @@ fn note_examination(execution: &mut Execution, result: Examination) {
             (Outcome::Failed, "the tests' process does not recover, also on a fresh stack")
         }
         Examination::HalfApplied { .. } => {
-            (Outcome::Failed, "a violation: the write is neither done nor undone")
+            (Outcome::Failed, "the write is neither done nor undone after the wait")
         }
         Examination::NeverCompleted { .. } => {
             (Outcome::Failed, "the effect of a write is still missing after the wait")
@@ -243,6 +243,7 @@ fn note_examination(execution: &mut Execution, result: Examination) {
         Examination::SameCause { .. } => (Outcome::Failed, "it has the cause of an earlier failure"),
         Examination::Unproven => (Outcome::Failed, "it recurs with the fault, but its cause is not proved"),
         Examination::NotRecurring => (Outcome::Inconclusive, "it did not recur on a fresh stack"),
+        Examination::Late => (Outcome::Inconclusive, "no violation: the answer became right in time"),
         Examination::AlsoWithout => (Outcome::Inconclusive, "it also fails without the fault"),
         Examination::StillRecovering { .. } => {
             (Outcome::Inconclusive, "the stack was still making progress when the time was up")
@@ -260,7 +261,7 @@ fn note_call(execution: &mut Execution, result: CallResult) {
         CallResult::Passed if execution.outcome != Outcome::Passed => {
             "no violation: a later attempt passed".to_owned()
         }
-        CallResult::NotJudged { why } => format!("not judged: {why}"),
+        CallResult::NotJudged { why, .. } => format!("not judged: {why}"),
         _ => return,
     });
     execution.outcome = Outcome::Inconclusive;

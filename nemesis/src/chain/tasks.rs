@@ -66,7 +66,7 @@ fn groups_of(step: &Step, all: &[Step]) -> Vec<(u64, Rank, Vec<Task>)> {
     beginning.extend(step.trigger.is_none().then_some(Task::AwaitBeginning));
     let mut groups = vec![(step.at_ms, Rank::Beginning, beginning)];
     let mut end = Vec::new();
-    if matches!(mark.part, Some(TrialPart::Strike | TrialPart::Recording)) {
+    if matches!(mark.part, Some(TrialPart::Injection | TrialPart::Recording)) {
         let writes = mark.writes.unwrap_or(0);
         let mut phase = Vec::from_iter(step.marks.until.map(|condition| Task::Phase(condition, writes)));
         phase.extend([Task::Linger(mark.linger_ms.unwrap_or(0)), Task::Aftermath]);

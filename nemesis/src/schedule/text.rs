@@ -40,6 +40,12 @@ pub struct Clause {
 }
 
 impl Clause {
+    /// A fault that is requested by name, and whose time is left to the schedule.
+    #[doc(hidden)]
+    pub fn untimed(kind: &'static Kind, words: Words) -> Clause {
+        Clause { kind, words, when: When::Drawn, trigger: None, by_name: true }
+    }
+
     /// The fault as a person or a test expects it on request, or for a stated duration: unless the arguments say
     /// otherwise, it is in full force from its injection until it is healed. So a killed node dies at once and stays
     /// down, and a partition does not come and go. Otherwise, a schedule draws that.

@@ -40,20 +40,21 @@ pub struct ScenarioMark {
     /// Its part in a trial.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub part: Option<TrialPart>,
-    /// For how long a strike or a recording lasts when its condition `until` is met.
+    /// For how long an injection or a recording lasts when its condition `until` is met.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub linger_ms: Option<u64>,
 }
 
-/// The part of a step in a trial: a scenario that leads a node through a phase, and strikes at one point of it.
+/// The part of a step in a trial: a scenario that leads a node through a phase, and injects a fault at one point of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TrialPart {
-    /// It waits for its point, and ends as soon as it has struck.
-    Strike,
+    /// It waits for its point, and ends as soon as it has hit that.
+    #[serde(rename = "strike")]
+    Injection,
     /// It is not injected. The history gets the calls that its node makes on files meanwhile.
     Recording,
-    /// It is left out if the strike has missed.
+    /// It is left out if the injection has missed.
     Epilogue,
 }
 

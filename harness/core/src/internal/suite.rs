@@ -34,7 +34,7 @@ pub fn is_suite(plan: &Plan) -> bool {
     plan.workload == WORKLOAD
 }
 
-/// When a fault strikes in a repetition. Steps with the same `at_ms` belong to the same repetition.
+/// When a fault is injected in a repetition. Steps with the same `at_ms` belong to the same repetition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "when", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Placement {
@@ -64,7 +64,7 @@ pub enum Placement {
         /// The request.
         call: Call,
     },
-    /// It strikes one call between services.
+    /// It hits one call between services.
     AtCall {
         /// The call.
         point: Box<Point>,
@@ -74,7 +74,7 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// The call between services that it strikes, and how.
+    /// The call between services that it hits, and how.
     pub fn at_call(&self) -> Option<(&Point, CallFault)> {
         if let Placement::AtCall { point, fault } = self { Some((point, *fault)) } else { None }
     }
@@ -156,9 +156,23 @@ pub enum SuiteEvent {
         tried: u64,
         /// How many there are.
         of: u64,
-        /// The faults that never struck.
+        /// The faults that were never injected.
         #[serde(default)]
         untried: Vec<String>,
+    },
+    /// The stores that this run is to restart, each with the result. A store is a service that calls no other.
+    Restarts {
+        /// The faults that have restarted one.
+        done: Vec<String>,
+        /// Those that were never injected.
+        missed: Vec<String>,
+    },
+    /// A fault is left out, because the stack cannot have it.
+    LeftOut {
+        /// The fault, as a user would name it.
+        fault: String,
+        /// What the stack lacks.
+        why: String,
     },
 }
 
@@ -169,6 +183,12 @@ pub struct Repetition {
     pub number: u32,
     /// Why it was run.
     pub purpose: Purpose,
+    /// The test, or the file of tests, that was run in place of the whole suite.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selection: Option<String>,
+    /// The number of the further stack on which it ran; `None` on the run's own stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stack: Option<u32>,
     /// When it began, in the history's time.
     pub began_ns: u64,
     /// The suite's exit code; `None` if Ordeal has ended it.
@@ -177,9 +197,9 @@ pub struct Repetition {
     pub requests: u64,
     /// How many of them Ordeal has sent more than once.
     pub repeated: u64,
-    /// The faults that struck.
+    /// The faults that were injected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub faults: Vec<Struck>,
+    pub faults: Vec<InjectedFault>,
     /// How many of them met traffic that the suite caused; `None` in runs that did not measure it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub met: Option<u64>,
@@ -227,7 +247,7 @@ impl Repetition {
 
     /// Its faults in one phrase: ``kill redis after `PUT /cart` #1 and 2 more times``.
     pub fn fault_words(&self) -> Option<String> {
-        let phrase = |same: &[Struck]| match same {
+        let phrase = |same: &[InjectedFault]| match same {
             [one] if one.placement.at_call().is_some() => one.placement.to_string(),
             [one, two] => format!("{} {} and {}", one.fault, one.placement, two.placement),
             [one] => format!("{} {}", one.fault, one.placement),
@@ -306,9 +326,9 @@ impl fmt::Display for Reconnection {
     }
 }
 
-/// A fault that struck.
+/// A fault that was injected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Struck {
+pub struct InjectedFault {
     /// What it did, with the names of services: `kill redis`.
     pub fault: String,
     /// When.
@@ -323,6 +343,8 @@ pub enum Purpose {
     Setup,
     /// To learn what it does without faults.
     Baseline,
+    /// To learn the same of one test, or of one file of tests.
+    Selection,
     /// To try faults.
     Faults,
     /// To see whether the stack has recovered.
@@ -331,7 +353,7 @@ pub enum Purpose {
     Control,
     /// To see whether it recurs with them.
     Recurrence,
-    /// To see whether a refusal outlasts the recovery. That request is sent until it is accepted.
+    /// To see whether a refusal or an unusual answer outlasts a wait. That request is sent until it gets its usual answer.
     Probe,
 }
 
@@ -360,7 +382,7 @@ pub enum InconclusiveReason {
     TooManyRequests,
     /// It passed with so few requests that it must have skipped its tests.
     Skipped,
-    /// None of its faults struck.
+    /// None of its faults was injected.
     NoFault,
 }
 
@@ -422,6 +444,8 @@ pub enum Examination {
     Stuck { recurred: u32 },
     /// It did not recur with the faults.
     NotRecurring,
+    /// The answer was only late: it became right in the time that the stack has for its work.
+    Late,
     /// It also occurs without them.
     AlsoWithout,
     /// The suite kept failing after the healing until the repetition `last`, but not on a fresh stack.

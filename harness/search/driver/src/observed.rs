@@ -121,7 +121,7 @@ impl Observed {
     fn add_step(&mut self, fault: &str, args: &Value, has_effect: bool) {
         let label = args["action"].as_str().unwrap_or(fault);
         *self.feedback.effects.entry(label.to_owned()).or_default() |= has_effect;
-        if let Some(mark) = Marks::of(args).scenario.filter(|mark| mark.part == Some(TrialPart::Strike)) {
+        if let Some(mark) = Marks::of(args).scenario.filter(|mark| mark.part == Some(TrialPart::Injection)) {
             let outcome = if has_effect { TrialOutcome::Hit } else { TrialOutcome::Missed };
             self.feedback.trials.insert(mark.number, outcome);
         }

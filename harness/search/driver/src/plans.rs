@@ -281,7 +281,7 @@ mod tests {
                     let events = vec![(Event::Log(name.clone()), 1), (Event::File("rename".into(), name), 1)];
                     feedback.trials.extend(match mark.part {
                         Some(TrialPart::Recording) => Some((mark.number, TrialOutcome::Recorded(events))),
-                        Some(TrialPart::Strike) => Some((mark.number, TrialOutcome::Hit)),
+                        Some(TrialPart::Injection) => Some((mark.number, TrialOutcome::Hit)),
                         _ => None,
                     });
                 }

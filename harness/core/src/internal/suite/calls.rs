@@ -112,9 +112,13 @@ pub enum CallResult {
     Passed,
     /// The call was not made.
     NotReached,
-    /// The suite failed, but for this reason that shows nothing.
-    NotJudged { why: String },
-    /// The failure is a violation, or leaves the run undecided.
+    /// The suite failed, but for this reason that shows nothing. If the question `is_open`, the run is undecided.
+    NotJudged {
+        why: String,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_open: bool,
+    },
+    /// The failure is a violation. In runs of earlier releases, it may also leave the run undecided.
     Failed,
     /// After this time, the request still waited for the call.
     NoTimeout { waited_ms: u64 },
@@ -122,7 +126,7 @@ pub enum CallResult {
     TimedOut,
 }
 
-/// The calls of the request or job in which a fault has struck.
+/// The calls of the request or job in which a fault has hit a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sequence {
     /// The route of the request. For a job, that of the last write before it.
@@ -133,7 +137,7 @@ pub struct Sequence {
     pub status: Option<u16>,
     /// Those of the request, in order.
     pub calls: Vec<Arrow>,
-    /// Those of the job, if the fault has struck one.
+    /// Those of the job, if the fault has hit one.
     pub job: Vec<Arrow>,
 }
 

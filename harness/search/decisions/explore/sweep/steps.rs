@@ -307,12 +307,12 @@ impl<'a, 'b> Scenario<'a, 'b> {
                 let id = self.on_subject(kind)?;
                 self.layout.change(id, Change::Point(point));
                 self.layout.change(id, Change::LosePower(*injection == Injection::PowerLoss));
-                (id, TrialPart::Strike)
+                (id, TrialPart::Injection)
             }
             Some((Point::LogLine(text), _)) => {
                 let id = self.layout.begin(kind, On::ThatNode)?;
                 self.layout.step(id).trigger = Some(Trigger::Logged { text: text.clone(), node: None });
-                (id, TrialPart::Strike)
+                (id, TrialPart::Injection)
             }
         };
         self.set_part(id, part);

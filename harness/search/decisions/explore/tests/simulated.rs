@@ -121,10 +121,10 @@ fn feedback(plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> RunFeedback {
         };
         feedback.trials.extend(match part {
             Some(TrialPart::Recording) => Some((number, TrialOutcome::Recorded(events(&scenario, true)))),
-            Some(TrialPart::Strike) if events(&scenario, false).iter().any(is_its_point) => {
+            Some(TrialPart::Injection) if events(&scenario, false).iter().any(is_its_point) => {
                 Some((number, TrialOutcome::Hit))
             }
-            Some(TrialPart::Strike) => Some((number, TrialOutcome::Missed)),
+            Some(TrialPart::Injection) => Some((number, TrialOutcome::Missed)),
             _ => None,
         });
         feedback.effects.insert(label(step).to_owned(), label(step) != "failover");

@@ -10,7 +10,7 @@ use crate::explore::sweep::PhaseProgress;
 use crate::explore::{Explorer, Tactic};
 
 fn injections(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
-    steps(runs).filter(|step| mark(step).part == Some(TrialPart::Strike))
+    steps(runs).filter(|step| mark(step).part == Some(TrialPart::Injection))
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The result of one repetition: what was observed, and how that compares with the baseline.
 
 use ordeal_core::internal::suite::{
-    Difference, InconclusiveReason, Purpose, Reconnection, Repetition, Struck,
+    Difference, InconclusiveReason, InjectedFault, Purpose, Reconnection, Repetition,
 };
 
 use super::difference::{Cause, first_difference, unanswered};
@@ -34,13 +34,14 @@ impl RepetitionResult {
         } else {
             None
         };
-        let faults = observed.injected.iter().zip(&observed.injections).map(|(fault, injection)| Struck {
-            fault: injection.words.clone(),
-            placement: fault.placement.clone(),
+        let faults = observed.injected.iter().zip(&observed.injections).map(|(fault, injection)| {
+            InjectedFault { fault: injection.words.clone(), placement: fault.placement.clone() }
         });
         let record = Repetition {
             number,
             purpose: script.purpose,
+            selection: None,
+            stack: None,
             began_ns: observed.began_ns,
             exit_code: observed.exit_code,
             requests: (observed.requests.len() + observed.connections.len()) as u64

@@ -42,7 +42,7 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Examines the trial, and records a failure that is confirmed.
     async fn judge_call(&mut self, trial: &RepetitionResult) -> Result<CallResult, S::Error> {
-        let not_judged = |why: NotJudged| Ok(CallResult::NotJudged { why: why.to_string() });
+        let not_judged = |why: NotJudged| Ok(CallResult::NotJudged { why: why.to_string(), is_open: false });
         let examination = match self.examine_call(trial).await {
             Err(EarlyEnd::StackError(error)) => return Err(error),
             Err(EarlyEnd::Passed) => return Ok(CallResult::Passed),
@@ -95,6 +95,9 @@ fn timeout_result(observed: &Observation) -> CallResult {
     } else if observed.requests.iter().any(|request| request.is_hit && request.first_status.is_some()) {
         CallResult::TimedOut
     } else {
-        CallResult::NotJudged { why: "the tests gave up before the call timed out".to_owned() }
+        CallResult::NotJudged {
+            why: "the tests gave up before the call timed out".to_owned(),
+            is_open: false,
+        }
     }
 }

@@ -1,9 +1,10 @@
 //! The loop that confirms a failure: it makes attempts until enough have failed again, or too many have not.
 //!
-//! The rule is that of every campaign, [`Confirmation`]. Only its threshold may rise on the way, because a suite can turn
+//! The rule is that of every campaign, a [`Threshold`]. Only that may rise on the way, because a suite can turn
 //! out to be flaky.
 
-use ordeal_campaign::internal::{Confirmation, Recurrence, Threshold};
+use ordeal_campaign::Share;
+use ordeal_campaign::internal::{Recurrence, Threshold};
 
 /// How often a failure must recur.
 pub(super) const RECURRENCES_MIN: u32 = 3;
@@ -81,7 +82,7 @@ impl Attempts {
         mut attempt: impl AsyncFnMut(&mut Attempts) -> Result<Attempt, E>,
     ) -> Result<Reproduction, E> {
         loop {
-            match self.confirmation().recurrence() {
+            match self.recurrence() {
                 Recurrence::Confirmed => return Ok(Reproduction::Confirmed { recurred: self.recurred }),
                 Recurrence::TooRare => return Ok(Reproduction::TooRare { recurred: self.recurred }),
                 Recurrence::Open => {}
@@ -97,16 +98,9 @@ impl Attempts {
         }
     }
 
-    /// The attempts so far, under the present threshold.
-    fn confirmation(&self) -> Confirmation {
+    /// What the attempts so far say, under the present threshold.
+    fn recurrence(&self) -> Recurrence {
         let threshold = Threshold { failures: self.needed, attempts: self.needed + self.misses_allowed };
-        let mut confirmation = Confirmation::new(threshold);
-        for _ in 0..self.recurred {
-            confirmation.add_failure();
-        }
-        for _ in 0..self.missed {
-            confirmation.add_pass();
-        }
-        confirmation
+        threshold.decide(Share { hits: self.recurred, runs: self.made() })
     }
 }

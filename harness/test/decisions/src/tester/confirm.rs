@@ -95,7 +95,8 @@ impl<S: Stack> Tester<'_, S> {
         // The suite fails by chance, or the last attempt has left something behind.
         if self.repeat(control.clone()).await?.has_passed() {
             if first.has_unexcused_failure() {
-                attempts.needed = (attempts.needed + RECURRENCES_PER_FLAKY_CONTROL).min(RECURRENCES_MAX);
+                let raised = (attempts.needed + RECURRENCES_PER_FLAKY_CONTROL).min(RECURRENCES_MAX);
+                attempts.needed = attempts.needed.max(raised);
             }
             return Ok(Control::Passed);
         }

@@ -40,7 +40,7 @@ impl<S: Stack> Tester<'_, S> {
         }
         let candidates = self.list_service_faults(unplaced, &kinds, &mut unavailable);
         for fault in unavailable {
-            self.stack.record_left_out(fault).await?;
+            self.stack.record(fault.into_event()).await?;
         }
         Ok(Schedule::new(planned, calls, self.picker_for(candidates, share), self.plan.duration_ms))
     }

@@ -29,9 +29,6 @@ pub trait Stack {
     /// Adds an event to the history.
     async fn record(&mut self, event: SuiteEvent) -> Result<(), Self::Error>;
 
-    /// Adds to the history that a fault is left out.
-    async fn record_left_out(&mut self, fault: UnavailableFault) -> Result<(), Self::Error>;
-
     /// Saves the plan that repeats only the failure of this repetition.
     fn save_plan(&mut self, repetition: u32, steps: Vec<FaultStep>) -> Result<(), Self::Error>;
 

@@ -77,11 +77,6 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
         Ok(())
     }
 
-    async fn record_left_out(&mut self, fault: UnavailableFault) -> Result<(), ()> {
-        self.events.push(fault.at(0));
-        Ok(())
-    }
-
     fn save_plan(&mut self, _: u32, _: Vec<FaultStep>) -> Result<(), ()> {
         Ok(())
     }

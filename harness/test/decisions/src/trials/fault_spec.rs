@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use ordeal_core::{Event, EventKind, Process, Words};
-use serde::{Deserialize, Serialize};
+use ordeal_core::Words;
+use ordeal_core::internal::suite::SuiteEvent;
 
 /// A kind of fault, and what it acts on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,43 +63,18 @@ impl fmt::Display for FaultSpec {
 }
 
 /// A fault that is left out because the stack cannot have it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UnavailableFault {
     fault: String,
     why: String,
 }
 
 impl UnavailableFault {
-    /// The name of its event in a history.
-    const EVENT: &str = "left-out";
-
     pub fn new(fault: &FaultSpec, why: &impl fmt::Display) -> Self {
         UnavailableFault { fault: fault.to_string(), why: why.to_string() }
     }
 
-    /// Its event in a history at this time.
-    pub fn at(&self, time_ns: u64) -> Event {
-        Event {
-            index: 0,
-            time: time_ns,
-            process: Process::nemesis(),
-            kind: EventKind::Info,
-            f: Self::EVENT.into(),
-            value: serde_json::json!(self),
-            key: None,
-            node: None,
-            error: None,
-        }
-    }
-
-    /// Reads an event of a history; `None` if it is of another kind.
-    pub(crate) fn of(event: &Event) -> Option<Self> {
-        if event.f == Self::EVENT { Self::deserialize(&event.value).ok() } else { None }
-    }
-}
-
-impl fmt::Display for UnavailableFault {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} (cannot be injected: {})", self.fault, self.why)
+    pub(crate) fn into_event(self) -> SuiteEvent {
+        SuiteEvent::LeftOut { fault: self.fault, why: self.why }
     }
 }

@@ -8,7 +8,6 @@ use ordeal_core::{Event, HarnessEvent, Plan};
 
 use super::tally::CallTally;
 use crate::baseline::recording::Visibility;
-use crate::trials::fault_spec::UnavailableFault;
 
 #[derive(Default)]
 pub(super) struct SuiteHistory {
@@ -26,7 +25,8 @@ pub(super) struct SuiteHistory {
     /// The results of the faults at calls, by the numbers of their trials.
     pub(super) call_results: BTreeMap<u32, CallResult>,
     pub(super) service_faults: ServiceFaultCounts,
-    pub(super) unavailable: Vec<UnavailableFault>,
+    /// The faults that the stack cannot have, each with the reason.
+    pub(super) unavailable: Vec<(String, String)>,
     pub(super) visibility: Visibility,
     pub(super) opaque_ports: Vec<u16>,
 }
@@ -48,8 +48,6 @@ impl SuiteHistory {
         for event in events {
             if let Some(suite_event) = SuiteEvent::of(event) {
                 history.add(suite_event, event.index);
-            } else if let Some(fault) = UnavailableFault::of(event) {
-                history.unavailable.push(fault);
             } else if let Some(HarnessEvent::NodeExited(_)) = HarnessEvent::of(event) {
                 // A repetition is recorded when it ends, so the exit belongs to the next one.
                 let running = history.last_repetition().unwrap_or(0).saturating_add(1);
@@ -83,7 +81,8 @@ impl SuiteHistory {
                     if sees_answers { Visibility::Answers } else { Visibility::ConnectionsOnly };
                 self.opaque_ports = opaque_ports;
             }
-            SuiteEvent::FreshStack {} => {}
+            SuiteEvent::LeftOut { fault, why } => self.unavailable.push((fault, why)),
+            SuiteEvent::FreshStack {} | SuiteEvent::Restarts { .. } => {}
         }
     }
 

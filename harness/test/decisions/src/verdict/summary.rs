@@ -104,7 +104,9 @@ impl SuiteHistory {
                 if unnamed.is_empty() { String::new() } else { format!(" and {} more", unnamed.len()) };
             phrases.push(format!("{}{more} (never tried; a longer `--for` tries more)", named.join(", ")));
         }
-        phrases.extend(self.unavailable.iter().map(ToString::to_string));
+        phrases.extend(
+            self.unavailable.iter().map(|(fault, why)| format!("{fault} (cannot be injected: {why})")),
+        );
         phrases
     }
 
@@ -112,7 +114,7 @@ impl SuiteHistory {
     pub(super) fn failures_not_counted(&self) -> Vec<String> {
         let mut phrases = Vec::new();
         for (number, result) in &self.call_results {
-            if let CallResult::NotJudged { why } = result
+            if let CallResult::NotJudged { why, .. } = result
                 && let Some(trial) = self.repetition(*number)
                 && let Some(faults) = trial.fault_words()
             {

@@ -1,16 +1,19 @@
 use ordeal_core::internal::rules::{RuleOutcome, rule_results};
 use ordeal_core::internal::suite::{
-    Call, Examination, InconclusiveReason, Placement, Purpose, Reconnection, Repetition, Struck, SuiteEvent,
+    Call, Examination, InconclusiveReason, InjectedFault, Placement, Purpose, Reconnection, Repetition,
+    SuiteEvent,
 };
 
 use super::*;
 
 fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<InconclusiveReason>) -> SuiteEvent {
     let placement = Placement::After { call: Call { route: "PUT /a".to_owned(), nth: 1 } };
-    let fault = Struck { fault: "kill db".to_owned(), placement };
+    let fault = InjectedFault { fault: "kill db".to_owned(), placement };
     SuiteEvent::Repetition(Repetition {
         number: 0,
         purpose,
+        selection: None,
+        stack: None,
         began_ns: 0,
         exit_code: Some(exit_code),
         requests: 2,

@@ -32,7 +32,7 @@ use crate::observer::{Observer, Reading, Tracer};
 use crate::reply::Refusal;
 
 const CALLS_FILE: &str = "suite/calls.jsonl";
-/// The baseline_time time of a repetition without faults.
+/// The longest time of a repetition without faults.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A later one may take this many times as long as they did, and this much more, and the time of its faults.
 const TIMEOUT_FACTOR: u32 = 5;
@@ -287,11 +287,6 @@ impl Stack for LiveStack<'_> {
         }
         let journal = self.cluster.journal();
         Ok(journal.record(event.at(journal.now())).await?)
-    }
-
-    async fn record_left_out(&mut self, fault: UnavailableFault) -> Result<(), StackError> {
-        let journal = self.cluster.journal();
-        Ok(journal.record(fault.at(journal.now())).await?)
     }
 
     fn save_plan(&mut self, repetition: u32, steps: Vec<FaultStep>) -> Result<(), StackError> {

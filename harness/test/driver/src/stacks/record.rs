@@ -31,7 +31,7 @@ pub(super) struct StackRecord {
 
 /// Whether an examination has shown that its failure says nothing against the stack.
 pub(super) fn is_dismissed(result: Examination) -> bool {
-    matches!(result, Examination::NotRecurring | Examination::AlsoWithout)
+    matches!(result, Examination::NotRecurring | Examination::AlsoWithout | Examination::Late)
 }
 
 impl StackRecord {

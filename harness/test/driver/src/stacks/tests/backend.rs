@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ordeal_campaign::internal::{FaultShare, Order};
 use ordeal_core::internal::suite::{
-    Call, CallResult, Examination, Placement, Purpose, Repetition, Struck, SuiteEvent, WORKLOAD,
+    Call, CallResult, Examination, InjectedFault, Placement, Purpose, Repetition, SuiteEvent, WORKLOAD,
 };
 use ordeal_core::{FaultStep, HarnessEvent, Judgement, Phase, Plan};
 use ordeal_engine::campaign::Options;
@@ -82,7 +82,7 @@ impl StackHistory {
         .unwrap();
         if purpose == Purpose::Faults {
             let placement = placement_in(self.repetitions);
-            repetition.faults.push(Struck { fault: "kill shop".to_owned(), placement });
+            repetition.faults.push(InjectedFault { fault: "kill shop".to_owned(), placement });
         }
         self.events.push(SuiteEvent::Repetition(repetition));
         self
