@@ -1,11 +1,13 @@
 //! What a suite does without faults: its requests, where it waits, and which answers it gets.
 //!
-//! `request_names` and `call_names` name requests and calls so that another repetition finds them again. `pattern` and
-//! `template` describe answers. `trace` groups calls by their cause, and `recording` holds all of it together.
+//! `request_names` and `call_names` name requests and calls so that another repetition finds them again. `pattern`
+//! describes answers, and `predictions` makes them up from a `template`. `trace` groups calls by their cause, and `recording` holds all of it together.
 
 mod answers;
 pub(crate) mod call_names;
+pub(crate) mod due_writes;
 mod pattern;
+mod predictions;
 pub(crate) mod recording;
 pub(crate) mod request_names;
 pub(crate) mod series;
@@ -13,14 +15,15 @@ mod template;
 pub(crate) mod trace;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use ordeal_core::internal::suite::{Call, Difference};
 
 use self::call_names::CallNamer;
 use self::pattern::Pattern;
+use self::predictions::Predictions;
 use self::request_names::RequestNamer;
 use self::series::Series;
-use self::template::Template;
 use crate::counter::Counter;
 use crate::observation::Observation;
 use crate::observation::connection::ConnectionBaseline;
@@ -69,7 +72,9 @@ impl Site {
 pub struct Baseline {
     request_namer: RequestNamer,
     call_namer: CallNamer,
-    templates: BTreeMap<Call, Template>,
+    /// The requests of the first repetition, from which answers are predicted.
+    recorded: Arc<[Request]>,
+    predictions: Arc<Predictions>,
     /// The shortest gap between two requests that is a pause.
     pause_ms: u64,
     /// Whether requests overlap.

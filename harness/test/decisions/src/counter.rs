@@ -19,6 +19,10 @@ impl<K: Ord> Counter<K> {
         *count - 1
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, u32)> {
+        self.0.iter().map(|(key, count)| (key, *count))
+    }
+
     pub(crate) fn get(&self, key: &K) -> u32 {
         self.0.get(key).copied().unwrap_or(0)
     }

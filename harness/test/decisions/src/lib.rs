@@ -27,6 +27,7 @@ pub mod verdict;
 
 pub use baseline::Baseline;
 pub use baseline::call_names::{CallNamer, IDLE_MS};
+pub use baseline::due_writes::DueWrites;
 pub use baseline::request_names::RequestNamer;
 pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};
@@ -39,4 +40,4 @@ pub use observation::{Aftermath, Injection, Observation, ProbeResult};
 pub use tester::stack::Stack;
 pub use tester::test_stack;
 pub use trials::fault_spec::{FaultSpec, UnavailableFault};
-pub use trials::script::{PlacedFault, Probe, Script, SideEffect, Wait};
+pub use trials::script::{PlacedFault, Probe, ProbeGoal, Script, SideEffect, Wait};

@@ -42,7 +42,7 @@ pub struct Observation {
     pub first_fault_ms: u64,
     /// For how long they have held up the suite.
     pub held_ms: u64,
-    /// What came of the script's probe, if its request was refused.
+    /// What came of the script's probe, if its request had to be sent again.
     pub probed: Option<ProbeResult>,
     pub calls: Vec<ServiceCall>,
     pub aftermath: Aftermath,
@@ -64,11 +64,15 @@ impl Observation {
     }
 }
 
-/// What followed a fault at a call.
+/// What followed a fault at a call, or came of a wait after another fault.
 #[derive(Clone, Debug, Default)]
 pub struct Aftermath {
     /// The writes that got an error from it.
     pub errors: Vec<Call>,
+    /// Whether the request with the fault had not made all its usual writes when its error was handled.
+    pub lacks_writes: bool,
+    /// Whether Ordeal has answered requests in place of the stack, because they have an id that it has handed over.
+    pub has_simulated_answers: bool,
     /// Whether the caller has closed the connection of a held call.
     pub has_caller_left: bool,
     /// Until how long after the fault the suite has waited.
@@ -77,7 +81,9 @@ pub struct Aftermath {
     pub is_waited_out: bool,
     /// Whether no service has written anything during the wait.
     pub was_quiet: bool,
-    /// The request that was repeated until then, with its last answer.
+    /// The last request that was repeated until it got its usual answer.
+    pub settled: Option<Call>,
+    /// The request that was repeated until the time was over, with its last answer.
     pub unsettled: Option<(Call, Request)>,
     /// Whether that answer differs from the baseline as the first one did.
     pub is_unchanged: bool,
@@ -102,11 +108,12 @@ pub struct Injection {
     pub links: BTreeSet<(usize, usize)>,
 }
 
-/// What came of sending a refused request until the time for the recovery was over.
+/// What came of sending a request until it is accepted, or gets its usual answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeResult {
     Answered,
-    StillRefused,
+    /// That did not happen in all the time.
+    Outlasted,
     /// The same, but perhaps only because it is a write that was sent more than once.
     Unclear,
 }

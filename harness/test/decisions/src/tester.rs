@@ -12,6 +12,8 @@ mod findings;
 mod half_applied;
 mod health;
 mod list;
+mod open_question;
+mod probe;
 mod record;
 mod recovery;
 mod repeat;
@@ -47,6 +49,7 @@ pub async fn test_stack<S: Stack>(
     let mut schedule = tester.list_faults(share).await?;
     let tried = tester.try_faults(&mut schedule).await?;
     tester.finish_examinations().await?;
+    tester.stack.record(schedule.restarts.event()).await?;
     tester.stack.record(schedule.progress_event()).await?;
     if tester.findings.confirmed().is_empty() { Ok(tried) } else { Ok(tester.findings.plan_steps()) }
 }
@@ -83,6 +86,7 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Steers the schedule away from trials that can show nothing new after this one.
     fn adapt(&self, schedule: &mut Schedule, result: &RepetitionResult, confirmed_before: usize) {
+        schedule.restarts.note_trial(&result.observed);
         let is_undecided = self.findings.outlook == Outlook::Undecided;
         if is_undecided || speaks_for_stack(&result.record, self.recording.visibility) {
             schedule.cancel_overtime();

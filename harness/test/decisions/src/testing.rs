@@ -9,7 +9,7 @@ use crate::observation::request::{Moment, NodeTraffic, Reply, Request};
 use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 use crate::trials::script::PlacedFault;
 
-/// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY` or a flag. Requests go to node 0, which calls node 1,
+/// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY`, `@LOCATION` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request.
 pub(super) fn ran(text: &str) -> Observation {
     let mut observed = Observation { exit_code: Some(1), ..Observation::default() };
@@ -60,7 +60,14 @@ pub(super) fn ran(text: &str) -> Observation {
         let status = words[2].parse().ok();
         let is_refusal = matches!(status, Some(400 | 405..=408 | 413..)) || body.contains("error");
         let digest = ordeal_core::Rng::fork(0, body).next_u64();
-        let reply = Reply { body: Some(body.into()), digest, is_refusal, head: Some("".into()) };
+        let reply = Reply {
+            body: if has("encoded") { None } else { Some(body.into()) },
+            digest,
+            is_refusal,
+            location: words.iter().find_map(|word| word.strip_prefix('@')).map(Into::into),
+            head: Some("".into()),
+            ..Reply::default()
+        };
         observed.requests.push(Request {
             place: observed.requests.len(),
             port: 80,

@@ -1,14 +1,10 @@
-//! The verdict about a suite, from the events of its run alone. The first row that fits decides:
+//! The verdict about a suite, from the events of its run alone.
 //!
-//! | the history shows | verdict |
-//! |---|---|
-//! | the suite cannot be used (`unusable`) | undecided |
-//! | a confirmed failure that breaks a rule (`anomaly`) | invalid |
-//! | a failure that recurs without proof, or a stack that may not recover (`undecided`) | undecided |
-//! | no trial, and no fault was asked for | valid |
-//! | no trial, or none that is conclusive | undecided |
-//! | anything else | valid |
+//! A suite that cannot be used (`unusable`) is undecided. Otherwise `account` counts what has held, is broken, is not judged
+//! or was not tried, and derives the verdict from that. `anomaly` describes the violations, and `undecided` the open
+//! questions.
 
+mod account;
 mod anomaly;
 mod history;
 mod rules;
@@ -22,6 +18,7 @@ use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::suite::{NOT_COUNTED, NOTES};
 use ordeal_core::{Event, Finding, Plan, Verdict};
 
+use self::account::Account;
 use self::history::SuiteHistory;
 pub use self::rules::RULES;
 use self::rules::RuleCoverage;
@@ -41,24 +38,21 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
         return Finding::new(NAME, Verdict::Unknown, why);
     }
     let trials = history.trials().count();
-    let conclusive = history.trials().filter(|trial| history.is_conclusive(trial)).count();
+    let account = Account::of(&history);
+    let conclusive = (account.trials.held + account.trials.broken) as usize;
     let anomalies = history.anomalies();
-    let open_question = history.why_unproven().or_else(|| history.why_recovery_is_unknown());
+    let open_question = history.first_open_question();
     let asks_for_faults = !plan.all_fault_kinds().is_empty() || !plan.faults_skipped.is_empty();
-    let summary = history.summary(conclusive);
+    let summary = history.summary(conclusive, &account);
 
-    let (verdict, summary) = if !anomalies.is_empty() {
-        (Verdict::Invalid, summary)
-    } else if let Some(why) = &open_question {
-        (Verdict::Unknown, why.clone())
-    } else if trials == 0 && !asks_for_faults {
-        (Verdict::Valid, "it passed twice, without faults".to_owned())
-    } else if trials == 0 {
-        (Verdict::Unknown, NO_FAULT_APPLIES.to_owned())
-    } else if conclusive == 0 {
-        (Verdict::Unknown, format!("{summary}: {}", history.remedy()))
-    } else {
-        (Verdict::Valid, summary)
+    let (verdict, summary) = match (account.verdict(), &open_question) {
+        (Verdict::Unknown, Some(why)) => (Verdict::Unknown, why.clone()),
+        (_, None) if trials == 0 && !asks_for_faults => {
+            (Verdict::Valid, "it passed twice, without faults".to_owned())
+        }
+        (Verdict::Unknown, None) if trials == 0 => (Verdict::Unknown, NO_FAULT_APPLIES.to_owned()),
+        (Verdict::Unknown, None) => (Verdict::Unknown, format!("{summary}: {}", history.remedy())),
+        (verdict, _) => (verdict, summary),
     };
 
     let mut finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
@@ -68,13 +62,14 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     }
     if let Some(why) = open_question {
         finding = finding.with(UNDECIDED, why);
-    } else if verdict != Verdict::Unknown {
+    } else if verdict != Verdict::Unknown && !history.ends_in_examination() {
         finding = RuleCoverage::of(&history, conclusive).add_to(finding);
     }
     history
         .calls
         .add_to(finding)
         .with(NOTES, history.notes(verdict))
+        .with("account", serde_json::json!(account))
         .with("repetitions", trials)
         .with("conclusive", conclusive)
         .with("faults_met", history.faults_met())

@@ -46,6 +46,8 @@ pub(crate) fn read(answer: &Message, named_forms: &[Refusal]) -> Reply {
         body: body.map(|text| ordeal_os::secrets::mask(&text).into()),
         digest: answer.digest(),
         is_refusal,
+        is_named_refusal: has_named_form,
+        location: answer.header("location").map(|location| ordeal_os::secrets::mask(location).into()),
         head: None,
     }
 }

@@ -1,12 +1,14 @@
 //! What the answers of the baseline say about those after a fault at a call.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use ordeal_core::internal::suite::Call;
 
 use super::Baseline;
 use super::call_names::CallNamer;
 use super::pattern::mentions;
+use super::predictions::Predictions;
 use super::template::Template;
 use crate::observation::Observation;
 use crate::observation::request::{Form, Reply, Request};
@@ -28,25 +30,15 @@ impl Baseline {
         let overlapping = &overlapping(&first) | &overlapping(&second);
         let calls = repetitions.each_ref().map(|observed| &*observed.calls);
         self.call_namer = CallNamer::of(calls, idle_calls, overlapping);
-
-        let places_in_second =
-            BTreeMap::from_iter(second.iter().map(|(call, request)| (call, request.place)));
-        for (call, request) in &first {
-            if let Some(&place) = places_in_second.get(call)
-                && let Some(template) = Template::of(&first[..=request.place], &second[..=place])
-            {
-                self.templates.insert(call.clone(), template);
-            }
-        }
+        self.predictions = Arc::new(Predictions::of(&first, &second));
+        self.recorded = repetitions[0].requests.clone().into();
     }
 
-    /// Forgets the templates that a further repetition without faults refutes.
-    pub(crate) fn check_templates(&mut self, requests: &[Request]) {
+    /// Learns the predictions anew from a further repetition without faults, if that refutes them.
+    pub(crate) fn check_predictions(&mut self, requests: &[Request]) {
         let named = self.named(requests);
-        for (call, request) in &named {
-            if self.templates.get(call).is_some_and(|template| !template.predicts(&named[..=request.place])) {
-                self.templates.remove(call);
-            }
+        if !self.predictions.agree_with(&named) {
+            self.predictions = Arc::new(Predictions::of(&self.named(&self.recorded), &named));
         }
     }
 
@@ -72,23 +64,43 @@ impl Baseline {
         !is_success && !self.has_seen_answer(call, request, true)
     }
 
-    /// Whether it is known what this write would get without faults.
+    /// Whether it leads somewhere else than without faults. A form that has failed sends its user back, or to an error page.
+    pub fn is_unusual_redirect(&self, call: &Call, status: u16, reply: &Reply) -> bool {
+        let (300..400, Some(location)) = (status, &reply.location) else { return false };
+        let mut patterns = self.patterns_of(call, false).peekable();
+        patterns.peek().is_some() && !patterns.any(|pattern| pattern.redirects_like(location))
+    }
+
+    /// Whether it is known what this write and its dependents would get without faults.
     pub(crate) fn can_predict_answer(&self, call: &Call) -> bool {
-        let Some(own) = self.templates.get(call) else { return false };
+        let templates = &self.predictions.templates;
+        let Some(own) = templates.get(call) else { return false };
+        let dependents = self.predictions.dependents(call);
         if !self.call_namer.overlaps(call) {
-            return true;
+            return dependents.iter().all(|dependent| templates.contains_key(dependent));
         }
         // Among overlapping requests, its number may be another's.
         let mut rivals =
             self.places.keys().filter(|other| other.route == call.route && self.call_namer.overlaps(other));
-        rivals.all(|rival| self.templates.get(rival).is_some_and(|template| template.is_like(own)))
+        dependents.is_empty()
+            && rivals.all(|rival| templates.get(rival).is_some_and(|template| template.is_like(own)))
+    }
+
+    /// Whether the predicted answer has values that differ in each repetition.
+    pub(crate) fn has_fresh_answer(&self, call: &Call) -> bool {
+        self.predictions.templates.get(call).is_some_and(Template::has_fresh_words)
+    }
+
+    /// Whether this request uses a fresh id from the answer to that write.
+    pub fn depends_on(&self, call: &Call, write: &Call) -> bool {
+        self.predictions.dependents(write).contains(call)
     }
 
     /// The status and the reply that the last of these requests would get without faults.
     pub fn predict_answer(&self, requests: &[Request]) -> Option<(u16, Reply)> {
         let named = self.named(requests);
         let (call, _) = named.last()?;
-        self.templates.get(call)?.answer(&named)
+        self.predictions.templates.get(call)?.answer(&named)
     }
 
     /// Whether the answer lists more than in the baseline, as if something had been done twice.

@@ -20,6 +20,8 @@ pub(super) struct Pattern {
     /// The first of the answers.
     example: Request,
     shape: Shape,
+    /// That of the words of its header `Location`.
+    location: Shape,
 }
 
 /// Where a value must be like the example's.
@@ -37,12 +39,24 @@ enum Shape {
 
 impl Pattern {
     pub(super) fn of(request: &Request) -> Self {
-        Pattern { form: request.form(), example: request.clone(), shape: Shape::of(&value(request)) }
+        Pattern {
+            form: request.form(),
+            example: request.clone(),
+            shape: Shape::of(&value(request)),
+            location: Shape::of(&location_of(request)),
+        }
     }
 
     /// Also allows this answer, which has the same form.
     pub(super) fn widen(&mut self, request: &Request) {
         self.shape.widen("", &value(&self.example), &value(request));
+        self.location.widen("", &location_of(&self.example), &location_of(request));
+    }
+
+    /// Whether its answers are redirects to such a place.
+    pub(super) fn redirects_like(&self, location: &str) -> bool {
+        matches!(self.example.status, Some(300..400))
+            && self.location.mismatch(&location_of(&self.example), &location_words(location)).is_none()
     }
 
     pub(super) fn allows(&self, request: &Request) -> bool {
@@ -210,6 +224,15 @@ pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
         }
     }
     count(&value(request), words)
+}
+
+fn location_of(request: &Request) -> Value {
+    let location = request.reply.as_ref().and_then(|reply| reply.location.as_deref());
+    location_words(location.unwrap_or_default())
+}
+
+fn location_words(location: &str) -> Value {
+    location.split(['/', '?', '&', '=', '#']).collect()
 }
 
 fn json(request: &Request) -> Option<Value> {

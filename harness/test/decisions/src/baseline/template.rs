@@ -1,7 +1,9 @@
-//! Predicts the answer that a write would get without faults, so that Ordeal can give it to the suite in place of an error.
+//! Predicts the answer that a request would get without faults, so that Ordeal can give it to the suite.
 //!
 //! It may repeat ids that the suite has sent or got before, and it may have times, which stay the old ones. Any other part
-//! that varies is fresh, and then there is no template.
+//! that varies is *fresh*, such as the id of a new order. There the suite gets the value of the baseline.
+
+use std::collections::BTreeSet;
 
 use ordeal_core::internal::suite::Call;
 
@@ -11,69 +13,143 @@ use crate::observation::request::{Reply, Request};
 /// The most requests in which a value is looked for.
 const SOURCES_MAX: usize = 30;
 
-/// The requests of a repetition with their names, up to a write.
+/// The requests of a repetition with their names, up to the one whose answer is predicted.
 type Context<'a> = [(Call, &'a Request)];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Part {
     Text(String),
-    /// The word with this index in an earlier request and its answer, or in the write itself.
+    /// The word with this index in an earlier request and its answer, or in the request itself.
     Copy(Option<Call>, usize),
+    Fresh(String),
+}
+
+/// The template of one text of an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum TextTemplate {
+    Words(Vec<Part>),
+    /// The number of its words varies, so all of it is taken for fresh.
+    Fresh(String),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Template {
     example: Request,
-    parts: Vec<Part>,
+    body: TextTemplate,
+    location: TextTemplate,
+    /// The fresh words in each of the two repetitions.
+    pub(super) fresh: [BTreeSet<String>; 2],
 }
 
 impl Template {
-    /// Learns from two repetitions without faults; `None` if the answer cannot be predicted.
+    /// Learns from two repetitions without faults; `None` if an answer cannot be read, or the status varies.
     pub(super) fn of(first: &Context<'_>, second: &Context<'_>) -> Option<Self> {
         let (_, example) = first.last()?;
         let (_, other) = second.last()?;
         let has_head = example.reply.as_ref().is_some_and(|reply| reply.head.is_some());
-        if !has_head {
+        if !has_head || example.status != other.status {
             return None;
         }
-        let mut parts = Vec::new();
-        for (word, other_word) in words(example.body()?).zip(words(other.body()?)) {
-            if word == other_word || has_time(word) {
-                parts.push(Part::Text(word.to_owned()));
-            } else {
-                parts.push(find_copy(first, second, (word, other_word))?);
-            }
-        }
-        let template = Template { example: (*example).clone(), parts };
-        template.predicts(second).then_some(template)
+        let mut fresh = <[BTreeSet<String>; 2]>::default();
+        let body = TextTemplate::of([example.body()?, other.body()?], [first, second], &mut fresh);
+        let location = TextTemplate::of([location(example), location(other)], [first, second], &mut fresh);
+        Some(Template { example: (*example).clone(), body, location, fresh })
     }
 
     /// The status and the reply for the last of these requests.
     pub(super) fn answer(&self, context: &Context<'_>) -> Option<(u16, Reply)> {
-        let parts = self.parts.iter().map(|part| match part {
-            Part::Text(text) => Some(&**text),
-            Part::Copy(source, index) => source_words(context, source.as_ref()).nth(*index),
-        });
-        let body: String = parts.collect::<Option<_>>()?;
-        Some((self.example.status?, Reply { body: Some(body.into()), ..self.example.reply.clone()? }))
+        let mut reply = self.example.reply.clone()?;
+        reply.body = Some(self.body.fill(context)?.into());
+        if reply.location.is_some() {
+            let location = self.location.fill(context)?;
+            let is_kept = |line: &&str| !line.to_ascii_lowercase().starts_with("location:");
+            let lines = Vec::from_iter(reply.head.as_deref()?.lines().filter(is_kept));
+            reply.head = Some(format!("{}\r\nLocation: {location}", lines.join("\r\n")).into());
+            reply.location = Some(location.into());
+        }
+        Some((self.example.status?, reply))
     }
 
-    /// Whether the last of these requests has really got that answer. Two counters may be equal only for a while.
+    /// Whether the last of these requests has really got such an answer. Two counters may be equal only for a while.
     pub(super) fn predicts(&self, context: &Context<'_>) -> bool {
-        let Some((status, reply)) = self.answer(context) else { return false };
         let Some((_, real)) = context.last() else { return false };
-        let [expected, got] = [reply.body.as_deref(), real.body()]
-            .map(|body| words(body.unwrap_or_default()).filter(|word| !has_time(word)));
-        real.status == Some(status) && expected.eq(got)
+        real.status == self.example.status
+            && self.body.fits(real.body().unwrap_or_default(), context)
+            && self.location.fits(location(real), context)
     }
 
-    /// Whether both give the same answer to the same request.
+    /// Whether both give the same answer to the same request, apart from what is fresh.
     pub(super) fn is_like(&self, other: &Template) -> bool {
-        self.example.status == other.example.status && self.parts == other.parts
+        self.example.status == other.example.status && self.body.is_like(&other.body)
+    }
+
+    pub(super) fn has_fresh_words(&self) -> bool {
+        !self.fresh[0].is_empty()
     }
 }
 
-/// Looks for the place from which both repetitions have copied their word: in the write itself, and then backwards.
+impl TextTemplate {
+    /// Learns from the texts of two repetitions, and adds their fresh words to `fresh`.
+    fn of(texts: [&str; 2], contexts: [&Context<'_>; 2], fresh: &mut [BTreeSet<String>; 2]) -> Self {
+        let [first, second] = texts.map(|text| Vec::from_iter(words(text)));
+        if first.len() != second.len() {
+            let [first, second] = [first, second].map(BTreeSet::from_iter);
+            fresh[0].extend(first.difference(&second).map(ToString::to_string));
+            fresh[1].extend(second.difference(&first).map(ToString::to_string));
+            return TextTemplate::Fresh(texts[0].to_owned());
+        }
+        let mut parts = Vec::new();
+        for (word, other_word) in first.into_iter().zip(second) {
+            if word == other_word || has_time(word) {
+                parts.push(Part::Text(word.to_owned()));
+            } else if let Some(copy) = find_copy(contexts[0], contexts[1], (word, other_word)) {
+                parts.push(copy);
+            } else {
+                fresh[0].insert(word.to_owned());
+                fresh[1].insert(other_word.to_owned());
+                parts.push(Part::Fresh(word.to_owned()));
+            }
+        }
+        TextTemplate::Words(parts)
+    }
+
+    fn fill(&self, context: &Context<'_>) -> Option<String> {
+        match self {
+            TextTemplate::Words(parts) => parts.iter().map(|part| part.word(context)).collect(),
+            TextTemplate::Fresh(text) => Some(text.clone()),
+        }
+    }
+
+    fn fits(&self, text: &str, context: &Context<'_>) -> bool {
+        let TextTemplate::Words(parts) = self else { return true };
+        let fits = |(part, word): (&Part, &str)| {
+            matches!(part, Part::Fresh(_)) || has_time(word) || part.word(context) == Some(word)
+        };
+        parts.len() == words(text).count() && parts.iter().zip(words(text)).all(fits)
+    }
+
+    fn is_like(&self, other: &TextTemplate) -> bool {
+        let (TextTemplate::Words(own), TextTemplate::Words(other)) = (self, other) else { return false };
+        let is_like =
+            |pair: (&Part, &Part)| matches!(pair, (Part::Fresh(_), Part::Fresh(_))) || pair.0 == pair.1;
+        own.len() == other.len() && own.iter().zip(other).all(is_like)
+    }
+}
+
+impl Part {
+    fn word<'a>(&'a self, context: &Context<'a>) -> Option<&'a str> {
+        match self {
+            Part::Text(word) | Part::Fresh(word) => Some(word),
+            Part::Copy(source, index) => source_words(context, source.as_ref()).nth(*index),
+        }
+    }
+}
+
+fn location(request: &Request) -> &str {
+    request.reply.as_ref().and_then(|reply| reply.location.as_deref()).unwrap_or_default()
+}
+
+/// Looks for the place from which both repetitions have copied their word: in the request itself, and then backwards.
 fn find_copy(first: &Context<'_>, second: &Context<'_>, copied: (&str, &str)) -> Option<Part> {
     let earlier = first.iter().rev().skip(1).take(SOURCES_MAX).map(|(call, _)| Some(call));
     std::iter::once(None).chain(earlier).find_map(|source| {
@@ -98,7 +174,7 @@ fn source_words<'a>(context: &Context<'a>, source: Option<&Call>) -> impl Iterat
 }
 
 /// Cuts a text into ids, numbers, times and other words, and the single characters between them.
-fn words(mut text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let first = text.chars().next()?;
         let is_inside =
@@ -108,29 +184,4 @@ fn words(mut text: &str) -> impl Iterator<Item = &str> {
         text = rest;
         Some(word)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::baseline::Baseline;
-    use crate::testing::ran;
-
-    #[test]
-    fn an_answer_may_repeat_earlier_ids_but_not_have_new_ones() {
-        let suite = |n: u32, receipt: u32| {
-            ran(&format!("POST /users 201 =u{n}; POST /orders/{n} 200 =[u{n},{n},1,10:00:0{n},{receipt}]"))
-        };
-        let answer = |baseline: &Baseline| baseline.predict_answer(&suite(7, 0).requests)?.1.body;
-        let learnt = |repetitions: [_; 2]| {
-            let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-            baseline.learn_calls(&repetitions, &[]);
-            baseline
-        };
-        assert_eq!(answer(&learnt([suite(1, 5), suite(2, 5)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
-        assert_eq!(answer(&learnt([suite(1, 5), suite(2, 6)])), None);
-        let mut in_step = learnt([suite(1, 1), suite(2, 2)]);
-        assert!(answer(&in_step).is_some());
-        in_step.check_templates(&suite(3, 4).requests);
-        assert_eq!(answer(&in_step), None);
-    }
 }

@@ -7,6 +7,7 @@ use ordeal_core::internal::suite::{Call, Point};
 use super::Baseline;
 use crate::counter::Counter;
 use crate::observation::Observation;
+use crate::observation::request::{Request, is_read_route};
 use crate::observation::service_call::{Access, ServiceCall};
 
 /// What makes calls.
@@ -48,7 +49,7 @@ impl TracedCall {
     }
 
     /// Whether it is a write that has taken effect.
-    fn has_written(&self) -> bool {
+    pub(crate) fn has_written(&self) -> bool {
         self.access().may_commit() && self.call.has_succeeded()
     }
 
@@ -86,11 +87,16 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(crate) fn of(baseline: &Baseline, observed: &Observation) -> Self {
-        let requests = Vec::from_iter(baseline.named(&observed.requests).into_iter().map(|(call, _)| call));
+        Trace::of_traffic(baseline, &observed.requests, &observed.calls)
+    }
+
+    /// The same for a repetition that may still be going on.
+    pub(crate) fn of_traffic(baseline: &Baseline, sent: &[Request], calls: &[ServiceCall]) -> Self {
+        let requests = Vec::from_iter(baseline.named(sent).into_iter().map(|(call, _)| call));
         let mut namer = baseline.call_namer();
         let mut calls_by_place = BTreeMap::<usize, TracedCall>::new();
         let mut jobs_by_service = BTreeMap::new();
-        for (place, call) in observed.calls.iter().enumerate() {
+        for (place, call) in calls.iter().enumerate() {
             let Some(request) = call.request else { continue };
             let Some(point) = namer.next(call, &requests) else { continue };
             let is_delivery = namer.is_delivery(call);
@@ -101,7 +107,7 @@ impl Trace {
                     (parent.task, parent.cause)
                 }
                 _ if is_in_job => {
-                    let last_write = observed.requests[..=request].iter().rposition(|sent| !sent.is_read());
+                    let last_write = sent[..=request].iter().rposition(|earlier| !earlier.is_read());
                     let cause = last_write.unwrap_or(request);
                     let new = CurrentJob { task: Task::Job(place), cause, is_delivered: is_delivery };
                     let job = jobs_by_service.entry(&call.caller).or_insert(new);
@@ -122,7 +128,7 @@ impl Trace {
         Trace {
             calls: calls_by_place.into_values().collect(),
             requests,
-            ends_ms: observed.requests.iter().map(|request| request.end().ms).collect(),
+            ends_ms: sent.iter().map(|request| request.end().ms).collect(),
         }
     }
 
@@ -161,6 +167,25 @@ impl Trace {
         let mut writes = Counter::default();
         for call in self.until(request).filter(|call| call.has_written()) {
             writes.add(call.kind());
+        }
+        writes
+    }
+
+    /// Whether earlier writes of the suite, or jobs, have made fewer writes by the end of this request than without faults.
+    pub(crate) fn lacks_writes_before(&self, without_faults: &[Trace; 2], request: &Call) -> bool {
+        let made = self.writes_until(Some(request));
+        let [first, second] = without_faults.each_ref().map(|trace| trace.earlier_writes(request));
+        first.iter().any(|(kind, count)| made.get(kind) < count.min(second.get(kind)))
+    }
+
+    /// The writes on which the answer to this request may rest. What a read writes, such as a cache's entry, does not count.
+    fn earlier_writes(&self, request: &Call) -> Counter<[&str; 3]> {
+        let mut writes = Counter::default();
+        for call in self.until(Some(request)).filter(|call| call.has_written()) {
+            let cause = &self.requests[call.cause];
+            if call.is_in_job() || (cause != request && !is_read_route(&cause.route)) {
+                writes.add(call.kind());
+            }
         }
         writes
     }

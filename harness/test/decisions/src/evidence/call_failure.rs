@@ -1,10 +1,9 @@
 //! What a failed repetition with a fault at a call says against the stack, or why it says nothing.
 
-use std::fmt;
+use ordeal_core::internal::suite::{Call, CallFault, InconclusiveReason, OnError};
 
-use ordeal_core::internal::suite::{Call, InconclusiveReason, OnError};
-
-use super::difference::{Cause, Suspicion};
+use super::difference::{Cause, Suspicion, follows_undecoded_answer};
+use super::not_judged::NotJudged;
 use super::repetition::RepetitionResult;
 use crate::baseline::Baseline;
 use crate::baseline::recording::Recording;
@@ -12,52 +11,7 @@ use crate::baseline::series::Series;
 use crate::baseline::trace::{Trace, WriteBalance};
 use crate::observation::Observation;
 use crate::observation::output::{has_failed_assertion, has_timeout, is_same_failure};
-use crate::observation::request::{Request, asks_to_retry};
-
-/// Why a failure shows nothing. The strings are routes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum NotJudged {
-    Inconclusive(InconclusiveReason),
-    FreshAnswer(String),
-    SeveralErrors,
-    NotReachedAgain,
-    AdmitsFailure(String),
-    Deferred(String),
-    Unreadable,
-    Crash,
-    SuiteGaveUp,
-    /// The same, but the stack did nothing in the whole wait. That leaves the run undecided.
-    SuiteGaveUpOnIdleStack,
-    NotRecurring,
-    AlsoWithout,
-}
-
-impl fmt::Display for NotJudged {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            NotJudged::Inconclusive(reason) => reason.fmt(out),
-            NotJudged::FreshAnswer(route) => {
-                write!(out, "`{route}` got an error, and its usual answer has fresh ids")
-            }
-            NotJudged::SeveralErrors => write!(out, "several writes got an error"),
-            NotJudged::NotReachedAgain => write!(out, "a later repetition did not reach the call"),
-            NotJudged::AdmitsFailure(route) => write!(out, "`{route}` says itself that the work has failed"),
-            NotJudged::Deferred(route) => write!(out, "`{route}` says itself that the work is not done yet"),
-            NotJudged::Unreadable => write!(out, "no answer that Ordeal can read explains the failure"),
-            NotJudged::Crash => write!(out, "a service crashed, which is reported by itself"),
-            NotJudged::SuiteGaveUp | NotJudged::SuiteGaveUpOnIdleStack => {
-                write!(
-                    out,
-                    "the stack was still at work when the tests timed out; they need a longer timeout"
-                )
-            }
-            NotJudged::NotRecurring => write!(out, "the failure did not recur"),
-            NotJudged::AlsoWithout => {
-                write!(out, "the tests also fail without the fault, with the same delays and answers")
-            }
-        }
-    }
-}
+use crate::observation::request::{Form, Request, asks_to_retry};
 
 /// Where a repetition first went wrong.
 #[derive(Clone, Debug)]
@@ -94,6 +48,9 @@ impl CallEvidence {
         }
 
         let wrong_call = wrong.as_ref().map(|(call, _)| call);
+        if follows_undecoded_answer(baseline, observed, wrong_call) {
+            return Err(NotJudged::Unreadable);
+        }
         let is_wrong = |series: &Series<'_>| wrong_call == Some(&series.call);
         let mut others = in_sequence.iter().filter(|series| !is_wrong(series));
         let balance = trace.write_balance(&recording.traces, wrong_call);
@@ -114,6 +71,20 @@ impl CallEvidence {
 
     pub(crate) fn request(&self) -> Option<&Request> {
         self.wrong.as_ref().map(|(_, request)| request)
+    }
+
+    /// A write that is refused when it is sent again shows no effect of its first attempt.
+    pub(crate) fn reject_refusal_of(&self, write: &Call) -> Result<(), NotJudged> {
+        let Some((call, request)) = self.wrong.as_ref().filter(|(call, _)| call == write) else {
+            return Ok(());
+        };
+        let Form::Refusal(status) = request.form() else { return Ok(()) };
+        let is_named = request.reply.as_ref().is_some_and(|reply| reply.is_named_refusal);
+        if is_named || asks_to_retry(status) || request.first_status == Some(status) {
+            Err(NotJudged::Refused(call.route.clone()))
+        } else {
+            Err(NotJudged::RejectedResend(call.route.clone(), status))
+        }
     }
 }
 
@@ -154,6 +125,10 @@ fn first_wrong_answer(
             ),
             _,
         ) => call,
+        (Some(InconclusiveReason::TimedOut), _) => return Err(NotJudged::SuiteHung),
+        (Some(InconclusiveReason::Connection { port }), _) if !may_disrupt(observed, *port) => {
+            return Err(NotJudged::Unreadable);
+        }
         (Some(reason), _) => return Err(NotJudged::Inconclusive(reason.clone())),
         (None, Some(Cause::Suspect(Suspicion { difference: Some(difference), .. }))) => &difference.call,
         (None, Some(Cause::Suspect(suspicion)))
@@ -168,21 +143,37 @@ fn first_wrong_answer(
     Ok(series.map(|series| (call.clone(), series.last().clone())))
 }
 
+/// Whether the fault itself can have delayed or broken the suite's connections to this port.
+fn may_disrupt(observed: &Observation, port: u16) -> bool {
+    let fault = observed.injected.first().and_then(|fault| fault.placement.at_call());
+    let is_stopped = |node| observed.injections.iter().any(|fault| fault.stops && fault.nodes.contains(node));
+    matches!(fault, Some((_, CallFault::Hold | CallFault::Silence)))
+        || observed
+            .connections
+            .iter()
+            .any(|connection| connection.port == port && is_stopped(&connection.node))
+}
+
 /// An answer says nothing if Ordeal has substituted it, or if it is missing or asks for a retry.
 fn reject_excused_answer(failed: &RepetitionResult, call: &Call, request: &Request) -> Result<(), NotJudged> {
     let has_got_error = failed.observed.aftermath.errors.contains(call);
     let treatment = if has_got_error { failed.record.on_error } else { None };
     let is_unanswered = match treatment {
         Some(OnError::UsualAnswer) => return Err(NotJudged::FreshAnswer(call.route.clone())),
-        // A write that is sent again may get any error, because a part of it is there already.
+        // A refusal may yet end during a wait, so `reject_refusal_of` looks at it afterwards.
         Some(OnError::Resend) => request.status.is_none(),
         None => request.status.is_none_or(asks_to_retry),
     };
-    if is_unanswered {
-        let reason = InconclusiveReason::Unanswered { call: call.clone(), status: request.status };
-        return Err(NotJudged::Inconclusive(reason));
+    if !is_unanswered {
+        return Ok(());
     }
-    Ok(())
+    Err(match &failed.cause {
+        Some(Cause::Refused(refusal)) if refusal.call == *call => NotJudged::RefusedAfterFault(call.clone()),
+        _ => {
+            let reason = InconclusiveReason::Unanswered { call: call.clone(), status: request.status };
+            NotJudged::Inconclusive(reason)
+        }
+    })
 }
 
 /// Whether the calls between services, or the wrong answer, suggest that work is missing.

@@ -140,10 +140,11 @@ fn first_wrong_answer(
         && !has_unreadable_answers(observed);
     let has_no_other_cause =
         disruptions.has_all_answers && (is_undisturbed || has_failed_assertion(&observed.output));
+    let may_follow_refusal = follows_undecoded_answer(baseline, observed, Some(&difference.call));
     Some(Suspicion {
         difference: Some(difference),
         until: disruptions.failed_after(answered.last().copied()),
-        is_provable: has_other_class_of_status || has_no_other_cause,
+        is_provable: !may_follow_refusal && (has_other_class_of_status || has_no_other_cause),
     })
 }
 
@@ -152,6 +153,18 @@ fn has_unreadable_answers(observed: &Observation) -> bool {
     let since_ms = observed.first_fault_ms;
     observed.connections.iter().any(|connection| connection.active_ms >= since_ms)
         || observed.requests.iter().any(|request| request.body().is_none() && request.end().ms >= since_ms)
+}
+
+/// Whether an answer whose body cannot be read came after the first fault, and before this request or else the end. It may
+/// be an honest error, which explains all that follows.
+pub(super) fn follows_undecoded_answer(
+    baseline: &Baseline,
+    observed: &Observation,
+    call: Option<&Call>,
+) -> bool {
+    let named = baseline.named(&observed.requests);
+    let mut earlier = named.iter().take_while(|(name, _)| Some(name) != call);
+    earlier.any(|(_, request)| request.is_undecoded() && request.end().ms >= observed.first_fault_ms)
 }
 
 /// The requests that were refused or got no answer, beyond the errors that the suite provokes itself.

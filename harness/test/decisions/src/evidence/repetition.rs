@@ -93,7 +93,7 @@ impl RepetitionResult {
     fn learn_from_pass(&mut self, baseline: &mut Baseline) {
         let requests = &self.observed.requests;
         if self.injected().is_empty() && self.record.repeated == 0 {
-            baseline.check_templates(requests);
+            baseline.check_predictions(requests);
         }
         // A test may overlook that a write was done twice, so the answers after an error are not learnt.
         let may_have_repeated_write = !self.observed.aftermath.errors.is_empty();

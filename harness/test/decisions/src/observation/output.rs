@@ -133,7 +133,7 @@ pub(crate) fn is_same_failure(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || !one.is_disjoint(&other)
 }
 
-fn failed_test_names(output: &str) -> BTreeSet<String> {
+pub(crate) fn failed_test_names(output: &str) -> BTreeSet<String> {
     lines(output).filter(|line| names_a_test(line)).map(|line| test_name(&line)).collect()
 }
 

@@ -21,6 +21,9 @@ pub struct Request {
     /// Its path and query, and the beginning of its body.
     #[serde(skip)]
     pub sent: Arc<str>,
+    /// The values of its headers.
+    #[serde(skip)]
+    pub headers: Arc<str>,
     /// Whether it has an idempotency key.
     pub has_key: bool,
     pub began_ms: u64,
@@ -61,7 +64,11 @@ pub struct Reply {
     pub digest: u64,
     /// Whether it says that the service could not do its work.
     pub is_refusal: bool,
-    /// For a write without faults: its head, without what describes the transfer.
+    /// Whether the user has named its form with `--refusal`.
+    pub is_named_refusal: bool,
+    /// The value of its header `Location`.
+    pub location: Option<Arc<str>>,
+    /// In the baseline: its head, without what describes the transfer.
     pub head: Option<Arc<str>>,
 }
 
@@ -157,6 +164,11 @@ impl Request {
 
     pub(crate) fn body(&self) -> Option<&str> {
         self.reply.as_ref()?.body.as_deref()
+    }
+
+    /// Whether the suite got a whole answer whose body Ordeal could not read.
+    pub(crate) fn is_undecoded(&self) -> bool {
+        self.reply.as_ref().is_some_and(|reply| reply.body.is_none())
     }
 
     pub(crate) fn start(&self) -> Moment {

@@ -18,7 +18,8 @@ use super::stack::Stack;
 use super::state::{RedeliveryWait, Tester};
 use super::waits::{CallFailure, EarlyEnd, OrEarlyEnd, PLAIN_WAIT_MS, SHORT_WAIT_MS};
 use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
-use crate::evidence::call_failure::{NotJudged, may_have_failed_over_wait};
+use crate::evidence::call_failure::may_have_failed_over_wait;
+use crate::evidence::not_judged::NotJudged;
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::Observation;
 use crate::observation::request::Request;
@@ -59,8 +60,7 @@ impl<S: Stack> Tester<'_, S> {
                 return Ok(same);
             }
         }
-        self.expect_recurrence_on_fresh_stack(std::slice::from_ref(&failure), self.control_for(trial))
-            .await?;
+        self.expect_recurrence_on_fresh_stack(&[failure.to_repeat()], self.control_for(trial)).await?;
         let waited = self.expect_failure_despite_wait(&failure, self.whole_wait_ms()).await?;
         Ok(examination_after(&waited))
     }
@@ -85,7 +85,7 @@ impl<S: Stack> Tester<'_, S> {
         let waited = self.expect_failure(failure.script.with_wait(Wait::AtReads, wait_ms)).await?;
         let is_waited_out = waited.observed.aftermath.is_waited_out;
         if !is_waited_out && may_have_failed_over_wait(&waited.observed, &failure.result.observed) {
-            return Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUp));
+            return Err(failure.after_suite_gave_up(&waited.observed.aftermath));
         }
         Ok(if may_be_late && is_waited_out { Mismatch::PossiblyLate } else { Mismatch::PlainlyWrong })
     }
@@ -98,11 +98,15 @@ impl<S: Stack> Tester<'_, S> {
     ) -> OrEarlyEnd<Examination, S> {
         let Some(wait_ms) = self.redelivery_wait_ms(trial) else { return Err(EarlyEnd::Passed) };
         let script = trial.recurrence().with_wait(Wait::UntilWork, wait_ms);
-        let failed = self.expect_wrong_answer_after_job(&script, trial).await?;
+        let failed = match self.expect_wrong_answer_after_job(&script, trial).await {
+            // Nothing has failed at this call yet, so no question is open.
+            Err(EarlyEnd::NotJudged(_)) => Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst)),
+            failed => failed,
+        }?;
         if let Some(same) = self.same_cause(trial, Examination::WrongAnswer { recurred: 0 }) {
             return Ok(same);
         }
-        self.expect_pass_on_fresh_stack(self.control_for(&failed)).await?;
+        self.expect_fresh_control_without(&failed, self.control_for(&failed)).await?;
         let attempts = Attempts::with_one_miss(self.recurrences.get());
         let reproduction = attempts.run::<S::Error>(async |attempts| {
             self.ensure_working_stack().await?;
@@ -117,7 +121,7 @@ impl<S: Stack> Tester<'_, S> {
         Ok(match reproduction.await? {
             Reproduction::Confirmed { recurred } => Examination::WrongAnswer { recurred },
             Reproduction::TooRare { .. } => Examination::NotRecurring,
-            Reproduction::ControlFailed => Examination::AlsoWithout,
+            Reproduction::ControlFailed(result) => result,
         })
     }
 
@@ -145,11 +149,12 @@ impl<S: Stack> Tester<'_, S> {
         let failed = self.expect_failure(script.clone()).await?;
         if may_have_failed_over_wait(&failed.observed, &earlier.observed) {
             self.waits.redelivery = RedeliveryWait::Pointless;
-            return Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUp));
+            return Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst));
         }
         let CallFailure { result, evidence, .. } = self.analyse(script.clone(), failed)?;
+        // Without a wrong answer, a test has only missed a deadline because it was held.
         if result.record.difference.is_none() || evidence.is_unfinished {
-            return Err(EarlyEnd::NotJudged(NotJudged::Unreadable));
+            return Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst));
         }
         Ok(result)
     }

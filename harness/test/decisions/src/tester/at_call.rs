@@ -7,17 +7,24 @@
 //! | passes | `acknowledged`, if the call is part of a job | `wrong-answer` |
 //! | fails, and exactly one write got an error that a safe retry did not cure | `half_applied` | `half-applied` |
 //! | fails otherwise | `acknowledged` | `wrong-answer`, `never-completed` |
+//!
+//! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict.
 
+use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination, SuiteEvent};
 
 use super::stack::Stack;
 use super::state::Tester;
 use super::waits::{EarlyEnd, OrEarlyEnd};
-use crate::evidence::call_failure::NotJudged;
+use crate::evidence::not_judged::NotJudged;
+use crate::evidence::promises::is_violation;
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::Observation;
 use crate::trials::call_queue::{call_id, trial_id};
 use crate::trials::script::Script;
+
+const UNPROVEN: &str = "the failure recurs, but its cause is not proved";
+const NO_PROMISE: &str = "the failure recurs, but only `--completes-within` can make it a violation";
 
 impl<S: Stack> Tester<'_, S> {
     /// Runs the trial, examines it, and records the result for its call. Returns the trial's own repetition.
@@ -30,7 +37,7 @@ impl<S: Stack> Tester<'_, S> {
             Some((_, CallFault::Silence)) => timeout_result(&trial.observed),
             _ => self.judge_call(&trial).await?,
         };
-        if result == CallResult::Failed {
+        if matches!(result, CallResult::Failed | CallResult::NotJudged { is_open: true, .. }) {
             self.health.forget_unchecked();
         }
         let repetition = trial.number();
@@ -42,30 +49,31 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Examines the trial, and records a failure that is confirmed.
     async fn judge_call(&mut self, trial: &RepetitionResult) -> Result<CallResult, S::Error> {
-        let not_judged = |why: NotJudged| Ok(CallResult::NotJudged { why: why.to_string(), is_open: false });
         let examination = match self.examine_call(trial).await {
             Err(EarlyEnd::StackError(error)) => return Err(error),
             Err(EarlyEnd::Passed) => return Ok(CallResult::Passed),
-            Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUpOnIdleStack)) => Examination::Unproven,
-            Err(EarlyEnd::NotJudged(why)) => return not_judged(why),
-            Ok(Examination::NotRecurring) => return not_judged(NotJudged::NotRecurring),
-            Ok(Examination::AlsoWithout) => return not_judged(NotJudged::AlsoWithout),
+            Err(EarlyEnd::NotJudged(why)) => return self.weigh(trial, why).await,
+            Ok(Examination::NotRecurring) => return self.weigh(trial, NotJudged::NotRecurring).await,
+            Ok(Examination::AlsoWithout) => return self.weigh(trial, NotJudged::AlsoWithout).await,
             Ok(examination) => examination,
         };
-        if let Examination::SameCause { .. } = examination {
+        let confirmed = if let Examination::SameCause { first } = examination {
             self.record_examined(trial.number(), examination).await?;
+            self.findings.examination_of(first).unwrap_or(examination)
         } else {
             self.record_confirmed(trial, examination, trial.injected().to_vec()).await?;
+            examination
+        };
+        if is_violation(&Settings::of(self.plan), &trial.record, confirmed) {
+            return Ok(CallResult::Failed);
         }
-        Ok(CallResult::Failed)
+        let why = if confirmed == Examination::Unproven { UNPROVEN } else { NO_PROMISE };
+        Ok(CallResult::NotJudged { why: why.to_owned(), is_open: true })
     }
 
     async fn examine_call(&mut self, trial: &RepetitionResult) -> OrEarlyEnd<Examination, S> {
         if trial.has_passed() {
-            return match self.examine_redelivery(trial).await {
-                Err(EarlyEnd::NotJudged(_)) => Err(EarlyEnd::Passed),
-                examined => examined,
-            };
+            return self.examine_redelivery(trial).await;
         }
         match &trial.observed.aftermath.errors[..] {
             [write] if !self.has_succeeded_on_safe_retry(trial, write) => {

@@ -5,6 +5,7 @@
 
 use ordeal_campaign::Share;
 use ordeal_campaign::internal::{Recurrence, Threshold};
+use ordeal_core::internal::suite::Examination;
 
 /// How often a failure must recur.
 pub(super) const RECURRENCES_MIN: u32 = 3;
@@ -37,15 +38,15 @@ impl RecurrencesNeeded {
 pub(super) enum Attempt {
     Recurred,
     Missed,
-    /// The suite has failed on a fresh stack without the faults.
-    ControlFailed,
+    /// The suite has failed on a fresh stack without the faults, which ends the examination with this result.
+    ControlFailed(Examination),
 }
 
 /// How all attempts have ended.
 pub(super) enum Reproduction {
     Confirmed { recurred: u32 },
     TooRare { recurred: u32 },
-    ControlFailed,
+    ControlFailed(Examination),
 }
 
 /// The attempts to repeat one failure.
@@ -93,7 +94,7 @@ impl Attempts {
                     self.missed += 1;
                     self.needed += 1;
                 }
-                Attempt::ControlFailed => return Ok(Reproduction::ControlFailed),
+                Attempt::ControlFailed(result) => return Ok(Reproduction::ControlFailed(result)),
             }
         }
     }

@@ -2,9 +2,10 @@
 //!
 //! | attempts with the faults | controls without them | result |
 //! |---|---|---|
-//! | | fail on a fresh stack | `AlsoWithout` |
-//! | recur often enough | pass | `Stuck`; `WrongAnswer` if most recurrences prove it, or else `Unproven` |
-//! | stay away too often | pass | `NotRecurring`; `Unproven` if it has recurred, and may be a race |
+//! | | have the same failure on a fresh stack | `AlsoWithout` |
+//! | | fail in the same tests, but in another way | `Unproven` |
+//! | recur often enough | pass those tests | `Stuck`; `WrongAnswer` if most recurrences prove it, or else `Unproven` |
+//! | stay away too often | pass those tests | `NotRecurring`; `Unproven` if it has recurred, and may be a race |
 
 use ordeal_core::Rng;
 use ordeal_core::internal::Settings;
@@ -14,6 +15,7 @@ use super::attempts::{Attempt, Attempts, RECURRENCES_MAX, RECURRENCES_MIN, Repro
 use super::recovery::RECOVERY_PAUSE_MS;
 use super::stack::Stack;
 use super::state::Tester;
+use crate::evidence::control::{self, ControlFinding};
 use crate::evidence::difference::Cause;
 use crate::evidence::reconnect::breaks_promise;
 use crate::evidence::repetition::RepetitionResult;
@@ -33,13 +35,6 @@ enum Likeness {
     Different,
 }
 
-/// Whether the stack passes the suite without faults.
-#[derive(PartialEq, Eq)]
-enum Control {
-    Passed,
-    FailedOnFreshStack,
-}
-
 impl<S: Stack> Tester<'_, S> {
     /// Runs the suite on a fresh stack without the faults and with them, in turns.
     pub(super) async fn confirm_wrong_answer(
@@ -57,11 +52,14 @@ impl<S: Stack> Tester<'_, S> {
         let mut proved = 0;
         let attempts = Attempts::with_one_miss(self.recurrences.get());
         let reproduction = attempts.run::<S::Error>(async |attempts| {
-            if self.run_control(&control, attempts).await? == Control::FailedOnFreshStack {
-                return Ok(Attempt::ControlFailed);
+            let without = self.run_control(wrong, &control, attempts).await?;
+            match control::compare(&self.recording.baseline, wrong, &without) {
+                ControlFinding::NeedsFault => {}
+                ControlFinding::Excuses => return Ok(Attempt::ControlFailed(Examination::AlsoWithout)),
+                ControlFinding::Obscures => return Ok(Attempt::ControlFailed(Examination::Unproven)),
             }
             let again = self.repeat(script.clone()).await?;
-            match likeness(wrong, &again) {
+            match likeness(wrong, &again, &without) {
                 Likeness::SameAndProved => proved += 1,
                 Likeness::SameButUnproved => {}
                 Likeness::Different => return Ok(Attempt::Missed),
@@ -69,7 +67,7 @@ impl<S: Stack> Tester<'_, S> {
             Ok(Attempt::Recurred)
         });
         Ok(match reproduction.await? {
-            Reproduction::ControlFailed => Examination::AlsoWithout,
+            Reproduction::ControlFailed(result) => result,
             Reproduction::Confirmed { recurred } if 2 * proved > recurred => {
                 Examination::WrongAnswer { recurred }
             }
@@ -83,26 +81,32 @@ impl<S: Stack> Tester<'_, S> {
         })
     }
 
-    /// Runs the control before an attempt. Its failure only counts on a fresh stack.
-    async fn run_control(&mut self, control: &Script, attempts: &mut Attempts) -> Result<Control, S::Error> {
+    /// Runs the control before an attempt. If it has the failure too, that only counts on a fresh stack.
+    async fn run_control(
+        &mut self,
+        wrong: &RepetitionResult,
+        control: &Script,
+        attempts: &mut Attempts,
+    ) -> Result<RepetitionResult, S::Error> {
         let first = self.repeat(control.clone()).await?;
-        if first.has_passed() {
-            return Ok(Control::Passed);
-        }
-        if attempts.made() == 0 {
-            return Ok(Control::FailedOnFreshStack);
+        if attempts.made() == 0 || self.lacks_failure(&first, wrong) {
+            return Ok(first);
         }
         // The suite fails by chance, or the last attempt has left something behind.
-        if self.repeat(control.clone()).await?.has_passed() {
+        let second = self.repeat(control.clone()).await?;
+        if self.lacks_failure(&second, wrong) {
             if first.has_unexcused_failure() {
                 let raised = (attempts.needed + RECURRENCES_PER_FLAKY_CONTROL).min(RECURRENCES_MAX);
                 attempts.needed = attempts.needed.max(raised);
             }
-            return Ok(Control::Passed);
+            return Ok(second);
         }
         self.renew().await?;
-        let on_fresh_stack = self.repeat(control.clone()).await?;
-        Ok(if on_fresh_stack.has_passed() { Control::Passed } else { Control::FailedOnFreshStack })
+        self.repeat(control.clone()).await
+    }
+
+    fn lacks_failure(&self, control: &RepetitionResult, wrong: &RepetitionResult) -> bool {
+        control::compare(&self.recording.baseline, wrong, control) == ControlFinding::NeedsFault
     }
 
     /// Repeats a fault after which the suite's process did not recover. Only a promise makes that a violation, and then it
@@ -114,7 +118,7 @@ impl<S: Stack> Tester<'_, S> {
         let attempts = Attempts::without_miss(if is_promised { RECURRENCES_MIN } else { 1 });
         let reproduction = attempts.run::<S::Error>(async |attempts| {
             if !self.passes_on_fresh_stack(1).await? {
-                return Ok(Attempt::ControlFailed);
+                return Ok(Attempt::ControlFailed(Examination::AlsoWithout));
             }
             let is_moved = attempts.made() > 0 && !has_hung;
             let mut faults = stuck.injected().to_vec();
@@ -131,7 +135,7 @@ impl<S: Stack> Tester<'_, S> {
             Ok(if is_same || is_cut_short { Attempt::Recurred } else { Attempt::Missed })
         });
         Ok(match reproduction.await? {
-            Reproduction::ControlFailed => Examination::AlsoWithout,
+            Reproduction::ControlFailed(result) => result,
             Reproduction::Confirmed { recurred } => Examination::Stuck { recurred },
             Reproduction::TooRare { recurred: 0 } => Examination::NotRecurring,
             Reproduction::TooRare { .. } => Examination::Unproven,
@@ -139,14 +143,24 @@ impl<S: Stack> Tester<'_, S> {
     }
 }
 
-fn likeness(wrong: &RepetitionResult, again: &RepetitionResult) -> Likeness {
-    if !is_same_failure(&wrong.observed.output, &again.observed.output) {
+fn likeness(wrong: &RepetitionResult, again: &RepetitionResult, control: &RepetitionResult) -> Likeness {
+    let is_same = if control.has_passed() {
+        is_same_failure(&wrong.observed.output, &again.observed.output)
+    } else {
+        !control::own_failures(wrong, control).is_disjoint(&control::own_failures(again, control))
+    };
+    if !is_same {
         return Likeness::Different;
     }
     match (&wrong.cause, &again.cause) {
         (Some(Cause::Refused(first)), Some(Cause::Refused(now))) if first.call.route == now.call.route => {
             Likeness::SameAndProved
         }
+        // A probe has shown what comes of waiting for that answer.
+        (
+            Some(Cause::Excused(InconclusiveReason::Polling { call: first })),
+            Some(Cause::Excused(InconclusiveReason::Polling { call: now })),
+        ) if first.route == now.route => Likeness::SameAndProved,
         (_, Some(Cause::Suspect(suspicion))) if suspicion.is_provable => Likeness::SameAndProved,
         (_, Some(Cause::Suspect(_))) => Likeness::SameButUnproved,
         _ => Likeness::Different,

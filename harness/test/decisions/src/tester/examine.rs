@@ -18,16 +18,13 @@
 //! | the same | | as a wrong answer, but after all trials |
 //! | the suite's process did not recover | `confirm_stuck` | **`Stuck`**, or why not |
 //! | it cannot be proved | the run is undecided already | none |
+//! | a request is refused after the healing; or an answer is unusual, and may be late | `probe` | see there |
 //! | an answer is wrong | `confirm_wrong_answer` | **`WrongAnswer`**, or why not |
-//! | a request is refused after the healing | a probe is answered in time, or it was probed before | none |
-//! | the same | the probe is a write that may be refused as a duplicate | `Unproven` |
-//! | the same | the probe stays refused, but the stack makes progress | `StillRecovering` |
-//! | the same | the probe stays refused, and `confirm_wrong_answer` | **`WrongAnswer`**, or why not |
-//! | an answer was missing or late | | none |
+//! | an answer was missing or refused during the fault | | none |
 //!
 //! Bold results are confirmed failures. `Stuck` is a violation only if the user has promised a recovery.
 
-use ordeal_core::internal::suite::{Call, Examination, Placement, Purpose};
+use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placement, Purpose};
 
 use super::findings::Outlook;
 use super::health::Condition;
@@ -36,8 +33,7 @@ use super::stack::Stack;
 use super::state::Tester;
 use crate::evidence::difference::Cause;
 use crate::evidence::repetition::{RepetitionResult, may_be_leftovers};
-use crate::observation::ProbeResult;
-use crate::trials::script::{PlacedFault, Probe, Script};
+use crate::trials::script::{PlacedFault, Script};
 
 /// Whether an examination has found what causes a failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -172,28 +168,34 @@ impl<S: Stack> Tester<'_, S> {
         let is_undecided = self.findings.outlook == Outlook::Undecided;
         let mut faults = failed.injected().to_vec();
         let examination = match &failed.cause {
-            _ if failed.is_stuck() => self.confirm_stuck(failed).await?,
-            _ if is_undecided && failed.has_unreadable_failure() => return Ok(Blame::Unassigned),
+            _ if failed.is_stuck() => Some(self.confirm_stuck(failed).await?),
+            _ if is_undecided && failed.has_unreadable_failure() => None,
             Some(Cause::Suspect(suspicion)) => {
                 if let Some(last_request) = &suspicion.until {
                     self.end_faults_at(last_request, &mut faults);
                 }
-                self.confirm_wrong_answer(failed, &faults).await?
+                match &suspicion.difference {
+                    Some(wrong) if self.may_be_late(failed, &wrong.call) => {
+                        self.examine_late_answer(failed, &faults, &wrong.call, recovery).await?
+                    }
+                    _ => Some(self.confirm_wrong_answer(failed, &faults).await?),
+                }
             }
             Some(Cause::Refused(refusal)) => {
                 self.end_faults_at(&refusal.call, &mut faults);
-                match self.probe(failed, &faults, &refusal.call, recovery).await? {
-                    None | Some(ProbeResult::Answered) => return Ok(Blame::Unassigned),
-                    Some(ProbeResult::Unclear) => Examination::Unproven,
-                    Some(ProbeResult::StillRefused) if self.is_only_slow().await => {
-                        Examination::StillRecovering { last: self.last_repetition() }
-                    }
-                    Some(ProbeResult::StillRefused) => self.confirm_wrong_answer(failed, &faults).await?,
-                }
+                self.examine_refusal(failed, &faults, &refusal.call, recovery).await?
             }
-            Some(Cause::Excused(_)) | None => return Ok(Blame::Unassigned),
+            Some(Cause::Excused(InconclusiveReason::Polling { call })) => {
+                self.end_faults_at(call, &mut faults);
+                self.examine_late_answer(failed, &faults, call, recovery).await?
+            }
+            Some(Cause::Excused(_)) | None => None,
         };
-        if let Examination::WrongAnswer { .. } | Examination::Stuck { .. } = examination {
+        let Some(examination) = examination else { return Ok(Blame::Unassigned) };
+        if let Examination::WrongAnswer { .. }
+        | Examination::NeverCompleted { .. }
+        | Examination::Stuck { .. } = examination
+        {
             self.record_confirmed(failed, examination, faults).await?;
             return Ok(Blame::Assigned);
         }
@@ -221,31 +223,5 @@ impl<S: Stack> Tester<'_, S> {
                 *requests = (*requests).min(last.saturating_sub(first) as u32 + 1);
             }
         }
-    }
-
-    /// Finds out whether a refusal ends with the recovery. Returns `None` if it did not recur, or was probed before.
-    async fn probe(
-        &mut self,
-        failed: &RepetitionResult,
-        faults: &[PlacedFault],
-        refused: &Call,
-        recovery: &Recovery,
-    ) -> Result<Option<ProbeResult>, S::Error> {
-        let refusal = (failed.observed.injections[0].words.clone(), refused.clone());
-        if self.findings.probed_refusals.contains(&refusal) {
-            return Ok(None);
-        }
-        if let Recovery::Broken(_) = recovery
-            && !self.passes_on_fresh_stack(1).await?
-        {
-            return Ok(None);
-        }
-        let probe = Probe { call: refused.clone(), for_ms: self.recovery_ms() };
-        let script = Script { probe: Some(probe), ..Script::new(Purpose::Probe, faults) };
-        let result = self.repeat(script).await?.observed.probed;
-        if result.is_some() {
-            self.findings.probed_refusals.insert(refusal);
-        }
-        Ok(result)
     }
 }

@@ -34,6 +34,8 @@ pub(super) struct Findings {
     pub(super) outlook: Outlook,
     /// The failures that can at most leave the run undecided. They are examined last.
     pub(super) deferred: Vec<RepetitionResult>,
+    /// The requests and jobs in which a fault at a call has left a question open.
+    pub(super) open_subjects: BTreeSet<String>,
     /// The refusals that were probed, by fault and request.
     pub(super) probed_refusals: BTreeSet<(String, Call)>,
 }
@@ -63,6 +65,14 @@ impl Findings {
                 && discriminant(&failure.examination) == discriminant(&kind)
         };
         self.confirmed.iter().find(is_same).map(|failure| failure.repetition)
+    }
+
+    /// What the examination of this repetition has found, if it has confirmed a failure.
+    pub(super) fn examination_of(&self, repetition: u32) -> Option<Examination> {
+        self.confirmed
+            .iter()
+            .find(|failure| failure.repetition == repetition)
+            .map(|failure| failure.examination)
     }
 
     /// The steps of a plan that has one repetition for each confirmed failure.

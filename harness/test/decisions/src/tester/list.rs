@@ -16,6 +16,7 @@ use crate::trials::connection_rounds::ConnectionRounds;
 use crate::trials::fault_spec::UnavailableFault;
 use crate::trials::faults::{LOSE_RESPONSE, faults_at_call, service_faults};
 use crate::trials::request_queues::RequestQueues;
+use crate::trials::restarts::{RestartTime, StoreRestarts};
 use crate::trials::schedule::{Schedule, ServiceFaultPicker};
 use crate::trials::script::{PlacedFault, Script};
 
@@ -42,7 +43,10 @@ impl<S: Stack> Tester<'_, S> {
         for fault in unavailable {
             self.stack.record(fault.into_event()).await?;
         }
-        Ok(Schedule::new(planned, calls, self.picker_for(candidates, share), self.plan.duration_ms))
+        let stores = Vec::from_iter(candidates.iter().filter(|(_, fault)| fault.restarts_store).cloned());
+        let mut picker = self.picker_for(candidates);
+        let restarts = share_out(&mut picker, stores, share);
+        Ok(Schedule::new(planned, calls, picker, restarts, self.plan.duration_ms))
     }
 
     /// Returns the faults at calls, and the event that counts them.
@@ -79,10 +83,10 @@ impl<S: Stack> Tester<'_, S> {
         let mut candidates = Vec::new();
         for (number, step) in (1..).zip(unplaced) {
             let name = format!("{} (named fault {number})", step.fault);
-            candidates.push((step, Candidate::new(name, Impact::Named)));
+            let restarts_store = self.recording.services.stopping_kinds.contains(&step.fault);
+            candidates.push((step, Candidate { restarts_store, ..Candidate::new(name, Impact::Named) }));
         }
-        let ports = self.recording.baseline.sites.iter().map(|site| site.request.port).collect();
-        for (spec, candidate) in service_faults(&self.recording.services, kinds, &ports) {
+        for (spec, candidate) in service_faults(&self.recording.services, kinds, &self.recording.baseline) {
             match self.stack.build_step(&spec) {
                 Ok(step) => candidates.push((step, candidate)),
                 Err(fault) => {
@@ -93,15 +97,18 @@ impl<S: Stack> Tester<'_, S> {
         candidates
     }
 
-    fn picker_for(&self, candidates: Vec<(FaultStep, Candidate)>, share: &FaultShare) -> ServiceFaultPicker {
+    fn picker_for(&self, candidates: Vec<(FaultStep, Candidate)>) -> ServiceFaultPicker {
         let recording = &self.recording;
         let seed = self.plan.seed;
         match recording.visibility {
             Visibility::Answers => {
                 let sites = recording.baseline.sites.clone();
-                let mut queues = RequestQueues::new(candidates, sites, recording.suite_ms, seed);
-                queues.keep_share(share);
-                ServiceFaultPicker::AtRequests(queues)
+                ServiceFaultPicker::AtRequests(RequestQueues::new(
+                    candidates,
+                    sites,
+                    recording.suite_ms,
+                    seed,
+                ))
             }
             Visibility::ConnectionsOnly => {
                 let rounds =
@@ -110,6 +117,28 @@ impl<S: Stack> Tester<'_, S> {
             }
         }
     }
+}
+
+/// Leaves the picker this worker's share of the faults, and returns the restarts of stores that belong to that share.
+fn share_out(
+    picker: &mut ServiceFaultPicker,
+    stores: Vec<(FaultStep, Candidate)>,
+    share: &FaultShare,
+) -> StoreRestarts {
+    let placed = picker.fault_names();
+    if let ServiceFaultPicker::AtRequests(queues) = picker {
+        queues.keep_share(share);
+    }
+    let own = picker.fault_names();
+    let mut restarts = StoreRestarts::default();
+    for (number, (step, store)) in (0..).zip(stores) {
+        if own.contains(&store.name) {
+            restarts.add(step, store.name, RestartTime::Last);
+        } else if !placed.contains(&store.name) && number % share.parts == share.part - 1 {
+            restarts.add(step, store.name, RestartTime::First);
+        }
+    }
+    restarts
 }
 
 /// Returns a script for each repetition whose faults the plan has placed, and the steps without a place.

@@ -31,6 +31,8 @@ pub(super) struct WaitHistory {
     /// The longest time that the stack has needed to complete or undo a write.
     pub(super) settling_ms_max: u64,
     pub(super) redelivery: RedeliveryWait,
+    /// When the first repetition began that may have left a job unfinished.
+    pub(super) backlog_since_ms: Option<u64>,
 }
 
 /// Whether to wait for a job to be delivered again.
@@ -56,10 +58,6 @@ impl<'a, S: Stack> Tester<'a, S> {
         }
     }
 
-    pub(super) fn last_repetition(&self) -> u32 {
-        self.repetitions
-    }
-
     /// Runs the suite once, compares it with the baseline, and adds the result to the history.
     pub(super) async fn repeat(&mut self, mut script: Script) -> Result<RepetitionResult, S::Error> {
         self.repetitions += 1;
@@ -79,6 +77,7 @@ impl<'a, S: Stack> Tester<'a, S> {
         self.stack.record(SuiteEvent::FreshStack {}).await?;
         self.stack.renew().await?;
         self.health.note_fresh_stack();
+        self.waits.backlog_since_ms = None;
         if needs_setup(self.plan) {
             // A failed setup is in the history, and the verdict reads it from there.
             self.repeat(Script::without_faults(Purpose::Setup)).await?;

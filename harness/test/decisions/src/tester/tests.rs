@@ -56,11 +56,7 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
             output: "AssertionError".to_owned(),
             injections: script.faults.iter().map(injection).collect(),
             probed: script.probe.map(|_| {
-                if sent.as_ref().contains("forever") {
-                    ProbeResult::StillRefused
-                } else {
-                    ProbeResult::Answered
-                }
+                if sent.as_ref().contains("forever") { ProbeResult::Outlasted } else { ProbeResult::Answered }
             }),
             injected: script.faults,
             ..ran(sent.as_ref())

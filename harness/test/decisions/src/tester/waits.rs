@@ -9,7 +9,11 @@ use super::attempts::{Attempt, Attempts, MISSES_MAX, Reproduction};
 use super::health::Resilience;
 use super::stack::Stack;
 use super::state::{RedeliveryWait, Tester};
-use crate::evidence::call_failure::{CallEvidence, NotJudged, may_have_failed_over_wait};
+use crate::baseline::due_writes::DueWrites;
+use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
+use crate::evidence::call_failure::{CallEvidence, may_have_failed_over_wait};
+use crate::evidence::control::{self, ControlFinding};
+use crate::evidence::not_judged::NotJudged;
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::Aftermath;
 use crate::observation::output::is_same_failure;
@@ -21,6 +25,8 @@ pub(super) const SHORT_WAIT_MS: u64 = 6_000;
 pub(super) const PLAIN_WAIT_MS: u64 = 20_000;
 /// The repetitions with the short wait and with the whole one count as recurrences.
 const RECURRENCES_WITH_WAIT: u32 = 2;
+/// How often a fault is aimed at a call that is not made.
+const AIMS_MAX: u32 = 3;
 
 /// Why an examination ends without a confirmed failure.
 pub(super) enum EarlyEnd<E> {
@@ -53,18 +59,50 @@ impl CallFailure {
             wait.is_unchanged && self.evidence.is_only_difference && self.evidence.call() == Some(unsettled);
         wait.was_idle_throughout() || is_same_answer
     }
+
+    /// The tests have timed out during this wait. Ordeal may still have seen the wrong answer become right.
+    pub(super) fn after_suite_gave_up<E>(&self, wait: &Aftermath) -> EarlyEnd<E> {
+        let has_settled = wait.settled.is_some() && wait.settled.as_ref() == self.evidence.call();
+        if has_settled && !wait.is_waited_out {
+            EarlyEnd::Passed
+        } else {
+            EarlyEnd::NotJudged(NotJudged::SuiteGaveUp)
+        }
+    }
+
+    /// What repeats it, and what it looked like.
+    pub(super) fn to_repeat(&self) -> (&Script, &RepetitionResult) {
+        (&self.script, &self.result)
+    }
 }
 
 impl<S: Stack> Tester<'_, S> {
     /// Runs the suite with a fault at a call.
-    pub(super) async fn repeat_at_call(&mut self, script: Script) -> Result<RepetitionResult, S::Error> {
+    pub(super) async fn repeat_at_call(&mut self, mut script: Script) -> Result<RepetitionResult, S::Error> {
         // Jobs that outlast a repetition would shift the numbers of the calls that are counted from its start.
         let is_counted_from_start = script.at_call().is_some_and(|(point, _)| point.request.is_none());
         if is_counted_from_start && let Some(last_write_ms) = self.recording.last_trailing_write_ms() {
             self.stack.sleep(2 * last_write_ms).await;
         }
+        let began_ms = self.stack.elapsed_ms();
+        if let Some((point, _)) = script.at_call() {
+            script.due_writes = DueWrites::from_call(&self.recording.traces, point);
+        }
+        let is_recent = |since_ms: &u64| began_ms - since_ms < self.whole_wait_ms();
+        let backlog_since_ms = self.waits.backlog_since_ms.filter(is_recent);
+        script.backlog_ms = backlog_since_ms.map_or(0, |since_ms| began_ms - since_ms);
+
         let result = self.repeat(script).await?;
         self.health.check_later(&result);
+
+        let trace = Trace::of(&self.recording.baseline, &result.observed);
+        let has_unfinished_job = trace.hit_call().is_some_and(TracedCall::is_in_job)
+            && trace.write_balance(&self.recording.traces, None) == Some(WriteBalance::Missing);
+        if has_unfinished_job {
+            self.waits.backlog_since_ms = backlog_since_ms.or(Some(began_ms));
+        } else if result.observed.aftermath.waited_ms.is_some() {
+            self.waits.backlog_since_ms = None;
+        }
         Ok(result)
     }
 
@@ -83,15 +121,28 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Runs the suite, which must reach the call and fail.
     pub(super) async fn expect_failure(&mut self, script: Script) -> OrEarlyEnd<RepetitionResult, S> {
-        let result = self.repeat_at_call(script).await?;
+        let result = self.repeat_until_reached(&script).await?;
         self.require_failure(result)
+    }
+
+    /// Runs the suite with a fault at a call, and again if that call was not made.
+    pub(super) async fn repeat_until_reached(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
+        for _ in 0..AIMS_MAX {
+            let result = self.repeat_at_call(script.clone()).await?;
+            if !result.injected().is_empty() {
+                return Ok(result);
+            }
+            // What an earlier failure has left behind may stop the tests before the call.
+            self.ensure_working_stack().await?;
+        }
+        Err(EarlyEnd::NotJudged(NotJudged::NotReachedAgain))
     }
 
     /// The same for a failure that is known. If the suite passes without any help from Ordeal, it has won a race or the
     /// fault has hit a neighbouring job, so the failure gets a second try.
     async fn expect_failure_again(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
         for _ in 0..=MISSES_MAX {
-            let result = self.repeat_at_call(script.clone()).await?;
+            let result = self.repeat_until_reached(script).await?;
             let was_helped = result.record.waited_ms.is_some() || result.record.on_error.is_some();
             if was_helped || !result.has_passed() {
                 return self.require_failure(result);
@@ -100,11 +151,8 @@ impl<S: Stack> Tester<'_, S> {
         Err(EarlyEnd::NotJudged(NotJudged::NotRecurring))
     }
 
-    /// Learns from the wait of a repetition, and ends the examination unless the suite has reached the call and failed.
+    /// Learns from the wait of a repetition, and ends the examination unless the suite has failed.
     fn require_failure(&mut self, result: RepetitionResult) -> OrEarlyEnd<RepetitionResult, S> {
-        if result.injected().is_empty() {
-            return Err(EarlyEnd::NotJudged(NotJudged::NotReachedAgain));
-        }
         let aftermath = &result.observed.aftermath;
         if !aftermath.is_waited_out
             && let Some(waited_ms) = aftermath.waited_ms
@@ -112,6 +160,12 @@ impl<S: Stack> Tester<'_, S> {
             self.waits.settling_ms_max = self.waits.settling_ms_max.max(waited_ms);
         }
         if result.has_passed() {
+            // Answers that Ordeal has made up say nothing for the stack.
+            if aftermath.has_simulated_answers
+                && let Some(write) = aftermath.errors.first()
+            {
+                return Err(EarlyEnd::NotJudged(NotJudged::FreshAnswer(write.route.clone())));
+            }
             if aftermath.was_idle_throughout() {
                 self.waits.redelivery = RedeliveryWait::Pointless;
             }
@@ -120,37 +174,53 @@ impl<S: Stack> Tester<'_, S> {
         Ok(result)
     }
 
-    /// Renews the stack, on which this control must pass.
-    pub(super) async fn expect_pass_on_fresh_stack(&mut self, control: Script) -> OrEarlyEnd<(), S> {
-        self.health.forget_unchecked();
-        self.renew().await?;
-        if self.repeat(control).await?.has_passed() {
-            Ok(())
-        } else {
-            Err(EarlyEnd::NotJudged(NotJudged::AlsoWithout))
+    /// Runs a control, which must not have this failure.
+    pub(super) async fn expect_control_without(
+        &mut self,
+        failed: &RepetitionResult,
+        control: Script,
+    ) -> OrEarlyEnd<(), S> {
+        let control = self.repeat(control).await?;
+        match control::compare(&self.recording.baseline, failed, &control) {
+            ControlFinding::NeedsFault => Ok(()),
+            ControlFinding::Excuses => Err(EarlyEnd::NotJudged(NotJudged::AlsoWithout)),
+            ControlFinding::Obscures => Err(EarlyEnd::NotJudged(NotJudged::ControlObscures)),
         }
     }
 
-    /// Repeats these failures in turns, without a wait, on a fresh stack on which the control passes.
-    pub(super) async fn expect_recurrence_on_fresh_stack(
+    /// The same on a fresh stack.
+    pub(super) async fn expect_fresh_control_without(
         &mut self,
-        failures: &[CallFailure],
+        failed: &RepetitionResult,
         control: Script,
     ) -> OrEarlyEnd<(), S> {
-        self.expect_pass_on_fresh_stack(control).await?;
+        self.health.forget_unchecked();
+        self.renew().await?;
+        self.expect_control_without(failed, control).await
+    }
+
+    /// Repeats these failures in turns, without a wait, on a fresh stack. The control must not have the last of them.
+    pub(super) async fn expect_recurrence_on_fresh_stack(
+        &mut self,
+        failures: &[(&Script, &RepetitionResult)],
+        control: Script,
+    ) -> OrEarlyEnd<(), S> {
+        let (_, last_failure) = failures[failures.len() - 1];
+        self.expect_fresh_control_without(last_failure, control).await?;
         let rounds = self.recurrences.get() - RECURRENCES_WITH_WAIT;
         let attempts = Attempts::without_miss(rounds * failures.len() as u32);
         let reproduction = attempts.run::<EarlyEnd<S::Error>>(async |attempts| {
-            let failure = &failures[attempts.made() as usize % failures.len()];
+            let (script, failed) = failures[attempts.made() as usize % failures.len()];
             self.ensure_working_stack().await?;
-            let again = self.expect_failure_again(&failure.script).await?;
-            let is_same = is_same_failure(&again.observed.output, &failure.result.observed.output);
+            let again = self.expect_failure_again(script).await?;
+            let is_same = is_same_failure(&again.observed.output, &failed.observed.output);
             Ok(if is_same { Attempt::Recurred } else { Attempt::Missed })
         });
         match reproduction.await? {
             Reproduction::Confirmed { .. } => Ok(()),
-            Reproduction::TooRare { .. } => Err(EarlyEnd::NotJudged(NotJudged::NotRecurring)),
-            Reproduction::ControlFailed => Err(EarlyEnd::NotJudged(NotJudged::AlsoWithout)),
+            Reproduction::TooRare { .. } | Reproduction::ControlFailed(_) => {
+                Err(EarlyEnd::NotJudged(NotJudged::NotRecurring))
+            }
         }
     }
 
@@ -172,13 +242,11 @@ impl<S: Stack> Tester<'_, S> {
             let has_suite_given_up = !failure.is_seen_to_outlast(aftermath)
                 && may_have_failed_over_wait(&result.observed, &failure.result.observed);
             if has_suite_given_up {
-                return if !aftermath.was_idle_throughout() {
-                    Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUp))
-                } else if is_whole_wait {
-                    Err(EarlyEnd::NotJudged(NotJudged::SuiteGaveUpOnIdleStack))
-                } else {
+                return if aftermath.was_idle_throughout() && !is_whole_wait {
                     // The stack has done nothing, so the failure without a wait stands until the whole wait decides.
                     self.analyse(script, failure.result.clone())
+                } else {
+                    Err(failure.after_suite_gave_up(aftermath))
                 };
             }
             if aftermath.is_waited_out && aftermath.errors == failure.result.observed.aftermath.errors {

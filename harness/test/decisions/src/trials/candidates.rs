@@ -82,7 +82,7 @@ pub(crate) struct Candidate {
     pub(crate) nodes: Vec<usize>,
     /// For a link: its client with the replicas of that.
     pub(crate) clients: Vec<usize>,
-    /// Whether it restarts a node that others call, and that calls nobody.
+    /// Whether it restarts a node that calls nobody and is called, or one that the user has named.
     pub(crate) restarts_store: bool,
 }
 

@@ -7,6 +7,7 @@ use ordeal_core::names;
 
 use super::candidates::{Candidate, Impact};
 use super::fault_spec::{FaultSpec, FaultTarget};
+use crate::baseline::Baseline;
 use crate::observation::services::{Links, Services};
 
 const PARTITION: &str = "partition";
@@ -25,12 +26,13 @@ enum Position {
     Worker,
 }
 
-/// The faults of these kinds on whole nodes and links. `ports` are those that the suite uses.
+/// The faults of these kinds on whole nodes and links.
 pub(crate) fn service_faults(
     services: &Services,
     kinds: &[String],
-    ports: &BTreeSet<u16>,
+    baseline: &Baseline,
 ) -> Vec<(FaultSpec, Candidate)> {
+    let ports = BTreeSet::from_iter(baseline.sites.iter().map(|site| site.request.port));
     let links = services.links();
     let has_partitions = kinds.iter().any(|kind| kind == PARTITION);
     let mut faults = Vec::new();
@@ -41,19 +43,20 @@ pub(crate) fn service_faults(
         }
         let nodes = services.nodes.iter().map(|(node, _)| *node);
         for node in nodes.filter(|node| Some(*node) != services.home) {
-            let position = position(services, &links, ports, node);
+            let position = position(services, &links, &ports, node);
             let impacts = if services.stopping_kinds.contains(kind) {
                 impacts_of_stop(position, has_partitions)
             } else {
                 impacts_of_slowdown(position)
             };
             let spec = FaultSpec::new(kind, FaultTarget::Node(services.replica_name(node)));
-            let is_store = links.is_server(node) && !links.is_client(node);
+            let is_called_by_suite = baseline.turns.keys().any(|(_, server)| *server == node);
+            let is_store = (links.is_server(node) || is_called_by_suite) && !links.is_client(node);
             for &impact in impacts {
                 let candidate = Candidate {
                     replicas: services.replicas(node).len() as u64,
                     nodes: vec![node],
-                    restarts_store: is_store && impact == Impact::Restarts,
+                    restarts_store: is_store && matches!(impact, Impact::Restarts | Impact::InBackground),
                     ..Candidate::new(spec.to_string(), impact)
                 };
                 faults.push((spec.clone(), candidate));
@@ -195,7 +198,11 @@ mod tests {
 
     fn candidates(services: &Services, kinds: &[&str]) -> Vec<Candidate> {
         let kinds = Vec::from_iter(kinds.iter().map(|kind| (*kind).to_owned()));
-        service_faults(services, &kinds, &[80].into()).into_iter().map(|(_, candidate)| candidate).collect()
+        let suite = crate::testing::ran("PUT /a 200");
+        service_faults(services, &kinds, &Baseline::of(&suite, &suite))
+            .into_iter()
+            .map(|(_, candidate)| candidate)
+            .collect()
     }
 
     #[test]

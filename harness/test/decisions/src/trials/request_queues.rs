@@ -79,7 +79,10 @@ struct Queue {
 
 impl Queue {
     fn is_first_restart_of_store(&self) -> bool {
-        self.fault.restarts_store && self.timing == Timing::After && self.turns == 0
+        self.fault.restarts_store
+            && self.timing == Timing::After
+            && self.turns == 0
+            && !self.pending.is_empty()
     }
 
     /// What the user has asked for that this queue serves: a named fault, or a kind.
@@ -206,9 +209,13 @@ impl RequestQueues {
         RequestQueues { sites, queues, rng, budget_ms, hold_ms_max: u64::MAX, last_turn: Turn::default() }
     }
 
+    pub(crate) fn fault_names(&self) -> BTreeSet<String> {
+        self.queues.iter().map(|queue| queue.fault.name.clone()).collect()
+    }
+
     /// Keeps only the faults of this worker, unless they are too few for all workers.
     pub(crate) fn keep_share(&mut self, share: &FaultShare) {
-        let all = BTreeSet::from_iter(self.queues.iter().map(|queue| queue.fault.name.clone()));
+        let all = self.fault_names();
         let own = Vec::from_iter(all.into_iter().skip(share.part as usize - 1).step_by(share.parts as usize));
         if !own.is_empty() {
             self.queues.retain(|queue| own.contains(&queue.fault.name));

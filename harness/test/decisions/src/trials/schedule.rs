@@ -1,6 +1,6 @@
 //! Chooses the next trial, and so shares the time between the faults at calls and those of whole services and links.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Purpose, SuiteEvent};
@@ -8,6 +8,7 @@ use ordeal_core::internal::suite::{Purpose, SuiteEvent};
 use super::call_queue::CallQueue;
 use super::connection_rounds::ConnectionRounds;
 use super::request_queues::{Feedback, RequestQueues};
+use super::restarts::{RestartTime, StoreRestarts};
 use super::script::Script;
 
 /// Extra repetitions after `--for` if none has been conclusive.
@@ -49,6 +50,14 @@ impl ServiceFaultPicker {
         }
     }
 
+    /// The names of the faults that have a place.
+    pub(crate) fn fault_names(&self) -> BTreeSet<String> {
+        match self {
+            ServiceFaultPicker::AtRequests(queues) => queues.fault_names(),
+            ServiceFaultPicker::AtConnections(rounds) => rounds.untried().into_iter().collect(),
+        }
+    }
+
     fn owes_restart(&self) -> bool {
         match self {
             ServiceFaultPicker::AtRequests(queues) => queues.owes_restart(),
@@ -63,6 +72,7 @@ pub(crate) enum Origin {
     Plan,
     Calls,
     ServiceFaults,
+    Restarts,
 }
 
 pub(crate) struct Schedule {
@@ -70,11 +80,12 @@ pub(crate) struct Schedule {
     planned: VecDeque<Script>,
     calls: CallQueue,
     service_faults: ServiceFaultPicker,
+    pub(crate) restarts: StoreRestarts,
     duration_ms: u64,
     /// The time that the calls have had.
     calls_ms: u64,
     overtime_left: u32,
-    /// Once a failure is confirmed, nothing is tried twice, and only calls are tried after the time is over.
+    /// Once a failure is confirmed, nothing is tried twice, and only calls and first restarts are tried after the time is over.
     has_confirmed_failure: bool,
 }
 
@@ -83,12 +94,14 @@ impl Schedule {
         planned: Vec<Script>,
         calls: CallQueue,
         service_faults: ServiceFaultPicker,
+        restarts: StoreRestarts,
         duration_ms: u64,
     ) -> Self {
         Schedule {
             planned: planned.into(),
             calls,
             service_faults,
+            restarts,
             duration_ms,
             calls_ms: 0,
             overtime_left: OVERTIME_MAX,
@@ -100,6 +113,9 @@ impl Schedule {
     pub(crate) fn next(&mut self, now_ms: u64) -> Option<(Script, Origin)> {
         if let Some(script) = self.planned.pop_front() {
             return Some((script, Origin::Plan));
+        }
+        if let Some(script) = self.restarts.next(RestartTime::First) {
+            return Some((script, Origin::Restarts));
         }
         let left_ms = self.duration_ms.saturating_sub(now_ms);
         let has_time = left_ms > 0;
@@ -116,10 +132,14 @@ impl Schedule {
         let script = match (has_time, self.has_confirmed_failure) {
             (true, false) => self.service_faults.next_or_repeat(),
             (true, true) => self.service_faults.next(),
+            (false, _) if self.service_faults.owes_restart() => self.service_faults.next(),
             (false, false) => self.service_faults.next_owed().or_else(|| self.next_in_overtime()),
             (false, true) => None,
         };
-        Some((script?, Origin::ServiceFaults))
+        match script {
+            Some(script) => Some((script, Origin::ServiceFaults)),
+            None => Some((self.restarts.next(RestartTime::Last)?, Origin::Restarts)),
+        }
     }
 
     fn reserved_for_calls_ms(&self) -> u64 {

@@ -6,6 +6,7 @@ use ordeal_core::FaultStep;
 use ordeal_core::internal::Marks;
 use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
 
+use crate::baseline::due_writes::DueWrites;
 use crate::observation::request::Request;
 
 /// A request that took less time is not delayed in a control.
@@ -68,6 +69,10 @@ pub struct Script {
     pub on_error: OnError,
     /// How the suite waits after a fault at a call, and until how many milliseconds after it.
     pub wait: Option<(Wait, u64)>,
+    /// What the request or job with that fault has yet to write.
+    pub due_writes: DueWrites,
+    /// For how long before this repetition a job has been unfinished. Its writes may come that much sooner than the due ones.
+    pub backlog_ms: u64,
     /// A write that gets its answer from the baseline, without any fault, to see whether the suite can go on with that.
     pub substituted: Option<Call>,
 }
@@ -77,17 +82,26 @@ pub struct Script {
 pub enum Wait {
     /// Each read is repeated until its answer is that of the baseline, and a write that was sent again until it is accepted.
     AtReads,
-    /// The suite stands still until the services have written something.
+    /// The suite stands still until the writes have come that were missing.
     UntilWork,
     /// It stands still for the whole time.
     Whole,
 }
 
-/// A call that is sent until it is no longer refused, even if that is not safe, up to this long after the healing.
+/// A request that is sent until it reaches its goal, even if that is not safe, up to this long after the healing.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {
     pub call: Call,
+    pub goal: ProbeGoal,
     pub for_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeGoal {
+    /// It is no longer refused.
+    Accepted,
+    /// It gets an answer like that of the baseline.
+    UsualAnswer,
 }
 
 impl Script {
@@ -104,6 +118,8 @@ impl Script {
             recovery_ms: None,
             on_error: OnError::Resend,
             wait: None,
+            due_writes: DueWrites::default(),
+            backlog_ms: 0,
             substituted: None,
         }
     }

@@ -6,9 +6,11 @@ use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Rep
 use serde_json::json;
 
 use super::history::SuiteHistory;
-use super::wording::{answer_after_wait, call_fault_clause, headline, route};
+use super::wording::{
+    answer_after_wait, call_fault_clause, condition, half_applied_claim, headline, incomplete_subject,
+};
 use crate::baseline::trace::job_of;
-use crate::evidence::reconnect::breaks_promise;
+use crate::evidence::promises::is_violation;
 
 /// The parts of an anomaly that depend on its kind.
 struct Violation<'a> {
@@ -28,7 +30,7 @@ impl SuiteHistory {
     /// The anomaly of the trial with this number; `None` if this result is no violation.
     pub(super) fn anomaly(&self, number: u32, result: Examination) -> Option<Anomaly> {
         let (trial, event_index) = self.repetitions.get(&number)?;
-        if trial.faults.is_empty() {
+        if trial.faults.is_empty() || !is_violation(&self.settings, trial, result) {
             return None;
         }
         let Violation { name, shown_by, claim, proof } = self.violation(trial, result)?;
@@ -66,12 +68,8 @@ impl SuiteHistory {
             Examination::HalfApplied { resent, answered } => {
                 half_applied(trial, self.repetition(resent)?, self.repetition(answered)?)
             }
-            Examination::NeverCompleted { last } if self.settings.suite_completes_ms.is_some() => {
-                never_completed(trial, self.repetition(last)?)
-            }
-            Examination::Stuck { recurred } if breaks_promise(&self.settings, trial.reconnection) => {
-                stuck_process(trial, recurred)
-            }
+            Examination::NeverCompleted { last } => never_completed(trial, self.repetition(last)?),
+            Examination::Stuck { recurred } => stuck_process(trial, recurred),
             Examination::NoRecovery { last } => Some(no_recovery(trial, self.repetition(last)?)),
             _ => None,
         }
@@ -80,10 +78,14 @@ impl SuiteHistory {
     /// By the last recurrence, more is known about what varies anyway, and needless faults are gone.
     fn last_recurrence_of<'a>(&'a self, trial: &'a Repetition) -> Option<&'a Repetition> {
         let examination = trial.number..=*self.examined_until.get(&trial.number)?;
-        let recurrences = self.with_purpose(Purpose::Recurrence);
-        Some(
-            recurrences.filter(|recurrence| examination.contains(&recurrence.number)).last().unwrap_or(trial),
-        )
+        let last_with =
+            |purpose| self.with_purpose(purpose).filter(|it| examination.contains(&it.number)).last();
+        let recurrence = last_with(Purpose::Recurrence).unwrap_or(trial);
+        // An answer that may be late is only a difference once a probe has waited for it.
+        Some(match last_with(Purpose::Probe) {
+            Some(probe) if recurrence.difference.is_none() && probe.difference.is_some() => probe,
+            _ => recurrence,
+        })
     }
 
     /// Describes the faults of the later trials that have failed like this one.
@@ -94,10 +96,7 @@ impl SuiteHistory {
 }
 
 fn wrong_answer<'a>(trial: &'a Repetition, last: &'a Repetition, recurred: u32) -> Option<Violation<'a>> {
-    let condition = match call_fault_clause(last) {
-        Some(clause) => format!("if {clause}"),
-        None => format!("with {}", last.fault_words()?),
-    };
+    let condition = condition(last)?;
     let headline = headline(most_telling(trial, last));
     let claim = match &last.difference {
         Some(difference) => format!("{difference}, {condition}.\nThe suite says {headline}"),
@@ -122,25 +121,18 @@ fn half_applied<'a>(
     resent: &Repetition,
     answered: &'a Repetition,
 ) -> Option<Violation<'a>> {
-    let claim = format!(
-        "`{}` is half-applied if {}.\nThe request gets an error. If the client retries it, {}.\nIf the client takes it \
-         for done, {}.\nThe suite says {}",
-        route(trial),
-        call_fault_clause(trial)?,
-        answer_after_wait(resent),
-        answer_after_wait(answered),
-        headline(trial)
-    );
-    let proof = "Both recurred on a fresh stack. If the stack needs longer to complete or undo a write, say so with \
+    let claim =
+        format!("{}.\nThe suite says {}", half_applied_claim(trial, resent, answered)?, headline(trial));
+    let proof = "Both recurred on a fresh stack. If the stack needs longer to complete or undo a write, raise \
                  `--completes-within`.";
     Some(Violation { name: "half-applied", shown_by: answered, claim, proof: proof.to_owned() })
 }
 
 fn never_completed<'a>(trial: &Repetition, last: &'a Repetition) -> Option<Violation<'a>> {
     let claim = format!(
-        "`{}` is answered but never completed if {}.\n{}.\nThe suite says {}",
-        route(trial),
-        call_fault_clause(trial)?,
+        "{} is answered but never completed {}.\n{}.\nThe suite says {}",
+        incomplete_subject(trial),
+        condition(trial)?,
         answer_after_wait(last),
         headline(trial)
     );

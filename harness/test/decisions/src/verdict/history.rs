@@ -24,7 +24,15 @@ pub(super) struct SuiteHistory {
     pub(super) has_listed_calls: bool,
     /// The results of the faults at calls, by the numbers of their trials.
     pub(super) call_results: BTreeMap<u32, CallResult>,
+    /// The id of the call of each of those trials.
+    pub(super) call_ids: BTreeMap<u32, u64>,
     pub(super) service_faults: ServiceFaultCounts,
+    /// The faults that have restarted a store, as repetitions describe them.
+    pub(super) restarts: Vec<String>,
+    /// Those that were to restart one, but were never injected.
+    pub(super) missed_restarts: Vec<String>,
+    /// Whether the run has come to the end of its trials and examinations.
+    pub(super) is_finished: bool,
     /// The faults that the stack cannot have, each with the reason.
     pub(super) unavailable: Vec<(String, String)>,
     pub(super) visibility: Visibility,
@@ -70,11 +78,13 @@ impl SuiteHistory {
                 }
             }
             SuiteEvent::Calls { .. } => self.has_listed_calls = true,
-            SuiteEvent::CallTried { repetition, result, .. } => {
+            SuiteEvent::CallTried { call, repetition, result, .. } => {
+                self.call_ids.insert(repetition, call);
                 self.call_results.insert(repetition, result);
             }
             SuiteEvent::Explored { tried, of, untried } => {
                 self.service_faults = ServiceFaultCounts { tried, possible: of, untried };
+                self.is_finished = true;
             }
             SuiteEvent::Traffic { sees_answers, opaque_ports } => {
                 self.visibility =
@@ -82,7 +92,11 @@ impl SuiteHistory {
                 self.opaque_ports = opaque_ports;
             }
             SuiteEvent::LeftOut { fault, why } => self.unavailable.push((fault, why)),
-            SuiteEvent::FreshStack {} | SuiteEvent::Restarts { .. } => {}
+            SuiteEvent::Restarts { done, missed } => {
+                self.restarts = done;
+                self.missed_restarts = missed;
+            }
+            SuiteEvent::FreshStack {} => {}
         }
     }
 

@@ -3,10 +3,10 @@
 use ordeal_core::Verdict;
 use ordeal_core::internal::suite::{CallResult, Examination, Reconnection, Repetition};
 
+use super::account::Account;
 use super::history::SuiteHistory;
 use super::wording::{counted, headline};
 use crate::baseline::recording::Visibility;
-use crate::evidence::repetition::speaks_for_stack;
 
 /// The most faults that are named as untried.
 const LISTED_MAX: usize = 5;
@@ -17,17 +17,8 @@ const CALLS_NEED_A_KIND: &str =
     "faults at individual calls (name a kind without arguments, such as `--faults partition`)";
 
 impl SuiteHistory {
-    /// Whether a trial has shown something about the stack, for it or against it.
-    pub(super) fn is_conclusive(&self, trial: &Repetition) -> bool {
-        let has_passed_at_call = self.call_results.get(&trial.number) == Some(&CallResult::Passed);
-        let is_violation = |result| self.anomaly(trial.number, result).is_some();
-        speaks_for_stack(trial, self.visibility)
-            || has_passed_at_call
-            || self.examination_of(trial).is_some_and(is_violation)
-    }
-
     /// How many faults were tried, and how many of them have shown nothing.
-    pub(super) fn summary(&self, conclusive: usize) -> String {
+    pub(super) fn summary(&self, conclusive: usize, account: &Account) -> String {
         let trials = self.trials().count();
         let faults: u64 = self.trials().map(|trial| trial.faults.len() as u64).sum();
         let tried = self.service_faults.tried.saturating_add(self.calls.reached().len() as u64);
@@ -48,6 +39,11 @@ impl SuiteHistory {
             && met < faults
         {
             parts.push(format!("{} met none of the tests' traffic", counted(faults - met, "fault")));
+        }
+        for (counts, noun) in [(&account.calls, "call"), (&account.stores, "store")] {
+            if counts.total() > 0 {
+                parts.push(format!("{}: {counts}", counted(counts.total(), noun)));
+            }
         }
         parts.join("; ")
     }
@@ -134,14 +130,25 @@ impl SuiteHistory {
     /// Says why a failed trial of a service or link does not count; `None` if it does.
     fn why_not_counted(&self, failed: &Repetition) -> Option<String> {
         use Examination::{
-            AlsoWithout, NoRecovery, NotRecurring, SameCause, StillRecovering, Stuck, Unproven, WrongAnswer,
+            AlsoWithout, Late, NeverCompleted, NoRecovery, NotRecurring, SameCause, StillRecovering, Stuck,
+            Unproven, WrongAnswer,
         };
         let why = match (self.examination_of(failed), &failed.inconclusive) {
-            (Some(WrongAnswer { .. } | NoRecovery { .. } | SameCause { .. } | Stuck { .. }), _) => {
+            (
+                Some(
+                    WrongAnswer { .. }
+                    | NeverCompleted { .. }
+                    | NoRecovery { .. }
+                    | SameCause { .. }
+                    | Stuck { .. },
+                ),
+                _,
+            ) => {
                 return None;
             }
             (Some(Unproven), _) => "it recurs, but its cause is not proved",
             (Some(StillRecovering { .. }), _) => "the stack was still recovering",
+            (Some(Late), _) => "the answer was only late",
             (Some(NotRecurring), _) => "it did not recur on a fresh stack",
             (Some(AlsoWithout), _) => "it also occurs without the fault, with the same delays and retries",
             (_, Some(reason)) => return Some(reason.to_string()),
@@ -169,7 +176,7 @@ impl SuiteHistory {
             }
         }
         match (verdict, self.visibility) {
-            (Verdict::Invalid, _) => notes.extend(self.why_unproven()),
+            (Verdict::Invalid, _) => notes.extend(self.first_open_question()),
             (Verdict::Valid, Visibility::ConnectionsOnly) => notes.push(OWN_CONNECTIONS.to_owned()),
             _ => {}
         }

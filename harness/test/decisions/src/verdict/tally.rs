@@ -51,6 +51,11 @@ impl CallTally {
         &self.reached
     }
 
+    /// The number of calls that were listed.
+    pub(super) fn listed(&self) -> u64 {
+        self.calls
+    }
+
     /// The number of possible faults at calls.
     pub(super) fn possible(&self) -> u64 {
         self.trials.max(self.reached.len() as u64)

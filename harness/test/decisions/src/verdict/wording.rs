@@ -23,6 +23,30 @@ pub(super) fn call_fault_clause(repetition: &Repetition) -> Option<String> {
     Some(fault.clause(point))
 }
 
+/// The faults of a repetition, as the condition of a sentence.
+pub(super) fn condition(repetition: &Repetition) -> Option<String> {
+    Some(match call_fault_clause(repetition) {
+        Some(clause) => format!("if {clause}"),
+        None => format!("with {}", repetition.fault_words()?),
+    })
+}
+
+/// What `tester/half_applied.rs` has seen, in three lines.
+pub(super) fn half_applied_claim(
+    trial: &Repetition,
+    resent: &Repetition,
+    answered: &Repetition,
+) -> Option<String> {
+    Some(format!(
+        "{} is half-applied {}.\nThe request gets an error. If the client retries it, {}.\nIf the client takes it for \
+         done, {}",
+        incomplete_subject(trial),
+        condition(trial)?,
+        answer_after_wait(resent),
+        answer_after_wait(answered)
+    ))
+}
+
 /// For how long the suite has waited, and what it then got.
 pub(super) fn answer_after_wait(repetition: &Repetition) -> String {
     let got =
@@ -30,7 +54,10 @@ pub(super) fn answer_after_wait(repetition: &Repetition) -> String {
     format!("{got} even after {} s", repetition.waited_ms.unwrap_or(0) / 1_000)
 }
 
-/// The route of the request in which a fault has hit a call.
-pub(super) fn route(repetition: &Repetition) -> &str {
-    repetition.sequence.as_ref().map_or("a request", |sequence| &sequence.route)
+/// The request in which a fault has hit a call. After another fault, it is not known which write is incomplete.
+pub(super) fn incomplete_subject(repetition: &Repetition) -> String {
+    repetition
+        .sequence
+        .as_ref()
+        .map_or_else(|| "a write".to_owned(), |sequence| format!("`{}`", sequence.route))
 }

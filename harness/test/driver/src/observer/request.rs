@@ -2,6 +2,8 @@
 //! careful client would.
 
 mod after_call_fault;
+mod probe;
+mod substitution;
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::pin::pin;
@@ -10,16 +12,14 @@ use std::time::Duration;
 
 use ordeal_core::internal::suite::{Call, Placement};
 use ordeal_proxy::relay::{Answer, Ending, Exchange, NoAnswer};
-use ordeal_test_decisions::{
-    Form, PlacedFault, ProbeResult, Reply, Request, SideEffect, asks_to_retry, is_idempotency_key,
-};
+use ordeal_test_decisions::{Form, PlacedFault, Request, SideEffect, is_idempotency_key};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::state::{RecordedRequest, RepetitionState};
-use crate::reply;
 
 /// How much is kept of a request, in memory only.
 const SENT_BYTES_MAX: usize = 1_024;
+const HEADERS_MAX: usize = 20;
 /// The delay before a request is sent again. It doubles each time.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(25);
 pub(super) const RETRY_DELAY_MAX: Duration = Duration::from_millis(400);
@@ -68,6 +68,9 @@ impl<'a> ProxiedRequest<'a> {
 
     /// Sends the request. Returns the answer that the proxy is to pass on, if any.
     pub(super) async fn execute(mut self) -> Option<Answer> {
+        if self.answer_as_dependent().await {
+            return None;
+        }
         let has_route_failed = self.state.observations().failed_routes.contains(&self.name.route);
         if has_route_failed && self.state.script.spares_unanswered {
             self.fault = None;
@@ -82,10 +85,8 @@ impl<'a> ProxiedRequest<'a> {
         } else {
             self.send_with_retries().await
         };
-        if self.gets_baseline_answer
-            && let Some(substitute) = self.baseline_answer()
-        {
-            self.substitute(substitute).await;
+        if self.gets_baseline_answer && self.answer_from_baseline().await {
+            self.state.observations().substituted = Some(self.name);
             return None;
         }
         self.finish(answer)
@@ -99,10 +100,10 @@ impl<'a> ProxiedRequest<'a> {
         if is_abandoned && !is_failure {
             answer = None;
         }
-        let ProxiedRequest { state, index, name, is_read, .. } = self;
+        let ProxiedRequest { state, index, name, .. } = self;
         state.observations().open_requests.remove(&index);
         if is_failure || is_abandoned {
-            state.observations().failed_routes.insert(name.route);
+            state.observations().failed_routes.insert(name.route.clone());
         }
         state.update_request(index, |request| {
             request.status = answer.as_ref().map(Answer::status);
@@ -112,35 +113,22 @@ impl<'a> ProxiedRequest<'a> {
             state.finish_request(index, None);
             return None;
         };
-        // The baseline's answer to a write may be substituted later, which needs its head.
-        let keeps_head = !is_read && state.baseline.is_none();
         answer.on_end(move |message, ending| {
-            let mut reply = None;
-            if ending == Ending::Whole {
-                let head = if keeps_head { message.bare_head().map(Arc::from) } else { None };
-                reply = Some(Reply { head, ..reply::read(message, &state.refusals) });
-            }
+            let reply = if ending == Ending::Whole { Some(state.read_reply(&name, message)) } else { None };
             state.finish_request(index, reply);
         });
         Some(answer)
     }
 
-    /// Returns `None` if the baseline has no whole answer to this request, or the suite has left.
-    fn baseline_answer(&mut self) -> Option<BaselineAnswer> {
-        if self.exchange.is_abandoned() {
-            return None;
-        }
-        let baseline = self.state.baseline.as_ref()?;
-        let observations = self.state.observations();
-        let (status, reply) = baseline.predict_answer(observations.requests.get(..=self.index)?)?;
-        Some(BaselineAnswer { status, head: reply.head.clone()?, body: reply.body.clone()?, reply })
-    }
-
-    async fn substitute(&mut self, BaselineAnswer { status, head, body, reply }: BaselineAnswer) {
-        self.state.observations().open_requests.remove(&self.index);
-        self.state.update_request(self.index, |request| request.status = Some(status));
-        self.state.finish_request(self.index, Some(reply));
-        self.exchange.substitute(&head, &body).await;
+    /// The record that this request has if the suite gets this answer.
+    fn record_with(&self, answer: Option<&Answer>) -> Request {
+        let mut record = self.state.observations().requests.get(self.index).cloned().unwrap_or_default();
+        record.status = answer.map(Answer::status);
+        record.reply = match answer {
+            Some(answer) if answer.is_gathered() => Some(self.state.read_reply(&self.name, answer.message())),
+            _ => None,
+        };
+        record
     }
 
     /// Whether this is a refusal or no answer, and the suite does not get that without faults.
@@ -148,7 +136,7 @@ impl<'a> ProxiedRequest<'a> {
         let Some(baseline) = &self.state.baseline else { return false };
         let form = match answer {
             None => Form::Missing,
-            Some(answer) if reply::read(answer.message(), &self.state.refusals).is_refusal => {
+            Some(answer) if self.state.read_reply(&self.name, answer.message()).is_refusal => {
                 Form::Refusal(answer.status())
             }
             Some(_) => return false,
@@ -233,7 +221,7 @@ impl<'a> ProxiedRequest<'a> {
         loop {
             let error = result.as_ref().err().copied();
             let was_sent = error != Some(NoAnswer::NotSent);
-            if was_sent && !self.is_failure(result.as_ref().ok()) {
+            if was_sent && self.is_final(result.as_ref().ok()) {
                 return result.ok();
             }
             self.state.faults.heal_any().await;
@@ -241,11 +229,10 @@ impl<'a> ProxiedRequest<'a> {
                 return refusal;
             }
             refusal = result.ok();
-            if let Some(probe) = &self.state.script.probe
-                && probe.call == self.name
+            if let Some(probe) = self.own_probe()
                 && let Some(first) = refusal.take()
             {
-                return Some(self.probe(first, probe.for_ms).await);
+                return Some(self.probe(first, &probe).await);
             }
             let may_retry = !was_sent || self.can_repeat();
             let is_too_late = self.has_waited(self.state.script.retry_ms) || self.exchange.is_abandoned();
@@ -267,42 +254,6 @@ impl<'a> ProxiedRequest<'a> {
     fn has_waited(&self, ms: u64) -> bool {
         let since = self.state.faults.last_healed_at().unwrap_or(self.state.began);
         since.elapsed() >= Duration::from_millis(ms)
-    }
-
-    /// Sends a refused request until it is accepted, or the time for the recovery is over. Returns the last answer.
-    async fn probe(&mut self, refusal: Answer, for_ms: u64) -> Answer {
-        let state = Arc::clone(&self.state);
-        let mut probe_result = state.probe_result.lock().await;
-        let first_status = refusal.status();
-        let first_length = refusal.message().content().len();
-        let mut last = refusal;
-        self.exchange.outlive_client();
-        let result = loop {
-            sleep(RETRY_DELAY_MAX).await;
-            if !self.exchange.can_be_sent() {
-                break ProbeResult::Unclear;
-            }
-            let is_last_attempt = self.has_waited(for_ms);
-            if let Ok(Ok(answer)) = timeout(Duration::from_millis(for_ms), self.exchange.send()).await {
-                last = answer;
-                last.gather().await;
-            }
-            if !self.is_failure(Some(&last)) {
-                break ProbeResult::Answered;
-            }
-            if is_last_attempt {
-                // A write may have taken effect in spite of its error, and now be refused as a duplicate.
-                let is_same = last.status() == first_status && last.message().content().len() == first_length;
-                let may_be_duplicate = !is_same || (!self.is_safe_to_repeat && asks_to_retry(first_status));
-                break if self.is_read || !may_be_duplicate {
-                    ProbeResult::StillRefused
-                } else {
-                    ProbeResult::Unclear
-                };
-            }
-        };
-        *probe_result = Some(result);
-        last
     }
 
     /// Sends the request once. Heals the active fault if the answer takes too long, or no further request is to meet it.
@@ -354,14 +305,6 @@ impl<'a> ProxiedRequest<'a> {
     }
 }
 
-/// What the suite got for a request without faults.
-struct BaselineAnswer {
-    status: u16,
-    head: Arc<str>,
-    body: Arc<str>,
-    reply: Reply,
-}
-
 /// Reads as much of a request as is needed to recognise it, and to send it again.
 async fn read_request(exchange: &mut Exchange) -> Request {
     let message = exchange.request();
@@ -381,5 +324,7 @@ async fn read_request(exchange: &mut Exchange) -> Request {
     let content = message.content();
     let beginning = String::from_utf8_lossy(&content[..content.len().min(SENT_BYTES_MAX)]);
     request.sent = format!("{:.SENT_BYTES_MAX$} {beginning}", message.target()).into();
+    let values = message.headers().map(|(_, value)| format!("{value:.SENT_BYTES_MAX$} "));
+    request.headers = String::from_iter(values.take(HEADERS_MAX)).into();
     request
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use ordeal_core::internal::suite::Call;
 use ordeal_os::mutex::lock;
-use ordeal_proxy::relay::Caller;
+use ordeal_proxy::relay::{Caller, Message};
 use ordeal_test_decisions::{
     Aftermath, Baseline, Connection, PlacedFault, ProbeResult, Reply, Request, RequestNamer, Script,
 };
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::call_log::{CallFaultProgress, CallLog};
 use super::meter::{ActivityMeter, Reading};
 use crate::injector::FaultController;
-use crate::reply::Refusal;
+use crate::reply::{self, Refusal};
 
 /// The most requests, and the most connections, that are kept of a repetition.
 pub(super) const KEPT_MAX: usize = 20_000;
@@ -68,6 +68,8 @@ pub(super) struct PartialObservation {
     pub(super) aftermath: Aftermath,
     /// Whether the suite has sent a write after the fault at a call. That write may have built on unfinished work.
     pub(super) has_written_since_fault: bool,
+    /// The write that has got the answer of the baseline.
+    pub(super) substituted: Option<Call>,
     pub(super) is_done_waiting: bool,
 }
 
@@ -96,6 +98,24 @@ impl RepetitionState {
     /// The fault that the script places at this request or turn.
     pub(super) fn fault_at(&self, name: &Call) -> Option<&PlacedFault> {
         self.script.faults.iter().find(|fault| fault.placement.call() == Some(name))
+    }
+
+    /// Reads the answer to this request.
+    pub(super) fn read_reply(&self, name: &Call, answer: &Message) -> Reply {
+        let mut reply = reply::read(answer, &self.refusals);
+        match &self.baseline {
+            Some(baseline) => reply.is_refusal |= baseline.is_unusual_redirect(name, answer.status(), &reply),
+            // The baseline's answer may be substituted later, which needs its head.
+            None => reply.head = answer.bare_head().map(Arc::from),
+        }
+        reply
+    }
+
+    /// How many of the script's due writes have not come yet.
+    pub(super) fn missing_writes(&self) -> u32 {
+        let Some(baseline) = &self.baseline else { return 0 };
+        let observations = self.observations();
+        self.script.due_writes.missing(baseline, &observations.requests, &observations.call_log.calls)
     }
 
     /// Waits while the suite is held back.

@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{ProxiedRequest, RETRY_DELAY_MAX};
 use crate::observer::state::RepetitionState;
-use crate::reply;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// After this time without a write, the stack has finished what it had begun.
@@ -71,6 +70,8 @@ impl ProxiedRequest<'_> {
 
     /// Hides the error that the fault has caused, or sends the write again, as the script says.
     async fn handle_write_error(&mut self, first: Result<Answer, NoAnswer>) -> Option<Answer> {
+        let lacks_writes = self.state.missing_writes() > 0;
+        self.state.observations().aftermath.lacks_writes |= lacks_writes;
         self.state.observations().aftermath.errors.push(self.name.clone());
         match self.state.script.on_error {
             OnError::UsualAnswer => {
@@ -82,17 +83,6 @@ impl ProxiedRequest<'_> {
                 self.repeat_until_settled(answer).await
             }
         }
-    }
-
-    /// The record that this request has if the suite gets this answer.
-    fn record_with(&self, answer: Option<&Answer>) -> Request {
-        let mut record = self.state.observations().requests.get(self.index).cloned().unwrap_or_default();
-        record.status = answer.map(Answer::status);
-        record.reply = match answer {
-            Some(answer) if answer.is_gathered() => Some(reply::read(answer.message(), &self.state.refusals)),
-            _ => None,
-        };
-        record
     }
 
     fn is_error(&self, record: &Request) -> bool {
@@ -143,7 +133,9 @@ impl ProxiedRequest<'_> {
             let observations = &mut *state.observations();
             let aftermath = &mut observations.aftermath;
             aftermath.waited_ms = Some(healed_at.elapsed().as_millis() as u64);
-            if is_last_attempt && !self.is_settled(baseline, &last) {
+            if self.is_settled(baseline, &last) {
+                aftermath.settled = Some(self.name.clone());
+            } else if is_last_attempt {
                 let last_write_at = observations.call_log.last_write_at;
                 let has_written_lately = last_write_at.is_some_and(|at| at >= began + QUIET_TIME);
                 observations.is_done_waiting = true;
@@ -175,16 +167,26 @@ async fn hold_suite(state: &RepetitionState) {
         return;
     }
     let healed_at = state.call_fault_ended().await;
+    if state.observations().is_done_waiting {
+        return;
+    }
+    let ends_with_writes = wait == Wait::UntilWork && state.missing_writes() > 0;
+    // The writes that come first may be those of an earlier repetition's job.
+    let grace = QUIET_TIME + Duration::from_millis(state.script.backlog_ms);
+    let mut written_at = None;
     while !state.observations().is_done_waiting {
         sleep(POLL_INTERVAL).await;
-        let mut observations = state.observations();
-        let last_write_at = observations.call_log.last_write_at.filter(|at| *at > healed_at);
-        let has_finished_work = last_write_at.is_some_and(|at| at.elapsed() >= QUIET_TIME);
+        if ends_with_writes && written_at.is_none() && state.missing_writes() == 0 {
+            written_at = Some(Instant::now());
+        }
+        let has_finished_work = written_at.is_some_and(|at| at.elapsed() >= grace);
         let is_waited_out = healed_at.elapsed() >= Duration::from_millis(wait_ms);
+        let mut observations = state.observations();
+        let has_written = observations.call_log.last_write_at.is_some_and(|at| at > healed_at);
         observations.aftermath.waited_ms = Some(healed_at.elapsed().as_millis() as u64);
         observations.aftermath.is_waited_out = is_waited_out;
-        observations.aftermath.was_quiet = last_write_at.is_none();
-        if is_waited_out || (wait == Wait::UntilWork && has_finished_work) {
+        observations.aftermath.was_quiet = !has_written;
+        if is_waited_out || has_finished_work {
             observations.is_done_waiting = true;
         }
     }

@@ -1,0 +1,59 @@
+//! What a control says about a failure. A control has the delays and retries of that failure, but not its faults.
+//!
+//! It excuses only the same failure of the same test. A test with a deadline may fail beside one that gets a wrong answer.
+
+use std::collections::BTreeSet;
+
+use super::repetition::RepetitionResult;
+use crate::baseline::Baseline;
+use crate::observation::output::{excerpt, failed_test_names};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ControlFinding {
+    /// A test that fails with the faults passes without them.
+    NeedsFault,
+    /// The same tests fail in the same way.
+    Excuses,
+    /// The same tests fail, but in another way, so what they would say is not known.
+    Obscures,
+}
+
+pub(crate) fn compare(
+    baseline: &Baseline,
+    failed: &RepetitionResult,
+    control: &RepetitionResult,
+) -> ControlFinding {
+    if control.has_passed() {
+        return ControlFinding::NeedsFault;
+    }
+    let wrong_call = failed.record.difference.as_ref().map(|difference| &difference.call);
+    let all = baseline.series(&control.observed.requests);
+    let at_wrong_call = all.iter().find(|series| Some(&series.call) == wrong_call);
+    let is_wrong_too = at_wrong_call.is_some_and(|series| !baseline.allows(&series.call, series.last()));
+    if !own_failures(failed, control).is_empty() {
+        ControlFinding::NeedsFault
+    } else if is_wrong_too || reasons(failed).is_subset(&reasons(control)) {
+        ControlFinding::Excuses
+    } else if wrong_call.is_none() {
+        // No answer speaks against the stack, and a test may miss its deadline at another step each time.
+        ControlFinding::Excuses
+    } else {
+        ControlFinding::Obscures
+    }
+}
+
+/// The tests that fail with the faults, and not in this failed control. It is empty if the output of that names no test.
+pub(crate) fn own_failures(failed: &RepetitionResult, control: &RepetitionResult) -> BTreeSet<String> {
+    let in_control = failed_test_names(&control.observed.output);
+    if in_control.is_empty() {
+        return BTreeSet::new();
+    }
+    &failed_test_names(&failed.observed.output) - &in_control
+}
+
+/// The lines that say why it has failed, without the words that have digits, such as times and ids.
+fn reasons(result: &RepetitionResult) -> BTreeSet<String> {
+    let is_stable = |word: &&str| !word.contains(char::is_numeric);
+    let stable = |line: &String| Vec::from_iter(line.split_whitespace().filter(is_stable)).join(" ");
+    excerpt(&result.observed.output).iter().map(stable).collect()
+}

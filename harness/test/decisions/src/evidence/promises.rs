@@ -1,0 +1,18 @@
+//! Which confirmed failures are violations. A limit of time only counts if the user has promised it.
+
+use ordeal_core::internal::Settings;
+use ordeal_core::internal::suite::{Examination, Repetition};
+
+use super::reconnect::breaks_promise;
+
+/// Whether this result of a trial's examination breaks a rule.
+pub(crate) fn is_violation(settings: &Settings, trial: &Repetition, result: Examination) -> bool {
+    match result {
+        Examination::WrongAnswer { .. } | Examination::NoRecovery { .. } => true,
+        Examination::HalfApplied { .. } | Examination::NeverCompleted { .. } => {
+            settings.suite_completes_ms.is_some()
+        }
+        Examination::Stuck { .. } => breaks_promise(settings, trial.reconnection),
+        _ => false,
+    }
+}

@@ -1,0 +1,137 @@
+//! After a fault of a whole service or link, finds out whether time cures an answer.
+//!
+//! A *probe* repeats the faults, and sends that request again and again on the healed stack.
+//!
+//! | the answer | the probe | result |
+//! |---|---|---|
+//! | a refusal after the healing | is accepted in the time for a recovery | none |
+//! | the same | is a write that may be refused as a duplicate | `Unproven` |
+//! | the same | stays refused, but the stack makes progress | `StillRecovering` |
+//! | the same | stays refused, and that recurs | **`WrongAnswer`** |
+//! | unusual, and it may be late | gets the usual answer during the whole wait | `Late` |
+//! | the same | does not, that recurs, and work seems to be missing | **`NeverCompleted`** |
+//! | the same | does not, that recurs, and no work is missing | **`WrongAnswer`** |
+//! | the same | cannot tell when the answer is right, and the failure recurs | `Unproven` |
+
+use ordeal_core::internal::Settings;
+use ordeal_core::internal::suite::{Call, Examination, Purpose};
+
+use super::recovery::Recovery;
+use super::stack::Stack;
+use super::state::Tester;
+use crate::baseline::trace::Trace;
+use crate::evidence::repetition::RepetitionResult;
+use crate::observation::ProbeResult;
+use crate::observation::request::Request;
+use crate::trials::script::{PlacedFault, Probe, ProbeGoal, Script};
+
+impl<S: Stack> Tester<'_, S> {
+    pub(super) async fn examine_refusal(
+        &mut self,
+        failed: &RepetitionResult,
+        faults: &[PlacedFault],
+        call: &Call,
+        recovery: &Recovery,
+    ) -> Result<Option<Examination>, S::Error> {
+        let probe = Probe { call: call.clone(), goal: ProbeGoal::Accepted, for_ms: self.recovery_ms() };
+        let Some(probed) = self.probe(failed, faults, probe, recovery).await? else { return Ok(None) };
+        Ok(Some(match probed.observed.probed {
+            None | Some(ProbeResult::Answered) => return Ok(None),
+            Some(ProbeResult::Unclear) => Examination::Unproven,
+            Some(ProbeResult::Outlasted) if self.is_only_slow().await => {
+                Examination::StillRecovering { last: probed.number() }
+            }
+            Some(ProbeResult::Outlasted) => self.confirm_wrong_answer(failed, faults).await?,
+        }))
+    }
+
+    /// Whether work that is still to come can make this wrong answer right.
+    pub(super) fn may_be_late(&self, failed: &RepetitionResult, call: &Call) -> bool {
+        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
+        // What a service answers while its own call fails is a fallback, and was given for good.
+        let is_after_fault = |request: &Request| !request.has_met_fault && can_be_probed(request);
+        self.lacks_writes(failed, call)
+            || (has_promise && self.last_request(failed, call).is_some_and(is_after_fault))
+    }
+
+    pub(super) async fn examine_late_answer(
+        &mut self,
+        failed: &RepetitionResult,
+        faults: &[PlacedFault],
+        call: &Call,
+        recovery: &Recovery,
+    ) -> Result<Option<Examination>, S::Error> {
+        let Some(request) = self.last_request(failed, call) else { return Ok(None) };
+        let baseline = &self.recording.baseline;
+        let is_unfinished = self.lacks_writes(failed, call)
+            || baseline.is_polled(&call.route)
+            || baseline.defers(call, request);
+        let is_recognisable = !baseline.allows(call, request);
+        if !is_recognisable && request.has_met_fault {
+            // The test has given up while the service was away.
+            return Ok(None);
+        }
+
+        let mut outlasted = None;
+        if is_recognisable && can_be_probed(request) {
+            let probe =
+                Probe { call: call.clone(), goal: ProbeGoal::UsualAnswer, for_ms: self.whole_wait_ms() };
+            let Some(probed) = self.probe(failed, faults, probe, recovery).await? else { return Ok(None) };
+            match probed.observed.probed {
+                Some(ProbeResult::Answered) => return Ok(Some(Examination::Late)),
+                Some(ProbeResult::Outlasted) => outlasted = Some(probed.number()),
+                None if probed.has_passed() => return Ok(Some(Examination::NotRecurring)),
+                None | Some(ProbeResult::Unclear) => {}
+            }
+        }
+        Ok(Some(match (self.confirm_wrong_answer(failed, faults).await?, outlasted) {
+            (Examination::WrongAnswer { .. }, None) => Examination::Unproven,
+            (Examination::WrongAnswer { .. }, Some(last)) if is_unfinished => {
+                Examination::NeverCompleted { last }
+            }
+            (examination, _) => examination,
+        }))
+    }
+
+    /// Returns the repetition with the probe; `None` if that was made before, or a fresh stack does not work.
+    async fn probe(
+        &mut self,
+        failed: &RepetitionResult,
+        faults: &[PlacedFault],
+        probe: Probe,
+        recovery: &Recovery,
+    ) -> Result<Option<RepetitionResult>, S::Error> {
+        let key = (failed.observed.injections[0].words.clone(), probe.call.clone());
+        // An answer that was only late after one write may be lost after another, so only refusals are probed once.
+        let is_once = probe.goal == ProbeGoal::Accepted;
+        if is_once && self.findings.probed_refusals.contains(&key) {
+            return Ok(None);
+        }
+        if let Recovery::Broken(_) = recovery
+            && !self.passes_on_fresh_stack(1).await?
+        {
+            return Ok(None);
+        }
+        let probed =
+            self.repeat(Script { probe: Some(probe), ..Script::new(Purpose::Probe, faults) }).await?;
+        if is_once && probed.observed.probed.is_some() {
+            self.findings.probed_refusals.insert(key);
+        }
+        Ok(Some(probed))
+    }
+
+    fn lacks_writes(&self, failed: &RepetitionResult, call: &Call) -> bool {
+        Trace::of(&self.recording.baseline, &failed.observed)
+            .lacks_writes_before(&self.recording.traces, call)
+    }
+
+    fn last_request<'a>(&self, result: &'a RepetitionResult, call: &Call) -> Option<&'a Request> {
+        let mut named = self.recording.baseline.named(&result.observed.requests).into_iter();
+        named.rfind(|(name, _)| name == call).map(|(_, request)| request)
+    }
+}
+
+/// Whether it may be sent again: it is a read, or a write that was rejected.
+fn can_be_probed(request: &Request) -> bool {
+    request.is_read() || matches!(request.status, Some(400..))
+}
