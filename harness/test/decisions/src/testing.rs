@@ -1,7 +1,7 @@
 //! Builds observations for tests from a short notation.
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Call, CallFault, Placement};
+use ordeal_core::internal::suite::{Call, CallFault, Placement, TURN};
 
 use crate::observation::Observation;
 use crate::observation::connection::Connection;
@@ -10,13 +10,18 @@ use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 use crate::trials::script::PlacedFault;
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY`, `@LOCATION` or a flag. Requests go to node 0, which calls node 1,
-/// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request.
+/// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request. `FAILED …` is a line of
+/// the output.
 pub(super) fn ran(text: &str) -> Observation {
     let mut observed = Observation { exit_code: Some(1), ..Observation::default() };
     let mut now_ms = 0;
     for line in text.split(';').filter(|line| !line.trim().is_empty()) {
         let words: Vec<&str> = line.split_whitespace().collect();
         let has = |word| words.contains(&word);
+        if words[0] == "FAILED" {
+            observed.output += &format!("{line}\n");
+            continue;
+        }
         let began_ms = if has("overlaps") { now_ms - 1 } else { now_ms + if has("sleep") { 500 } else { 2 } };
         now_ms = began_ms + if has("slow") { 2_000 } else { 5 };
         if has("hit") && observed.first_fault_ms == 0 {
@@ -38,11 +43,15 @@ pub(super) fn ran(text: &str) -> Observation {
             continue;
         }
         if let Some((caller, callee)) = words[0].split_once('>') {
-            let access = if words[1] == "GET" { Access::Read } else { Access::Write };
+            let (label, access) = match words[1] {
+                TURN => (TURN.to_owned(), Access::Unknown),
+                "GET" => (words[1..3].join(" "), Access::Read),
+                _ => (words[1..3].join(" "), Access::Write),
+            };
             observed.calls.push(ServiceCall {
                 caller: caller.into(),
                 callee: callee.into(),
-                label: Label::new(format!("{} {}", words[1], words[2]), access, ()),
+                label: Label::new(label, access, ()),
                 began_ms: now_ms,
                 request: observed.requests.len().checked_sub(1),
                 parent: None,
@@ -52,7 +61,11 @@ pub(super) fn ran(text: &str) -> Observation {
                 } else {
                     Some(CallAnswer { size: has("rows").into(), is_error: false })
                 },
-                fault: has("fails").then_some(CallFault::Fail),
+                fault: match (has("fails"), has("lost")) {
+                    (true, _) => Some(CallFault::Fail),
+                    (_, true) => Some(CallFault::LoseResponse),
+                    _ => None,
+                },
             });
             continue;
         }

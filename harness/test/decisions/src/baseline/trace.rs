@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{Call, Point};
+use ordeal_core::internal::suite::{Call, Point, TURN};
 
 use super::Baseline;
 use crate::counter::Counter;
@@ -42,6 +42,11 @@ pub(crate) struct TracedCall {
 impl TracedCall {
     pub(crate) fn access(&self) -> Access {
         self.call.label.access
+    }
+
+    /// Whether it is in a protocol that Ordeal cannot read.
+    fn is_message(&self) -> bool {
+        self.point.label == TURN
     }
 
     pub(crate) fn is_in_job(&self) -> bool {
@@ -208,12 +213,12 @@ impl Trace {
 
         let mut from_hit = without_faults[1].until(request).skip_while(|call| call.point != hit.point);
         let mut certain_writes =
-            without_faults[1].until(request).filter(|call| call.access() == Access::Write);
+            without_faults[1].until(request).filter(|call| call.access().may_commit() && !call.is_message());
         Some(if from_hit.any(is_missing) {
             WriteBalance::Missing
         } else if certain_writes.any(is_repeated) {
             WriteBalance::Repeated
-        } else if hit.is_in_job() || hit.access() == Access::Unknown {
+        } else if hit.is_in_job() || hit.is_message() {
             WriteBalance::Unclear
         } else {
             WriteBalance::Even

@@ -221,7 +221,9 @@ fn refusals(baseline: &Baseline, observed: &Observation) -> Vec<Disruption> {
 
 fn cause_of_unanswered(baseline: &Baseline, observed: &Observation, call: Call, request: &Request) -> Cause {
     let is_after_first_fault = !observed.injected.is_empty() && request.sent_ms >= observed.first_fault_ms;
-    let is_after_healing = is_after_first_fault && !request.has_met_fault;
+    // A write that has met the fault may get its first error for good, as from an idempotency key.
+    let is_resend = !request.is_read() && request.may_have_applied;
+    let is_after_healing = is_after_first_fault && !request.has_met_fault && !is_resend;
     // An answer that broke off counts as none.
     let status = if request.reply.is_some() { request.status } else { None };
     if is_after_healing {

@@ -82,7 +82,7 @@ impl<S: Stack> Tester<'_, S> {
         let promised_ms = Settings::of(self.plan).suite_completes_ms;
         let wait_ms = promised_ms.unwrap_or(WRONG_FOR_MS.max(self.short_wait_ms()));
         self.ensure_working_stack().await?;
-        let waited = self.expect_failure(failure.script.with_wait(Wait::AtReads, wait_ms)).await?;
+        let waited = self.expect_failure(&failure.script.with_wait(Wait::AtReads, wait_ms)).await?;
         let is_waited_out = waited.observed.aftermath.is_waited_out;
         if !is_waited_out && may_have_failed_over_wait(&waited.observed, &failure.result.observed) {
             return Err(failure.after_suite_gave_up(&waited.observed.aftermath));
@@ -146,7 +146,7 @@ impl<S: Stack> Tester<'_, S> {
         script: &Script,
         earlier: &RepetitionResult,
     ) -> OrEarlyEnd<RepetitionResult, S> {
-        let failed = self.expect_failure(script.clone()).await?;
+        let failed = self.expect_failure(script).await?;
         if may_have_failed_over_wait(&failed.observed, &earlier.observed) {
             self.waits.redelivery = RedeliveryWait::Pointless;
             return Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst));

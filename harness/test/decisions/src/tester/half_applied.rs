@@ -55,7 +55,7 @@ impl<S: Stack> Tester<'_, S> {
         let resent = self.analyse(trial.recurrence(), trial.clone());
         self.require_predictable_answer(write)?;
         let script = Script { on_error: OnError::UsualAnswer, ..trial.recurrence() };
-        let answered = self.expect_failure(script.clone()).await?;
+        let answered = self.expect_failure(&script).await?;
         if answered.observed.aftermath.errors != trial.observed.aftermath.errors {
             return Err(EarlyEnd::NotJudged(NotJudged::NotRecurring));
         }
@@ -94,7 +94,7 @@ impl<S: Stack> Tester<'_, S> {
         waits_ms.dedup();
         for wait_ms in waits_ms {
             self.expect_wrong_resend_despite_wait(&resent, write, wait_ms).await?;
-            let waited = self.expect_failure(resent.script.with_wait(Wait::UntilWork, wait_ms)).await?;
+            let waited = self.expect_failure(&resent.script.with_wait(Wait::UntilWork, wait_ms)).await?;
             let aftermath = &waited.observed.aftermath;
             if !aftermath.errors.is_empty() && !aftermath.lacks_writes {
                 return Err(EarlyEnd::Passed);

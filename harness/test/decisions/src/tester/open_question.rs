@@ -64,9 +64,9 @@ impl<S: Stack> Tester<'_, S> {
                 }
             }
             NotJudged::Unreadable => {
-                self.expect_failure(script.with_wait(Wait::UntilWork, self.short_wait_ms())).await?;
+                self.expect_failure(&script.with_wait(Wait::UntilWork, self.short_wait_ms())).await?;
                 if !self.has_open_question(trial) && self.whole_wait_ms() > self.short_wait_ms() {
-                    self.expect_failure(script.with_wait(Wait::UntilWork, self.whole_wait_ms())).await?;
+                    self.expect_failure(&script.with_wait(Wait::UntilWork, self.whole_wait_ms())).await?;
                 }
             }
             // The examination has waited already, or a wait would not help.

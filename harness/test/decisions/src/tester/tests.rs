@@ -1,10 +1,11 @@
 mod at_call;
+mod harmless;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::suite::{Examination, Placement, Point, Purpose, SuiteEvent};
+use ordeal_core::internal::{LEFT_OUT, Settings};
 use ordeal_core::{Event, Finding, Rng, Verdict};
 use serde_json::json;
 
@@ -27,6 +28,7 @@ struct StackHistory {
 
 struct Simulated<F> {
     answer: F,
+    services: Services,
     history: StackHistory,
     now_ms: u64,
     /// Whether its last answer says so.
@@ -49,17 +51,18 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
             nodes: [1].into(),
             ..Injection::default()
         };
+        let observed = ran(sent.as_ref());
         Ok(Observation {
             aftermath: at_call::aftermath(&script, sent.as_ref()),
             exit_code: Some(code),
             has_crash: sent.as_ref().contains("crash"),
-            output: "AssertionError".to_owned(),
+            output: format!("{}AssertionError", observed.output),
             injections: script.faults.iter().map(injection).collect(),
             probed: script.probe.map(|_| {
                 if sent.as_ref().contains("forever") { ProbeResult::Outlasted } else { ProbeResult::Answered }
             }),
-            injected: script.faults,
-            ..ran(sent.as_ref())
+            injected: if sent.as_ref().contains("missed") { Vec::new() } else { script.faults },
+            ..observed
         })
     }
 
@@ -90,12 +93,7 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
     }
 
     async fn begin_faults(&mut self) -> Result<Services, ()> {
-        Ok(Services {
-            nodes: vec![(0, vec![80]), (1, vec![])],
-            connections: [(0, 1)].into(),
-            stopping_kinds: vec!["kill".to_owned()],
-            ..Services::default()
-        })
+        Ok(self.services.clone())
     }
 
     fn elapsed_ms(&self) -> u64 {
@@ -140,24 +138,42 @@ fn run_with_kinds<T: AsRef<str>>(
     faults: Vec<FaultStep>,
     answer: impl FnMut(&Script, &StackHistory) -> (i32, T),
 ) -> TestRun {
-    let plan = Plan {
-        duration_ms: 60_000,
-        ready_timeout_ms: 30_000,
-        fault_kinds,
-        faults,
-        ..Plan::nothing("suite", "")
-    };
+    run_plan(&Plan { fault_kinds, faults, ..plan(None) }, api_and_store(), answer)
+}
+
+/// A plan without faults, and with this time of `--completes-within`.
+fn plan(completes_ms: Option<u64>) -> Plan {
+    let mut plan = Plan { duration_ms: 60_000, ready_timeout_ms: 30_000, ..Plan::nothing("suite", "") };
+    Settings { suite_completes_ms: completes_ms, ..Settings::of(&plan) }.store(&mut plan);
+    plan
+}
+
+fn api_and_store() -> Services {
+    Services {
+        nodes: vec![(0, vec![80]), (1, vec![])],
+        connections: [(0, 1)].into(),
+        stopping_kinds: vec!["kill".to_owned()],
+        ..Services::default()
+    }
+}
+
+fn run_plan<T: AsRef<str>>(
+    plan: &Plan,
+    services: Services,
+    answer: impl FnMut(&Script, &StackHistory) -> (i32, T),
+) -> TestRun {
     let mut stack = Simulated {
         answer,
+        services,
         history: StackHistory::default(),
         now_ms: 0,
         is_progressing: false,
         events: Vec::new(),
     };
     let share = FaultShare::ALL;
-    let ended = pin!(test_stack(&mut stack, &plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
+    let ended = pin!(test_stack(&mut stack, plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
-    let finding = crate::verdict::finding(&plan, &stack.events);
+    let finding = crate::verdict::finding(plan, &stack.events);
     let mut tested =
         TestRun { verdict: finding.verdict, finding, steps, purposes: Vec::new(), results: Vec::new() };
     for event in stack.events.iter().filter_map(SuiteEvent::of) {
@@ -328,6 +344,7 @@ fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
     for (after_restart, expected) in [
         (PASSES, Verdict::Valid),
         ((1, "PUT /a 400 hit"), Verdict::Valid),
+        ((1, "PUT /a 500 twice forever"), Verdict::Valid),
         ((1, r#"PUT /a 200; GET /a 200 ={"errors":[1]}"#), Verdict::Valid),
         ((1, "PUT /a 200; GET /a 500 forever"), Verdict::Invalid),
         ((1, "PUT /a 200; GET /a 404"), Verdict::Invalid),
@@ -378,4 +395,44 @@ fn a_fault_that_cannot_be_built_is_listed_as_left_out() {
     let left_out = tested.finding.measurements[LEFT_OUT].to_string();
     assert!(left_out.contains("wipe(n2) (cannot be injected: it has no disk)"), "{left_out}");
     assert_eq!(tested.verdict, Verdict::Valid);
+}
+
+#[test]
+fn a_store_is_restarted_without_time_and_without_a_write_over_http() {
+    let reads_only = (0, "TCP; GET /a 200 =1");
+    let kills = Plan { fault_kinds: vec!["kill".to_owned()], duration_ms: 1, ..plan(None) };
+    for suite in [PASSES, reads_only] {
+        let tested = run_plan(&kills, api_and_store(), |_, _| suite);
+        assert_eq!(tested.finding.measurements["account"]["stores"]["held"], 1, "{suite:?}");
+    }
+    let dead_consumer = run_plan(&kills, api_and_store(), |_, history| {
+        if history.faults > 0 { (1, "TCP; GET /a 200 =0") } else { reads_only }
+    });
+    assert_eq!(dead_consumer.verdict, Verdict::Invalid);
+}
+
+#[test]
+fn a_store_that_was_never_restarted_leaves_the_run_undecided() {
+    let tested = run(Vec::new(), |script, _| {
+        let kills_store = script.faults.iter().any(|fault| fault.step.fault == "kill(n2)");
+        if kills_store { (0, "PUT /a 200 missed; GET /a 200 =1") } else { PASSES }
+    });
+    assert_eq!(tested.verdict, Verdict::Unknown);
+    assert!(tested.finding.summary.starts_with("kill(n2) was never injected"), "{}", tested.finding.summary);
+}
+
+#[test]
+fn a_control_excuses_only_the_same_failure_of_the_same_test() {
+    let verdict = |with_fault: &'static str, delayed: &'static str| {
+        let tested = run(Vec::new(), |script, _| match script.purpose {
+            _ if restarts_the_store(script) => (1, format!("PUT /a 200 slow; GET /a 200 =0; {with_fault}")),
+            Purpose::Control => (1, format!("PUT /a 200 slow; GET /a 200 =1; {delayed}")),
+            _ => (0, PASSES.1.to_owned()),
+        });
+        tested.verdict
+    };
+    let late = "FAILED test_time - 2.1 s";
+    assert_eq!(verdict("FAILED test_time - 2.7 s", late), Verdict::Valid);
+    assert_eq!(verdict("FAILED test_time - 2.7 s; FAILED test_sum - 0 != 1", late), Verdict::Invalid);
+    assert_eq!(verdict("FAILED test_time - the sum is wrong", late), Verdict::Unknown);
 }

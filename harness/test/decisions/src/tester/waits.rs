@@ -119,12 +119,6 @@ impl<S: Stack> Tester<'_, S> {
         Some(Examination::SameCause { first })
     }
 
-    /// Runs the suite, which must reach the call and fail.
-    pub(super) async fn expect_failure(&mut self, script: Script) -> OrEarlyEnd<RepetitionResult, S> {
-        let result = self.repeat_until_reached(&script).await?;
-        self.require_failure(result)
-    }
-
     /// Runs the suite with a fault at a call, and again if that call was not made.
     pub(super) async fn repeat_until_reached(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
         for _ in 0..AIMS_MAX {
@@ -138,9 +132,9 @@ impl<S: Stack> Tester<'_, S> {
         Err(EarlyEnd::NotJudged(NotJudged::NotReachedAgain))
     }
 
-    /// The same for a failure that is known. If the suite passes without any help from Ordeal, it has won a race or the
+    /// Runs the suite, which must reach the call and fail. If the suite passes without any help from Ordeal, it has won a race or the
     /// fault has hit a neighbouring job, so the failure gets a second try.
-    async fn expect_failure_again(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
+    pub(super) async fn expect_failure(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
         for _ in 0..=MISSES_MAX {
             let result = self.repeat_until_reached(script).await?;
             let was_helped = result.record.waited_ms.is_some() || result.record.on_error.is_some();
@@ -212,7 +206,7 @@ impl<S: Stack> Tester<'_, S> {
         let reproduction = attempts.run::<EarlyEnd<S::Error>>(async |attempts| {
             let (script, failed) = failures[attempts.made() as usize % failures.len()];
             self.ensure_working_stack().await?;
-            let again = self.expect_failure_again(script).await?;
+            let again = self.expect_failure(script).await?;
             let is_same = is_same_failure(&again.observed.output, &failed.observed.output);
             Ok(if is_same { Attempt::Recurred } else { Attempt::Missed })
         });
@@ -237,7 +231,7 @@ impl<S: Stack> Tester<'_, S> {
                 self.ensure_working_stack().await?;
             }
             let script = failure.script.with_wait(wait, wait_ms);
-            let result = self.expect_failure_again(&script).await?;
+            let result = self.expect_failure(&script).await?;
             let aftermath = &result.observed.aftermath;
             let has_suite_given_up = !failure.is_seen_to_outlast(aftermath)
                 && may_have_failed_over_wait(&result.observed, &failure.result.observed);

@@ -12,24 +12,37 @@ fn payment() -> Call {
     Call { route: "POST /pay".to_owned(), nth: 1 }
 }
 
-/// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain.
+/// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain. `partial` says
+/// that it had not made all its writes, and `simulated` that Ordeal has answered a later request. With `prompt`, it did
+/// not have to wait.
 pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
     Aftermath {
         errors: if sent.contains("refused") { vec![payment()] } else { Vec::new() },
-        waited_ms: script.wait.map(|(_, ms)| ms),
+        lacks_writes: sent.contains("partial"),
+        has_simulated_answers: sent.contains("simulated"),
+        waited_ms: if sent.contains("prompt") { None } else { script.wait.map(|(_, ms)| ms) },
         is_waited_out: script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads)
             && sent.contains("unchanged"),
         ..Aftermath::default()
     }
 }
 
-/// `sum`: what the suite reads with the fault, and the calls before that. The fault is tried twice.
-fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> TestRun {
-    let [caller, callee, label] = ["api", "db", "SET b"].map(str::to_owned);
+/// The steps of a plan in which the call of this label fails twice.
+fn failing_twice(label: &str) -> Vec<FaultStep> {
+    let [caller, callee, label] = ["api", "db", label].map(str::to_owned);
     let point = Box::new(Point { request: Some(payment()), caller, callee, label, nth: 1 });
     let fault =
         PlacedFault { placement: Placement::AtCall { point, fault: CallFault::Fail }, ..kill_during("") };
-    run(plan_steps(&[fault.clone(), fault], 0), |script, _| {
+    plan_steps(&[fault.clone(), fault], 0)
+}
+
+/// `sum`: what the suite reads with the fault, and the calls before that. The fault is tried twice.
+fn tried_within(
+    completes_ms: Option<u64>,
+    flag: &str,
+    mut sum: impl FnMut(&Script) -> (&'static str, &'static str),
+) -> TestRun {
+    run_plan(&Plan { faults: failing_twice("SET b"), ..plan(completes_ms) }, api_and_store(), |script, _| {
         if script.faults.is_empty() {
             return (0, WITHOUT_FAULTS.to_owned());
         }
@@ -41,13 +54,20 @@ fn tried(flag: &str, mut sum: impl FnMut(&Script) -> (&'static str, &'static str
     })
 }
 
+fn tried(flag: &str, sum: impl FnMut(&Script) -> (&'static str, &'static str)) -> TestRun {
+    tried_within(None, flag, sum)
+}
+
 fn waits(script: &Script, ms: u64) -> bool {
     script.wait.is_some_and(|(_, for_ms)| for_ms >= ms)
 }
 
 #[test]
 fn a_write_is_half_applied_only_if_neither_nothing_nor_everything_has_happened() {
-    let found = tried("refused", |_| ("7", ""));
+    let without_promise = tried("refused", |_| ("7", ""));
+    assert_eq!(without_promise.verdict, Verdict::Unknown);
+    assert!(without_promise.finding.summary.contains("A compensation may take longer"));
+    let found = tried_within(Some(20_000), "refused", |_| ("7", ""));
     assert!(matches!(
         found.results[..],
         [Examination::HalfApplied { .. }, Examination::SameCause { first: 3 }]
@@ -94,4 +114,41 @@ fn one_pass_at_any_time_ends_an_accusation() {
         });
         assert_eq!(tested.results, [], "{passing}");
     }
+}
+
+#[test]
+fn a_failure_that_recurs_and_cannot_be_read_is_an_open_question() {
+    let unreadable = tried_within(Some(20_000), "encoded", |_| ("7", ""));
+    assert_eq!((unreadable.results, unreadable.verdict), (vec![], Verdict::Unknown));
+    assert_eq!(unreadable.finding.measurements["account"]["calls"]["open"], 1);
+    assert!(unreadable.finding.summary.contains("no answer that Ordeal can read"));
+
+    let mut count = 0;
+    let once = tried("encoded", |_| {
+        count += 1;
+        (if count == 1 { "7" } else { "5" }, "")
+    });
+    assert_eq!(once.verdict, Verdict::Valid);
+}
+
+#[test]
+fn a_failure_at_a_call_that_cannot_be_aimed_at_is_an_open_question() {
+    let open_calls = |label: &str, later: &'static str| {
+        let mut count = 0;
+        let suite = |flags: &str, sum: u32| {
+            format!("POST /pay 200 =ok; api>db SET a; api>db {label} {flags}; GET /sum 200 ={sum}")
+        };
+        let tested = run(failing_twice(label), |script, _| {
+            count += script.faults.len();
+            match (script.faults.len(), count) {
+                (0, _) => (0, suite("", 5)),
+                (_, 1) => (1, suite("fails", 7)),
+                _ => (0, suite(later, 5)),
+            }
+        });
+        tested.finding.measurements["account"]["calls"]["open"].clone()
+    };
+    assert_eq!(open_calls("SET b", "missed"), 1);
+    assert_eq!(open_calls("SET b", "fails prompt"), 0);
+    assert_eq!(open_calls("turn", "fails prompt"), 1);
 }
