@@ -1,14 +1,11 @@
 //! Reads an answer: decodes its body, and recognises the forms in which a service says that it could not do its work.
 
-use std::io::Read;
+mod encoding;
 
-use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use ordeal_proxy::relay::Message;
 use ordeal_test_decisions::{Reply, asks_to_retry};
 use serde_json::Value;
 
-/// The most that is decoded of a body.
-const BODY_BYTES_MAX: usize = 1 << 20;
 /// These errors state something about the data: that it is missing, exists, has changed, or is not the client's.
 const STATUSES_ABOUT_DATA: [u16; 6] = [401, 403, 404, 409, 410, 412];
 /// The codes of gRPC that say the same, and its success.
@@ -66,19 +63,9 @@ fn is_known_refusal(answer: &Message, body: &str) -> bool {
 
 /// Returns `None` if the encoding is unknown, or the body is damaged.
 fn decode_body(answer: &Message) -> Option<String> {
-    let content = answer.content();
-    let encoding = answer.header("content-encoding").map(str::to_ascii_lowercase);
-    let reader: Box<dyn Read + '_> = match encoding.as_deref() {
-        None | Some("identity") => Box::new(content),
-        Some("gzip" | "x-gzip") => Box::new(MultiGzDecoder::new(content)),
-        Some("deflate") => Box::new(ZlibDecoder::new(content)),
-        Some(_) => return None,
-    };
-    if content.is_empty() {
-        return Some(String::new());
-    }
-    let mut bytes = Vec::new();
-    reader.take(BODY_BYTES_MAX as u64).read_to_end(&mut bytes).ok()?;
+    let lists = answer.headers().filter(|(name, _)| name.eq_ignore_ascii_case("content-encoding"));
+    let encodings = Vec::from_iter(lists.flat_map(|(_, list)| list.split(',')));
+    let bytes = encoding::decode(answer.content(), &encodings)?;
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
@@ -119,6 +106,8 @@ fn is_set(value: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
+
     use super::*;
 
     fn is_refusal(head: &str, body: &[u8]) -> bool {
