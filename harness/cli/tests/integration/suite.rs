@@ -1,6 +1,7 @@
 //! Tests `ordeal test` and published ports, on a small stack in Python.
 
 mod calls;
+mod commits;
 
 use serde_json::Value;
 

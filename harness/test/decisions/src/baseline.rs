@@ -1,12 +1,15 @@
 //! What a suite does without faults: its requests, where it waits, and which answers it gets.
 //!
-//! `request_names` and `call_names` name requests and calls so that another repetition finds them again. `pattern`
-//! describes answers, and `predictions` makes them up from a `template`. `trace` groups calls by their cause, and `recording` holds all of it together.
+//! `request_names` and `call_names` name requests and calls so that another repetition finds them again, and `polls`
+//! tells which calls the suite has not caused. `pattern` describes answers, and `predictions` makes them up from a
+//! `template`. `trace` groups calls by their cause, `due_writes` follows what is left of one request or job, and
+//! `recording` holds all of it together.
 
 mod answers;
 pub(crate) mod call_names;
 pub(crate) mod due_writes;
 mod pattern;
+pub(crate) mod polls;
 mod predictions;
 pub(crate) mod recording;
 pub(crate) mod request_names;

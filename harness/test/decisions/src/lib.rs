@@ -26,8 +26,9 @@ mod trials;
 pub mod verdict;
 
 pub use baseline::Baseline;
-pub use baseline::call_names::{CallNamer, IDLE_MS};
+pub use baseline::call_names::CallNamer;
 pub use baseline::due_writes::DueWrites;
+pub use baseline::polls::IDLE_MS;
 pub use baseline::request_names::RequestNamer;
 pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};

@@ -56,6 +56,7 @@ pub(super) fn ran(text: &str) -> Observation {
                 request: observed.requests.len().checked_sub(1),
                 parent: None,
                 is_awaited: caller != "worker",
+                is_routine: false,
                 answer: if has("fails") {
                     None
                 } else {

@@ -48,6 +48,8 @@ pub(crate) struct Decoder {
     protocol: Protocol,
     input: Input,
     is_callers_turn: bool,
+    /// The length with which the caller's last turn began.
+    last_turn_bytes: usize,
 }
 
 impl Decoder {
@@ -59,7 +61,11 @@ impl Decoder {
         self.is_callers_turn = true;
         match self.parse(bytes) {
             Some(labels) => combine(labels),
-            None if is_new_turn => Some(Label::new(TURN.to_owned(), Access::Unknown, bytes.len())),
+            None if is_new_turn => {
+                // All commits look alike, but what precedes them does not.
+                let previous_bytes = std::mem::replace(&mut self.last_turn_bytes, bytes.len());
+                Some(Label::new(TURN.to_owned(), Access::Unknown, bytes.len()).with_variant(previous_bytes))
+            }
             None => None,
         }
     }
@@ -81,13 +87,15 @@ impl Decoder {
         Some(labels)
     }
 
-    /// Reads the first bytes of an answer. Returns `None` if the real answer is still to come.
+    /// Reads the callee's bytes. Returns `None` if the real answer is still to come.
     pub(crate) fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
         self.is_callers_turn = false;
-        if let Protocol::Parsed(parser) = &self.protocol {
-            return parser.answer(bytes);
+        if let Protocol::Parsed(parser) = &mut self.protocol
+            && let Ok(answer) = parser.answer(bytes)
+        {
+            return answer;
         }
-        // In all parsed protocols, the caller speaks first.
+        // The callee has spoken first, which it does in no parsed protocol, or it was not understood.
         self.protocol = Protocol::Opaque;
         let size = if bytes.len() > HEARTBEAT_BYTES_MAX { bytes.len() } else { 0 };
         Some(CallAnswer { size, is_error: false })
@@ -99,7 +107,8 @@ fn combine(mut labels: Vec<Label>) -> Option<Label> {
     let access = labels.iter().map(|label| label.access).max()?;
     labels.retain(|label| label.access == access);
     let text = list_names(labels.iter().map(|label| label.text.as_str()));
-    Some(Label { text, access, shape: labels[0].shape })
+    let is_write_presumed = labels.iter().all(|label| label.is_write_presumed);
+    Some(Label { text, is_write_presumed, ..labels.swap_remove(0) })
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ impl Baseline {
         let [first, second] = repetitions.each_ref().map(|observed| self.named(&observed.requests));
         let overlapping = &overlapping(&first) | &overlapping(&second);
         let calls = repetitions.each_ref().map(|observed| &*observed.calls);
-        self.call_namer = CallNamer::of(calls, idle_calls, overlapping);
+        self.call_namer = CallNamer::of(calls, [&first, &second], idle_calls, overlapping);
         self.predictions = Arc::new(Predictions::of(&first, &second));
         self.recorded = repetitions[0].requests.clone().into();
     }

@@ -3,22 +3,21 @@
 //! A call is counted within the request that waits for it. In jobs, and where requests overlap, it is counted from the
 //! start of the repetition instead, because it is a matter of chance which request is the latest there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use ordeal_core::internal::suite::{Call, Point};
 
+use super::polls::Polls;
 use crate::counter::Counter;
+use crate::observation::request::Request;
 use crate::observation::service_call::{Access, Origin, ServiceCall};
 
-/// For how long the stack is watched without the suite. A call that is made in both halves of this time is polling.
-pub const IDLE_MS: u64 = 3_000;
 const SEPARATORS: [char; 3] = [' ', '/', ':'];
 
 /// Gives the calls of one repetition their names, in order.
 #[derive(Clone, Debug, Default)]
 pub struct CallNamer {
-    /// The polls, each with the size of its largest answer that has found no job.
-    polling: BTreeMap<Origin, usize>,
+    polls: Polls,
     /// The calls that are made in jobs, even where a request seems to wait for them.
     in_jobs: BTreeSet<Origin>,
     /// The requests of the suite that are open beside others.
@@ -31,28 +30,26 @@ pub struct CallNamer {
 }
 
 impl CallNamer {
-    /// Learns from the calls of two repetitions without faults, and from those of the idle stack.
+    /// Learns from the calls and the named requests of two repetitions without faults, and from the calls of the idle stack.
     pub(super) fn of(
         repetitions: [&[ServiceCall]; 2],
+        requests: [&[(Call, &Request)]; 2],
         idle_calls: &[ServiceCall],
         overlapping: BTreeSet<Call>,
     ) -> Self {
         let mut namer = CallNamer { overlapping, ..CallNamer::default() };
-        namer.learn_polls(idle_calls);
+        let scopes = requests.map(|requests| {
+            let scope = |(name, request): &(Call, &Request)| {
+                (namer.scope(name).cloned(), request.end().ms.saturating_sub(request.began_ms))
+            };
+            Vec::from_iter(requests.iter().map(scope))
+        });
+        namer.polls = Polls::of(idle_calls, repetitions, &scopes);
         namer.learn_values(repetitions);
         for calls in repetitions {
             namer.learn_jobs(calls);
         }
         namer
-    }
-
-    fn learn_polls(&mut self, idle_calls: &[ServiceCall]) {
-        let (early, late): (Vec<_>, Vec<_>) = idle_calls.iter().partition(|call| call.began_ms < IDLE_MS / 2);
-        let early = BTreeSet::from_iter(early.into_iter().map(ServiceCall::origin));
-        for call in late.into_iter().filter(|call| early.contains(&call.origin())) {
-            let size = self.polling.entry(call.origin()).or_default();
-            *size = call.answer.unwrap_or_default().size.max(*size);
-        }
     }
 
     /// Learns which words of labels are values that vary.
@@ -89,36 +86,48 @@ impl CallNamer {
         self.overlapping.contains(request)
     }
 
-    pub fn is_polling(&self, call: &ServiceCall) -> bool {
-        self.polling.contains_key(&call.origin())
+    /// The request within which the calls of this one are counted; `None` if they are counted from the start.
+    fn scope<'a>(&self, request: &'a Call) -> Option<&'a Call> {
+        if self.overlaps(request) { None } else { Some(request) }
+    }
+
+    /// Whether a request makes this call, although it has the shape of a poll.
+    fn only_resembles_poll(&self, call: &ServiceCall, requests: &[Call]) -> bool {
+        let request = call.request.and_then(|place| requests.get(place));
+        request.is_some_and(|request| self.polls.is_made_by(self.scope(request), call))
+    }
+
+    /// Whether the stack would make this call without the suite too. `requests`: the names of the suite's requests.
+    pub fn is_polling(&self, call: &ServiceCall, requests: &[Call]) -> bool {
+        self.polls.has_shape_of(call) && !self.only_resembles_poll(call, requests)
     }
 
     /// Whether only its answer matters. That of a poll does if it has found a job.
-    pub(super) fn is_delivery(&self, call: &ServiceCall) -> bool {
-        call.label.access == Access::Delivery || self.is_polling(call)
+    pub(super) fn is_delivery(&self, call: &ServiceCall, requests: &[Call]) -> bool {
+        call.label.access == Access::Delivery || self.is_polling(call, requests)
     }
 
-    pub fn is_in_job(&self, call: &ServiceCall) -> bool {
-        !call.is_awaited || self.is_delivery(call) || self.in_jobs.contains(&call.origin())
+    pub fn is_in_job(&self, call: &ServiceCall, requests: &[Call]) -> bool {
+        if self.polls.has_shape_of(call) {
+            return !self.only_resembles_poll(call, requests);
+        }
+        !call.is_awaited || call.label.access == Access::Delivery || self.in_jobs.contains(&call.origin())
     }
 
     /// The name of the next call; `None` if the suite has not caused it. `requests`: the names of the suite's requests.
     pub fn next(&mut self, call: &ServiceCall, requests: &[Call]) -> Option<Point> {
         let request = requests.get(call.request?)?;
-        let size = call.answer.unwrap_or_default().size;
-        let idle_size = self.polling.get(&call.origin());
-        let is_empty_poll = idle_size.is_some_and(|idle| size <= idle.saturating_add(idle / 16));
-        if is_empty_poll {
+        if self.is_polling(call, requests) && !self.polls.has_found_work(call) {
             return None;
         }
-        let is_counted_from_start = self.is_in_job(call) || self.overlaps(request);
+        let scope = if self.is_in_job(call, requests) { None } else { self.scope(request) };
         let label =
             without_values(&call.label.text, &self.words, |before| self.before_values.contains(before));
         let point = Point {
-            request: if is_counted_from_start { None } else { Some(request.clone()) },
+            request: scope.cloned(),
             caller: call.caller.to_string(),
             callee: call.callee.to_string(),
-            label: if self.is_delivery(call) { format!("{label} (delivery)") } else { label },
+            label: if self.is_delivery(call, requests) { format!("{label} (delivery)") } else { label },
             nth: 0,
         };
         let nth = self.counts.add(point.clone()) + 1;

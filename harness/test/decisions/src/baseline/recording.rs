@@ -71,7 +71,8 @@ impl Recording {
     pub(crate) fn last_trailing_write_ms(&self) -> Option<u64> {
         let namer = self.baseline.call_namer();
         let mut calls = self.services.idle_calls.iter();
-        let last_write = calls.rfind(|call| call.label.access.may_commit() && !namer.is_polling(call))?;
+        let last_write =
+            calls.rfind(|call| call.label.access.may_commit() && !namer.is_polling(call, &[]))?;
         Some(last_write.began_ms)
     }
 }

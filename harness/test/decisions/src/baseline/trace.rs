@@ -104,8 +104,8 @@ impl Trace {
         for (place, call) in calls.iter().enumerate() {
             let Some(request) = call.request else { continue };
             let Some(point) = namer.next(call, &requests) else { continue };
-            let is_delivery = namer.is_delivery(call);
-            let is_in_job = namer.is_in_job(call);
+            let is_delivery = namer.is_delivery(call, &requests);
+            let is_in_job = namer.is_in_job(call, &requests);
             let (task, cause) = match call.parent.and_then(|parent| calls_by_place.get_mut(&parent)) {
                 Some(parent) if parent.is_in_job() == is_in_job => {
                     parent.is_leaf = false;

@@ -32,17 +32,27 @@ pub struct Label {
     pub access: Access,
     /// Tells a poll from other calls with this text.
     pub shape: u64,
+    /// Tells calls of one shape apart, where the shape says little. Calls from one place in the code may differ in it.
+    pub variant: u64,
+    /// Whether it looks like a read, and only counts as more because it calls a function.
+    pub is_write_presumed: bool,
 }
 
 impl Label {
     /// `detail`: what else the calls from one place in the code have in common.
     pub fn new(text: String, access: Access, detail: impl Hash) -> Self {
-        Label {
-            shape: BuildHasherDefault::<DefaultHasher>::default().hash_one((&text, detail)),
-            text,
-            access,
-        }
+        Label { shape: hash((&text, detail)), text, access, variant: 0, is_write_presumed: false }
     }
+
+    /// `detail`: what may differ between a poll and another call of its shape.
+    #[must_use]
+    pub fn with_variant(self, detail: impl Hash) -> Self {
+        Label { variant: hash(detail), ..self }
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,6 +74,8 @@ pub struct ServiceCall {
     pub parent: Option<usize>,
     /// Whether it seems to be made for an open request of the suite.
     pub is_awaited: bool,
+    /// Whether its connection has carried a call of this shape before, for which no request waited.
+    pub is_routine: bool,
     /// The answer as the callee has sent it.
     pub answer: Option<CallAnswer>,
     /// The fault that has hit it.

@@ -2,6 +2,7 @@
 //!
 //! Services are not instrumented, so the parent of a call is the latest call that its caller has not answered yet.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -9,7 +10,7 @@ use std::sync::{Arc, Mutex, Weak};
 use ordeal_core::internal::suite::CallFault;
 use ordeal_core::internal::{Handling, Party, StreamTap, Wiretap};
 use ordeal_os::mutex::lock;
-use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall};
+use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall, is_read_method};
 use tokio::time::Instant;
 
 use super::call_log::{CallHit, FailingCall};
@@ -20,6 +21,8 @@ use crate::protocol::Decoder;
 const CALLS_MAX: usize = 200_000;
 /// How many retries of a call fail with it. Clients hide a single failure.
 const FAILED_RETRIES: u32 = 3;
+/// The most shapes of calls that a connection remembers.
+const ROUTINE_SHAPES_MAX: usize = 64;
 
 /// The wiretap of a stack. It must be in place before the services connect to each other.
 #[derive(Clone)]
@@ -70,6 +73,7 @@ impl Wiretap for Tracer {
             suite_writes_seen: self.suite_writes(),
             unanswered_label: None,
             pending: None,
+            routine_shapes: BTreeSet::new(),
         })
     }
 }
@@ -80,11 +84,13 @@ struct TracedConnection {
     caller: usize,
     callee: usize,
     decoder: Decoder,
-    /// The tracer's count when the connection last carried something.
+    /// The tracer's count when the connection last carried an answer, or anything from the caller.
     suite_writes_seen: u64,
     /// The label of the last call, until that has an answer. It may be older than the repetition.
     unanswered_label: Option<Label>,
     pending: Option<PendingCall>,
+    /// The shapes of the calls that it has carried while no request waited for them.
+    routine_shapes: BTreeSet<u64>,
 }
 
 /// A recorded call that waits for its answer.
@@ -105,13 +111,15 @@ impl StreamTap for TracedConnection {
     fn sent(&mut self, by: Party, bytes: &[u8]) -> Handling {
         let suite_writes = self.tracer.suite_writes();
         let follows_write = suite_writes != self.suite_writes_seen;
-        self.suite_writes_seen = suite_writes;
         let fault = match by {
             Party::Caller => {
+                self.suite_writes_seen = suite_writes;
                 self.decoder.caller_sent(bytes, follows_write).and_then(|label| self.on_call(label))
             }
             Party::Callee => {
-                self.decoder.callee_sent(bytes).and_then(|answer| self.on_answer(answer, follows_write))
+                let Some(answer) = self.decoder.callee_sent(bytes) else { return Handling::Pass };
+                self.suite_writes_seen = suite_writes;
+                self.on_answer(answer, follows_write)
             }
         };
         match fault {
@@ -150,9 +158,16 @@ impl TracedConnection {
     fn on_call(&mut self, label: Label) -> Option<CallFault> {
         self.unanswered_label = Some(label.clone());
         let earlier = self.take_pending();
-        let state = self.tracer.repetition()?;
+        let shape = label.shape;
+        let Some(state) = self.tracer.repetition() else {
+            self.note_routine(shape);
+            return None;
+        };
         let observations = &mut *state.observations();
         let index = self.record(&state, observations, label, None)?;
+        if !observations.call_log.calls[index].is_awaited {
+            self.note_routine(shape);
+        }
         let fault = if count_failing_retry(observations, index) {
             Some(CallFault::Fail)
         } else {
@@ -172,6 +187,14 @@ impl TracedConnection {
         self.inject(&state, observations, index, fault_now?)
     }
 
+    fn note_routine(&mut self, shape: u64) {
+        // A poll soon comes again, so it does not matter which shapes are forgotten.
+        if self.routine_shapes.len() == ROUTINE_SHAPES_MAX {
+            self.routine_shapes.clear();
+        }
+        self.routine_shapes.insert(shape);
+    }
+
     /// Records an answer, and returns the fault that the switch is to inject now.
     ///
     /// What a worker gets after it has waited for a write of the suite is a delivery, which is a call of its own.
@@ -189,7 +212,7 @@ impl TracedConnection {
             // The content belongs to the delivery, and not to the call that has waited for it.
             call.answer = Some(if is_delivery { CallAnswer { size: 0, ..answer } } else { answer });
             // Only its answer shows whether a poll has found work.
-            let is_poll = observations.call_log.points.is_polling(call);
+            let is_poll = observations.call_log.points.is_polling(call, &observations.request_names);
             let fault = if is_poll { match_script(&state, observations, index) } else { fault_at_answer };
             if let Some(fault) = fault {
                 return self.inject(&state, observations, index, fault);
@@ -212,7 +235,7 @@ impl TracedConnection {
         &self,
         state: &RepetitionState,
         observations: &mut PartialObservation,
-        label: Label,
+        mut label: Label,
         answer: Option<CallAnswer>,
     ) -> Option<usize> {
         let PartialObservation { call_log, requests, open_requests, .. } = observations;
@@ -229,6 +252,13 @@ impl TracedConnection {
             Some(parent) => call_log.calls[parent].is_awaited,
             None => open_requests.iter().any(|open| services.get(requests[*open].node) == Some(&caller)),
         };
+        // HTTP promises that a read has no effect, which is better evidence than the form of a query.
+        let serves_reads =
+            is_awaited && open_requests.iter().all(|open| is_read_method(&requests[*open].method));
+        if label.is_write_presumed && serves_reads {
+            label.access = label.access.min(Access::Read);
+        }
+        let is_routine = self.routine_shapes.contains(&label.shape);
         let latest_request = requests.len().checked_sub(1);
         call_log.calls.push(ServiceCall {
             caller,
@@ -238,6 +268,7 @@ impl TracedConnection {
             request: open_requests.last().copied().or(latest_request),
             parent,
             is_awaited,
+            is_routine,
             answer,
             fault: None,
         });
@@ -256,12 +287,12 @@ impl TracedConnection {
         if progress.is_cancelled {
             return None;
         }
-        let PartialObservation { call_log, requests, open_requests, .. } = observations;
+        let PartialObservation { call_log, requests, request_names, open_requests, .. } = observations;
         let call = &mut call_log.calls[index];
         call.fault = Some(fault);
         // The retries of a failed call belong to the same hit.
         if progress.hit.is_none() {
-            let is_awaited = !call_log.points.is_in_job(call);
+            let is_awaited = !call_log.points.is_in_job(call, request_names);
             let hit = CallHit { at: Instant::now(), link: (self.caller, self.callee), is_awaited };
             for open in open_requests.iter() {
                 requests[*open].is_hit = true;
@@ -297,7 +328,7 @@ fn count_failing_retry(observations: &mut PartialObservation, index: usize) -> b
     let call = &call_log.calls[index];
     let Some(failing) = call_log.failing else { return false };
     // In a job, or beside other requests, a like call could be somebody else's.
-    if failing.retries_left == 0 || call_log.points.is_in_job(call) {
+    if failing.retries_left == 0 || call_log.points.is_in_job(call, &observations.request_names) {
         return false;
     }
     let failed = &call_log.calls[failing.index];

@@ -1,5 +1,6 @@
 //! Labels the requests of HTTP/1 by method and path: `POST /orders/*/pay`.
 
+use ordeal_os::secrets::mask;
 use ordeal_proxy::relay::{Message, is_request};
 use ordeal_test_decisions::{Access, CallAnswer, Label, is_read_method};
 
@@ -7,8 +8,8 @@ use super::parser::{Input, Parser, WrongProtocol, is_word};
 
 /// The most segments of a path that a label has.
 const SEGMENTS_MAX: usize = 10;
-/// The status of an interim answer.
-const CONTINUE: u16 = 100;
+/// The only status below 200 after which no other answer follows.
+const SWITCHING_PROTOCOLS: u16 = 101;
 
 #[derive(Default)]
 pub(super) struct Http {
@@ -31,28 +32,43 @@ impl Parser for Http {
         }
     }
 
-    fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
-        let Some(head) = Message::answer(&mut bytes.to_vec(), "") else {
-            return Some(CallAnswer { size: bytes.len(), is_error: false });
-        };
-        if head.status() == CONTINUE {
-            return None;
+    fn answer(&mut self, bytes: &[u8]) -> Result<Option<CallAnswer>, WrongProtocol> {
+        let mut rest = bytes.to_vec();
+        while !rest.is_empty() {
+            let length = rest.len();
+            let Some(head) = Message::answer(&mut rest, "") else {
+                return Ok(Some(CallAnswer { size: length, is_error: false }));
+            };
+            let is_interim = (100..200).contains(&head.status()) && head.status() != SWITCHING_PROTOCOLS;
+            if !is_interim {
+                return Ok(Some(read_answer(&head, length)));
+            }
         }
-        let is_error = head.status() >= 400;
-        let has_no_body = head.is_whole();
-        let length = head.header("content-length").and_then(|length| length.parse().ok());
-        let size = if has_no_body || is_error { 0 } else { length.unwrap_or(bytes.len()) };
-        Some(CallAnswer { size, is_error })
+        Ok(None)
     }
 }
 
+/// `bytes_seen` stands for the size of a body whose head does not state it.
+fn read_answer(head: &Message, bytes_seen: usize) -> CallAnswer {
+    let is_error = head.status() >= 400;
+    let has_no_body = head.is_whole();
+    let length = head.header("content-length").and_then(|length| length.parse().ok());
+    let size = if has_no_body || is_error { 0 } else { length.unwrap_or(bytes_seen) };
+    CallAnswer { size, is_error }
+}
+
 fn label(request: &Message) -> Label {
-    let path = ordeal_os::secrets::mask(request.target().split('?').next().unwrap_or_default());
+    // A secret is only found as a whole, and may have a question mark.
+    let target = mask(request.target());
+    let path = target.split('?').next().unwrap_or_default();
     let segments: Vec<&str> = path
         .split('/')
         .take(SEGMENTS_MAX)
         .map(|segment| if is_word(segment) { segment } else { "*" })
         .collect();
     let access = if is_read_method(request.method()) { Access::Read } else { Access::Write };
-    Label::new(format!("{:.16} {}", request.method(), segments.join("/")), access, ())
+    let text = format!("{:.16} {}", mask(request.method()), segments.join("/"));
+    // Some APIs have one path, and name the operation in the query, in a header or in the body.
+    let header_names = Vec::from_iter(request.headers().map(|(name, _)| name));
+    Label::new(text, access, ()).with_variant((target.len(), header_names, request.header("content-length")))
 }

@@ -3,7 +3,7 @@
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 /// The most names in a label.
-const NAMES_MAX: usize = 3;
+pub(super) const NAMES_MAX: usize = 3;
 /// A longer text is no name that a programmer has chosen.
 const WORD_BYTES_MAX: usize = 40;
 
@@ -15,8 +15,8 @@ pub(super) trait Parser: Send {
     /// Takes what it can from the caller's bytes, and adds a label for each command.
     fn read(&mut self, input: &mut Input, labels: &mut Vec<Label>) -> Result<(), WrongProtocol>;
 
-    /// Reads the first bytes of an answer. Returns `None` if it is only an interim one.
-    fn answer(&self, bytes: &[u8]) -> Option<CallAnswer>;
+    /// Reads the callee's bytes. Returns an answer if they show that it has done the work of a call, or refused it.
+    fn answer(&mut self, bytes: &[u8]) -> Result<Option<CallAnswer>, WrongProtocol>;
 }
 
 /// The unread bytes of a stream.
@@ -45,39 +45,66 @@ impl Input {
 /// Follows the transactions of a connection.
 #[derive(Default)]
 pub(super) struct Transaction {
-    /// The first few objects that the open transaction has written; `None` if none is open.
-    written: Option<Vec<String>>,
+    /// `None` if no transaction is open.
+    writes: Option<Writes>,
+}
+
+#[derive(Default)]
+struct Writes {
+    /// The first few objects that were written.
+    objects: Vec<String>,
+    /// The shape of the first write.
+    first_shape: Option<u64>,
+    /// The first function that may have written.
+    function: Option<String>,
+    /// Whether the callee has shown that a function was called for its effect.
+    is_confirmed: bool,
 }
 
 impl Transaction {
     pub(super) fn begin(&mut self) {
-        self.written.get_or_insert_default();
+        self.writes.get_or_insert_default();
     }
 
     /// Returns the label that a command has here: a write in a transaction takes effect only with the commit.
     pub(super) fn include(&mut self, label: Label, object: &str) -> Label {
-        let Some(written) = &mut self.written else { return label };
+        let Some(writes) = &mut self.writes else { return label };
         if label.access <= Access::Uncommitted {
             return label;
         }
-        if written.len() <= NAMES_MAX && !written.iter().any(|known| known == object) {
-            written.push(object.to_owned());
+        writes.first_shape.get_or_insert(label.shape);
+        if label.is_write_presumed {
+            writes.function.get_or_insert_with(|| object.to_owned());
+            return Label { access: Access::Read, ..label };
+        }
+        if writes.objects.len() <= NAMES_MAX && !writes.objects.iter().any(|known| known == object) {
+            writes.objects.push(object.to_owned());
         }
         Label { access: Access::Uncommitted, ..label }
     }
 
-    /// Ends the transaction. Returns the label of its commit, if it has written something.
-    pub(super) fn commit(&mut self, verb: &str) -> Option<Label> {
-        let written = self.written.take()?;
-        if written.is_empty() {
-            return None;
+    pub(super) fn confirm_presumed_write(&mut self) {
+        if let Some(writes) = &mut self.writes {
+            writes.is_confirmed = true;
         }
-        let objects = list_names(written.iter().map(String::as_str));
-        Some(Label::new(format!("{verb} {objects}"), Access::Write, ()))
+    }
+
+    /// Ends the transaction. Returns the label of its commit, if it may have written something.
+    pub(super) fn commit(&mut self, verb: &str) -> Option<Label> {
+        let writes = self.writes.take()?;
+        let label = if writes.objects.is_empty() {
+            let access = if writes.is_confirmed { Access::Write } else { Access::Unknown };
+            let label = Label::new(format!("{verb} {}", writes.function?), access, ());
+            Label { is_write_presumed: !writes.is_confirmed, ..label }
+        } else {
+            let objects = list_names(writes.objects.iter().map(String::as_str));
+            Label::new(format!("{verb} {objects}"), Access::Write, ())
+        };
+        Some(label.with_variant(writes.first_shape))
     }
 
     pub(super) fn roll_back(&mut self) {
-        self.written = None;
+        self.writes = None;
     }
 }
 

@@ -1,21 +1,22 @@
 //! Labels the statements of PostgreSQL. A prepared one counts when it is executed, so a warm cache changes no label.
 //! Source: the chapter "Frontend/Backend Protocol" of its manual.
 
+mod answers;
+mod framing;
+
 use std::collections::VecDeque;
 
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
-use super::parser::{Input, Parser, Transaction, WrongProtocol};
-use super::sql::{self, Statement};
+use self::answers::{Answers, OpenCall};
+use self::framing::{HEADER_BYTES, MESSAGE_BYTES_MAX, header};
+use super::parser::{Input, NAMES_MAX, Parser, Transaction, WrongProtocol};
+use super::sql::{Script, Statement, UNKNOWN_FUNCTION};
 
-/// How much is read of a message.
-const MESSAGE_BYTES_MAX: usize = 16 << 10;
 /// The most prepared statements that are kept.
 const PREPARED_MAX: usize = 1_024;
 /// The server's limit for the name of a prepared statement.
 const NAME_BYTES_MAX: usize = 63;
-/// The kind and the length with which each message after the startup begins.
-const HEADER_BYTES: usize = 5;
 
 /// The major versions in a startup message, and in a request for encryption.
 const PROTOCOL_VERSION: u16 = 3;
@@ -26,10 +27,8 @@ const QUERY: u8 = b'Q';
 const PARSE: u8 = b'P';
 const BIND: u8 = b'B';
 const EXECUTE: u8 = b'E';
-/// The kinds of the server's messages.
-const ERROR_RESPONSE: u8 = b'E';
-const DATA_ROW: u8 = b'D';
-const NOTIFICATION: u8 = b'A';
+const SYNC: u8 = b'S';
+const FUNCTION_CALL: u8 = b'F';
 
 #[derive(Default)]
 pub(super) struct Postgres {
@@ -38,7 +37,30 @@ pub(super) struct Postgres {
     prepared: VecDeque<(Vec<u8>, Option<Statement>)>,
     /// The statement that the next `Execute` runs.
     bound: Option<Statement>,
+    text: Option<Text>,
     transaction: Transaction,
+    /// The call that the bytes in hand make.
+    call: Option<OpenCall>,
+    answers: Answers,
+}
+
+/// The SQL of a message that is being read.
+struct Text {
+    script: Script,
+    /// How much of the message is still to come.
+    bytes_left: usize,
+    purpose: Purpose,
+}
+
+enum Purpose {
+    /// The labels wait for the end of the message, because the server does.
+    Run {
+        labels: Vec<Label>,
+    },
+    Prepare {
+        name: Vec<u8>,
+        statement: Option<Statement>,
+    },
 }
 
 impl Parser for Postgres {
@@ -48,28 +70,29 @@ impl Parser for Postgres {
             let length = self.read_startup(beginning)?;
             input.skip(length);
         }
-        while let Some((kind, length)) = header(&input.bytes) {
+        loop {
+            if let Some(text) = self.text.take() {
+                self.read_text(text, input, labels);
+            }
+            let Some((kind, length)) = header(&input.bytes) else { break };
             if !kind.is_ascii_alphabetic() || length < HEADER_BYTES {
                 return Err(WrongProtocol);
             }
             let Some(body) = input.bytes.get(HEADER_BYTES..length.min(MESSAGE_BYTES_MAX)) else { break };
-            self.read_message(kind, body, labels);
-            input.skip(length);
+            let bytes_read = self.read_message(kind, length - HEADER_BYTES, body, labels);
+            input.skip(HEADER_BYTES + bytes_read);
+        }
+        if !labels.is_empty()
+            && let Some(call) = self.call.take()
+        {
+            self.answers.expect(call);
         }
         Ok(())
     }
 
-    fn answer(&self, mut bytes: &[u8]) -> Option<CallAnswer> {
-        let mut answer = CallAnswer::default();
-        while let Some((kind, length)) = header(bytes) {
-            match kind {
-                ERROR_RESPONSE => answer.is_error = true,
-                DATA_ROW | NOTIFICATION => answer.size += length,
-                _ => {}
-            }
-            bytes = bytes.get(length..).unwrap_or_default();
-        }
-        Some(answer)
+    fn answer(&mut self, bytes: &[u8]) -> Result<Option<CallAnswer>, WrongProtocol> {
+        // The answer to a request for encryption is a single byte, and no message.
+        if self.has_started { self.answers.read(bytes, &mut self.transaction) } else { Ok(None) }
     }
 }
 
@@ -81,7 +104,10 @@ impl Postgres {
         };
         let length = u16::from_be_bytes([length_high, length_low]);
         match u16::from_be_bytes([major_high, major_low]) {
-            PROTOCOL_VERSION if length >= 8 => self.has_started = true,
+            PROTOCOL_VERSION if length >= 8 => {
+                self.has_started = true;
+                self.answers.end_round(false);
+            }
             // The server may decline, and then the real startup follows.
             ENCRYPTION_REQUEST if length == 8 => {}
             _ => return Err(WrongProtocol),
@@ -89,31 +115,72 @@ impl Postgres {
         Ok(length.into())
     }
 
-    fn read_message(&mut self, kind: u8, body: &[u8], labels: &mut Vec<Label>) {
+    /// Reads the beginning of a body that has this length. Returns how many of its bytes are done with.
+    fn read_message(&mut self, kind: u8, length: usize, body: &[u8], labels: &mut Vec<Label>) -> usize {
         let mut strings = body.split(|byte| *byte == 0);
         let first = strings.next().unwrap_or_default();
         let second = strings.next().unwrap_or_default();
         match kind {
             QUERY => {
-                for statement in sql::statements(first) {
-                    labels.extend(self.execute(statement));
-                }
+                self.begin_text(length, Purpose::Run { labels: Vec::new() });
+                return 0;
             }
-            PARSE => self.prepare(statement_name(first), second),
+            PARSE => {
+                let name_bytes = length.min(first.len() + 1);
+                let name = statement_name(first).to_vec();
+                self.begin_text(length - name_bytes, Purpose::Prepare { name, statement: None });
+                return name_bytes;
+            }
             BIND => self.bind(statement_name(second)),
             EXECUTE => {
                 if let Some(statement) = self.bound.take() {
                     labels.extend(self.execute(statement));
                 }
             }
+            SYNC => self.answers.end_round(true),
+            FUNCTION_CALL => {
+                // Drivers use this for large objects, which need a transaction. Its commit is the call that matters.
+                let label = Label::new(String::new(), Access::Unknown, ());
+                self.transaction
+                    .include(Label { is_write_presumed: true, ..label }, &format!("{UNKNOWN_FUNCTION}()"));
+                self.answers.end_round(false);
+            }
             _ => {}
         }
+        length
     }
 
-    fn prepare(&mut self, name: &[u8], text: &[u8]) {
-        self.prepared.retain(|(known, _)| known != name);
-        self.prepared.push_front((name.to_vec(), sql::statements(text).pop()));
-        self.prepared.truncate(PREPARED_MAX);
+    fn begin_text(&mut self, bytes_left: usize, purpose: Purpose) {
+        self.text = Some(Text { script: Script::new(self.answers.always_escapes), bytes_left, purpose });
+    }
+
+    /// Takes as much of a text as has arrived.
+    fn read_text(&mut self, mut text: Text, input: &mut Input, labels: &mut Vec<Label>) {
+        let length = text.bytes_left.min(input.bytes.len());
+        for next in text.script.read(&input.bytes[..length]) {
+            match &mut text.purpose {
+                Purpose::Run { labels } => {
+                    if let Some(label) = self.execute(next) {
+                        add_if_named(labels, label);
+                    }
+                }
+                Purpose::Prepare { statement, .. } => *statement = Some(next),
+            }
+        }
+        input.skip(length);
+        text.bytes_left -= length;
+        match text.purpose {
+            _ if text.bytes_left > 0 => self.text = Some(text),
+            Purpose::Run { labels: own } => {
+                labels.extend(own);
+                self.answers.end_round(false);
+            }
+            Purpose::Prepare { name, statement } => {
+                self.prepared.retain(|(known, _)| *known != name);
+                self.prepared.push_front((name, statement));
+                self.prepared.truncate(PREPARED_MAX);
+            }
+        }
     }
 
     fn bind(&mut self, name: &[u8]) {
@@ -126,7 +193,9 @@ impl Postgres {
 
     /// Returns the label of a statement, unless it only delimits a transaction and commits nothing.
     fn execute(&mut self, statement: Statement) -> Option<Label> {
-        match statement {
+        let round = self.answers.join_round();
+        let is_commit = matches!(statement, Statement::Commit(_));
+        let label = match statement {
             Statement::Begin => {
                 self.transaction.begin();
                 None
@@ -135,19 +204,23 @@ impl Postgres {
                 self.transaction.roll_back();
                 None
             }
-            Statement::Commit => self.transaction.commit("COMMIT"),
+            Statement::Commit(verb) => self.transaction.commit(verb),
             Statement::Query { label, object } => Some(self.transaction.include(label, &object)),
-        }
+        }?;
+        self.call = Some(OpenCall { round, is_commit });
+        Some(label)
+    }
+}
+
+/// Adds a label to those of a script, unless the label of the whole script could not name it.
+fn add_if_named(labels: &mut Vec<Label>, label: Label) {
+    let peers = Vec::from_iter(labels.iter().filter(|known| known.access == label.access));
+    if peers.len() <= NAMES_MAX && peers.iter().all(|known| known.text != label.text) {
+        labels.push(label);
     }
 }
 
 /// The part of a name that the server compares.
 fn statement_name(text: &[u8]) -> &[u8] {
     &text[..text.len().min(NAME_BYTES_MAX)]
-}
-
-/// The kind of the first message, and its whole length.
-fn header(bytes: &[u8]) -> Option<(u8, usize)> {
-    let &[kind, length @ ..] = bytes.first_chunk::<HEADER_BYTES>()?;
-    Some((kind, 1 + u32::from_be_bytes(length) as usize))
 }

@@ -1,5 +1,6 @@
 //! Labels the commands of Redis by name and the prefix of their key: `SET lock:*`. Source: the RESP specification.
 
+use ordeal_os::secrets::mask;
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use super::parser::{Input, Parser, Transaction, WrongProtocol, is_word};
@@ -44,7 +45,7 @@ impl Parser for Redis {
             let end = string.bytes + string.value.min(ARGUMENT_BYTES_MAX);
             let Some(word) = input.bytes.get(string.bytes..end) else { return Ok(()) };
             if self.words.len() < 2 {
-                self.words.push(String::from_utf8_lossy(word).into_owned());
+                self.words.push(mask(&String::from_utf8_lossy(word)));
             }
             input.skip(string.bytes + string.value + "\r\n".len());
             self.words_left -= 1;
@@ -55,8 +56,8 @@ impl Parser for Redis {
         }
     }
 
-    fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
-        Some(read_answer(bytes))
+    fn answer(&mut self, bytes: &[u8]) -> Result<Option<CallAnswer>, WrongProtocol> {
+        Ok(Some(read_answer(bytes)))
     }
 }
 
@@ -105,8 +106,8 @@ impl Parser for InlineRedis {
         Ok(())
     }
 
-    fn answer(&self, bytes: &[u8]) -> Option<CallAnswer> {
-        Some(read_answer(bytes))
+    fn answer(&mut self, bytes: &[u8]) -> Result<Option<CallAnswer>, WrongProtocol> {
+        Ok(Some(read_answer(bytes)))
     }
 }
 
@@ -114,7 +115,7 @@ impl Parser for InlineRedis {
 fn inline_words(bytes: &[u8]) -> Option<(usize, Vec<String>)> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
     let line = String::from_utf8_lossy(&bytes[..end]);
-    Some((end + 1, line.split_ascii_whitespace().take(3).map(str::to_owned).collect()))
+    Some((end + 1, mask(&line).split_ascii_whitespace().take(3).map(str::to_owned).collect()))
 }
 
 fn is_inline_command(words: &[String]) -> bool {
@@ -126,7 +127,7 @@ fn is_listed(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
 }
 
-/// Returns the label of a command, unless it uses no data.
+/// Returns the label of a command, unless it uses no data. Its words must be masked.
 fn execute(words: &[String], transaction: &mut Transaction) -> Option<Label> {
     let name = words.first().filter(|name| is_word(name))?.to_ascii_uppercase();
     match name.as_str() {
@@ -141,8 +142,7 @@ fn execute(words: &[String], transaction: &mut Transaction) -> Option<Label> {
         "EXEC" => transaction.commit(&name),
         _ if is_listed(HOUSEKEEPING, &name) => None,
         _ => {
-            let key = ordeal_os::secrets::mask(words.get(1).map_or("", String::as_str));
-            let label = label(&name, &key);
+            let label = label(&name, words.get(1).map_or("", String::as_str));
             let object = label.text.clone();
             Some(transaction.include(label, &object))
         }

@@ -1,15 +1,30 @@
 //! Reduces statements of SQL to a verb and a table: `INSERT orders`. Literals and comments never become tokens.
 
+mod lexer;
+
 use std::hash::Hash;
+use std::mem::take;
 
 use ordeal_test_decisions::{Access, Label};
+
+use self::lexer::{Lexer, OPERATOR, VALUE};
+
+/// The most tokens that are kept of a statement.
+const TOKENS_MAX: usize = 8_192;
+/// Stands for a function whose name was not read.
+pub(super) const UNKNOWN_FUNCTION: &str = "function";
 
 #[derive(Clone)]
 pub(super) enum Statement {
     Begin,
-    Commit,
+    /// It ends a transaction with this verb, and keeps its writes.
+    Commit(&'static str),
     Rollback,
-    Query { label: Label, object: String },
+    /// `object` is what the label of its commit names.
+    Query {
+        label: Label,
+        object: String,
+    },
 }
 
 impl Statement {
@@ -21,18 +36,56 @@ impl Statement {
     }
 }
 
-/// Returns the statements of a text that use data or delimit a transaction. The text may be cut off.
-pub(super) fn statements(text: &[u8]) -> Vec<Statement> {
-    let text = String::from_utf8_lossy(text).to_ascii_lowercase();
-    tokens(&text).split(|token| *token == ";").filter_map(statement).collect()
+/// Reads a text of any length, in parts.
+pub(super) struct Script {
+    lexer: Lexer,
+    /// The tokens of the unfinished statement.
+    tokens: Vec<String>,
+    has_ended: bool,
 }
 
-fn statement(tokens: &[&str]) -> Option<Statement> {
+impl Script {
+    /// With `always_escapes`, a backslash escapes in every string.
+    pub(super) fn new(always_escapes: bool) -> Self {
+        Script { lexer: Lexer::new(always_escapes), tokens: Vec::new(), has_ended: false }
+    }
+
+    /// Returns the statements that these bytes complete, if they use data or delimit a transaction. A zero ends the text.
+    pub(super) fn read(&mut self, bytes: &[u8]) -> Vec<Statement> {
+        let mut statements = Vec::new();
+        for &byte in bytes {
+            if self.has_ended {
+                break;
+            }
+            self.has_ended = byte == 0;
+            self.lexer.push(byte, &mut self.tokens);
+            if self.tokens.pop_if(|last| last == ";").is_some() || self.has_ended {
+                let tokens = take(&mut self.tokens);
+                statements.extend(statement(&Vec::from_iter(tokens.iter().map(String::as_str))));
+            }
+            // A list of values counts as one, however long it is.
+            if matches!(&self.tokens[..], [.., first, comma, second] if [first, comma, second] == [VALUE, ",", VALUE])
+            {
+                self.tokens.truncate(self.tokens.len() - 2);
+            }
+            self.tokens.truncate(TOKENS_MAX);
+        }
+        statements
+    }
+}
+
+fn statement(all_tokens: &[&str]) -> Option<Statement> {
+    // Neither the label nor the shape depends on values and operators.
+    let mut tokens = all_tokens.to_vec();
+    tokens.retain(|token| !matches!(*token, VALUE | OPERATOR | ","));
+    let tokens = &tokens[..];
     let verb = *tokens.iter().find(|token| **token != "(")?;
     let write = |verb: &str, object: &str| Some(Statement::query(verb, object, Access::Write, tokens));
     match verb {
         "begin" | "start" => return Some(Statement::Begin),
-        "commit" | "end" => return Some(Statement::Commit),
+        "commit" if tokens == ["commit", "prepared"] => return write(verb, "PREPARED"),
+        "commit" | "end" => return Some(Statement::Commit("COMMIT")),
+        "prepare" if tokens == ["prepare", "transaction"] => return Some(Statement::Commit("PREPARE")),
         // A rollback to a savepoint leaves the transaction open.
         "rollback" | "abort" if !tokens.contains(&"to") => return Some(Statement::Rollback),
         _ => {}
@@ -43,7 +96,7 @@ fn statement(tokens: &[&str]) -> Option<Statement> {
     match verb {
         "truncate" | "notify" | "call" | "copy" | "execute" => write(verb, name(&tokens[1..])),
         "create" | "alter" | "drop" | "do" | "refresh" => write(verb, ""),
-        "select" | "with" => select(tokens),
+        "select" | "with" => select(tokens, possible_writer(all_tokens)),
         _ => None,
     }
 }
@@ -56,17 +109,58 @@ fn find_write(tokens: &[&str]) -> Option<usize> {
     })
 }
 
-fn select(tokens: &[&str]) -> Option<Statement> {
+fn select(tokens: &[&str], writer: Option<&str>) -> Option<Statement> {
     let from = outermost_from(tokens);
     let object = name(&tokens[from.unwrap_or(0) + 1..]);
     let is_function = tokens.windows(2).any(|pair| pair == [object, "("]);
     if is_function {
-        Some(Statement::query("select", &format!("{object}()"), Access::Unknown, tokens))
-    } else if from.is_some() {
-        Some(Statement::query("select", object, Access::Read, tokens))
-    } else {
+        return Some(Statement::query("select", &format!("{object}()"), Access::Unknown, tokens));
+    }
+    let Some(writer) = writer else {
         // Without a table, it only checks the connection.
-        None
+        return from.map(|_| Statement::query("select", object, Access::Read, tokens));
+    };
+    let writer = format!("{writer:.63}()");
+    let object = if from.is_some() { object } else { &writer };
+    let text = format!("SELECT {object:.63}").trim_end().to_owned();
+    let label = Label { is_write_presumed: true, ..Label::new(text, Access::Unknown, tokens) };
+    Some(Statement::Query { label, object: writer })
+}
+
+/// The first function that a query may call for its effect. Only the server knows which functions write.
+///
+/// Such a call begins a selected column, or an argument in one, and is given values. A function in a condition is called
+/// for its result. A query that is too long to tell may call any.
+fn possible_writer<'a>(tokens: &[&'a str]) -> Option<&'a str> {
+    let mut is_in_columns = false;
+    let mut outer = Vec::new();
+    for (at, token) in tokens.iter().enumerate() {
+        match *token {
+            "select" => is_in_columns = true,
+            "from" => is_in_columns = false,
+            "(" => outer.push(is_in_columns),
+            ")" => is_in_columns = outer.pop().unwrap_or_default(),
+            _ => {}
+        }
+        if is_in_columns
+            && matches!(*token, "select" | "distinct" | "," | "(")
+            && let Some(function) = call_with_values(&tokens[at + 1..])
+        {
+            return Some(function);
+        }
+    }
+    (tokens.len() >= TOKENS_MAX).then_some(UNKNOWN_FUNCTION)
+}
+
+/// The function that these tokens call at their beginning, unless the call has the form of `now()` or of `count(*)`.
+fn call_with_values<'a>(tokens: &[&'a str]) -> Option<&'a str> {
+    let ([_, ".", call @ ..] | call) = tokens;
+    match call {
+        // These only look like calls.
+        ["select" | "distinct" | "on" | "cast", ..] | [_, "(", "select", ..] => None,
+        [_, "(", ")" | "distinct", ..] | [_, "(", OPERATOR, ")", ..] => None,
+        [_, "(", ..] => Some(name(call)).filter(|name| !name.is_empty()),
+        _ => None,
     }
 }
 
@@ -96,69 +190,4 @@ fn name<'a>(mut tokens: &[&'a str]) -> &'a str {
 
 fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
-}
-
-/// Splits a text into names, keywords and the marks `.();`.
-fn tokens(mut text: &str) -> Vec<&str> {
-    let mut tokens = Vec::new();
-    while let Some(first) = text.chars().next() {
-        let length = match next_lexeme(text, first) {
-            Lexeme::Token(length) => {
-                tokens.push(&text[..length]);
-                length
-            }
-            Lexeme::Ignored(length) => length,
-        };
-        text = &text[length..];
-    }
-    tokens
-}
-
-/// A piece of a statement, with its length.
-enum Lexeme {
-    Token(usize),
-    /// A comment, a literal, an operator or a space.
-    Ignored(usize),
-}
-
-/// Reads the piece with which a text begins. `first` is its first character.
-fn next_lexeme(text: &str, first: char) -> Lexeme {
-    match first {
-        '-' if text.starts_with("--") => Lexeme::Ignored(end_of(text, 2, "\n")),
-        '/' if text.starts_with("/*") => Lexeme::Ignored(end_of(text, 2, "*/")),
-        'e' if text.starts_with("e'") => Lexeme::Ignored(escaped_string_end(text)),
-        '\'' => Lexeme::Ignored(end_of(text, 1, "'")),
-        '$' if text[name_end(text, 1)..].starts_with('$') => {
-            let tag = &text[..=name_end(text, 1)];
-            Lexeme::Ignored(end_of(text, tag.len(), tag))
-        }
-        '"' => Lexeme::Token(end_of(text, 1, "\"")),
-        '.' | '(' | ')' | ';' => Lexeme::Token(1),
-        _ if first.is_numeric() => Lexeme::Ignored(name_end(text, 0)),
-        _ if is_in_name(first) => Lexeme::Token(name_end(text, 0)),
-        _ => Lexeme::Ignored(first.len_utf8()),
-    }
-}
-
-/// The offset after the next `delimiter` from `start` on, or the end of the text.
-fn end_of(text: &str, start: usize, delimiter: &str) -> usize {
-    text[start..].find(delimiter).map_or(text.len(), |at| start + at + delimiter.len())
-}
-
-/// The offset after the name that begins at `start`.
-fn name_end(text: &str, start: usize) -> usize {
-    text[start..].find(|c| !is_in_name(c)).map_or(text.len(), |at| start + at)
-}
-
-/// The length of the literal `e'…'` with which a text begins.
-fn escaped_string_end(text: &str) -> usize {
-    let mut at = 2;
-    loop {
-        at += match text.as_bytes().get(at..).unwrap_or_default() {
-            [] => return text.len(),
-            [b'\\', ..] | [b'\'', b'\'', ..] => 2,
-            [b'\'', ..] => return at + 1,
-            _ => 1,
-        };
-    }
 }

@@ -1,3 +1,6 @@
+mod postgres;
+mod secrets;
+
 use ordeal_core::Rng;
 
 use super::*;
@@ -111,7 +114,9 @@ fn damaged_streams_stay_within_the_bounds() {
             assert!(labels(&damaged, &mut rng).len() < 1_000, "{seed}");
             let mut decoder = Decoder::default();
             decoder.caller_sent(&stream[..20], false);
-            assert!(decoder.callee_sent(&damaged[rng.below(300) as usize..300]).is_some());
+            let answer = decoder.callee_sent(&damaged[rng.below(300) as usize..300]);
+            let may_be_incomplete = stream[0] == 0;
+            assert!(answer.is_some() || may_be_incomplete, "{seed}");
         }
     }
 }
@@ -144,4 +149,42 @@ fn inline_commands_of_redis_are_told_from_other_lines() {
     assert_eq!(label(b"GET hunter\r\n"), Some(("GET".to_owned(), Access::Read)));
     assert_eq!(label(b"GET /a HTTP/1.1\r\n\r\n"), Some(("GET /a".to_owned(), Access::Read)));
     assert_eq!(label(b"set a 0 0 6\r\nhunter\r\n").unwrap().1, Access::Unknown);
+}
+
+#[test]
+fn an_interim_answer_of_http_is_no_answer() {
+    let mut decoder = Decoder::default();
+    decoder.caller_sent(b"POST / HTTP/1.1\r\n\r\n", false);
+    assert!(decoder.callee_sent(b"HTTP/1.1 103 Early Hints\r\n\r\n").is_none());
+    let answer = decoder.callee_sent(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 500 No\r\n\r\n");
+    assert!(answer.unwrap().is_error);
+}
+
+#[test]
+fn calls_of_one_shape_from_different_code_have_different_variants() {
+    let post =
+        |body: &str| format!("POST / HTTP/1.1\r\nContent-Length: {}\r\n\r\n{body}", body.len()).into_bytes();
+    let commit = |write: &str| postgres(&[&format!("QBEGIN; {write}; COMMIT|")]);
+    let mysql = |write: &str| {
+        vec![
+            [&[write.len() as u8 + 1, 0, 0, 0, 3], write.as_bytes()].concat(),
+            b"\x07\0\0\0\x03COMMIT".to_vec(),
+        ]
+    };
+    for [poll, other] in [
+        ["Action=ReceiveMessage", "Action=SendMessage"].map(|body| vec![post(body)]),
+        ["DELETE FROM a", "INSERT INTO a VALUES (1)"].map(|write| vec![commit(write)]),
+        ["DELETE FROM a", "INSERT INTO a VALUES (1)"].map(mysql),
+    ] {
+        let [poll, again, other] = [&poll, &poll, &other].map(|turns| {
+            let mut decoder = Decoder::default();
+            if turns.len() > 1 {
+                decoder.callee_sent(b"the greeting of MySQL");
+            }
+            Vec::from_iter(turns.iter().filter_map(|turn| decoder.caller_sent(turn, true))).pop().unwrap()
+        });
+        assert_eq!(poll, again);
+        assert_eq!(poll.shape, other.shape);
+        assert_ne!(poll.variant, other.variant, "{}", poll.text);
+    }
 }
