@@ -48,8 +48,8 @@ pub(crate) struct TestArgs {
     /// Promise that nothing is refused or hangs for longer than this after a fault [default: --ready-timeout]
     #[arg(long, value_name = "DURATION", value_parser = load_time)]
     recovers_within: Option<Duration>,
-    /// Promise that each write is completed or undone this soon after a fault; an effect that is still missing is then a
-    /// violation
+    /// Promise that each write is completed or undone this soon after a fault; one that is still missing or done in
+    /// part is then a violation
     #[arg(long, value_name = "DURATION", value_parser = load_time)]
     completes_within: Option<Duration>,
     /// Promise that an application in the tests' process recovers: a broken connection fails at most one test

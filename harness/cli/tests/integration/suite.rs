@@ -114,8 +114,10 @@ fn an_error_that_the_suite_expects_does_not_spare_its_route() {
 #[test]
 #[ignore = "long"]
 fn a_test_that_waits_too_briefly_accuses_nobody() {
-    let polled = during(&stack(), "pause(worker)", "PUT /*", "polls", 3);
+    let dir = stack();
+    let polled = during(&dir, "pause(worker)", "PUT /*", "polls", 0);
     assert_eq!(polled["inconclusive"]["why"], "polling", "{polled}");
+    dir.call("show run").prints("the answer was only late");
     let dir = stack();
     during(&dir, "pause(store)", "PUT /*", "hurries", 3);
     dir.call("show run").prints("also occurs without the fault");

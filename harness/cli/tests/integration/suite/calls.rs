@@ -39,6 +39,25 @@ fn a_late_compensation_a_kill_and_a_delay_accuse_nobody() {
 
 #[test]
 #[ignore = "long"]
+fn a_fresh_id_that_the_test_uses_changes_no_verdict() {
+    let dir = stack();
+    plan_at_receipt(&dir, &[FAILURE], "pays_with_id");
+    dir.call("run --plan plan.json").exits(0);
+    dir.call("run --plan plan.json -o flaw=drops-work --promise suite-completes-within=300ms")
+        .exits(1)
+        .prints("`POST /pay/*` is half-applied");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_redirect_to_another_page_is_a_refusal() {
+    let dir = stack();
+    plan_at_receipt(&dir, &[FAILURE], "pays_by_form");
+    dir.call("run --plan plan.json").exits(0).logs("Ordeal sent the request again");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_lost_effect_breaks_the_promise_and_a_late_one_does_not() {
     let dir = stack();
     plan_at_receipt(&dir, &[FAILURE], "pays_eventually");

@@ -5,6 +5,7 @@ import sys
 import threading
 import time
 import urllib.request
+import uuid
 from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -62,8 +63,13 @@ def pay(name: str, compensates: bool) -> bytes:
 def as_api(method: str, path: str, body: bytes) -> bytes:
     if body == b"poison":
         raise OSError
+    if path.startswith("/pay/") and body == b"with-id":
+        pay(path.removeprefix("/pay/"), compensates=True)
+        payment = uuid.uuid4().hex
+        store("PUT", f"/payment/{payment}", b"paid")
+        return payment.encode()
     if path.startswith("/pay/"):
-        return pay(path.removeprefix("/pay/"), compensates=body == b"now")
+        return pay(path.removeprefix("/pay/"), compensates=body != b"eventually")
     if FLAW == "gives-up":
         STORES.add(store("GET", "/started"))
         if len(STORES) > 1:
@@ -77,11 +83,14 @@ class Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(length)
         if len(body) < length:
             return
+        is_form = body == b"form"
         try:
             status, body = 200, (as_api if ROLE == "api" else as_store)(self.command, self.path, body)
         except OSError:
             status, body = 503, b""
-        self.send_response(status)
+        self.send_response(303 if is_form else status)
+        if is_form:
+            self.send_header("Location", f"/debit/{body.decode()}" if status == 200 else "/cart")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)

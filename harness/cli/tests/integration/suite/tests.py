@@ -36,6 +36,17 @@ def pays_eventually() -> None:
     pays(b"eventually")
 
 
+def pays_with_id() -> None:
+    payment = call("POST", f"pay/{NAME}", b"with-id").decode()
+    assert call("GET", f"payment/{payment}") == b"paid", "the payment is unknown"
+    assert call("GET", f"debit/{NAME}") == b"5", "the debit is wrong"
+    assert call("GET", f"receipt/{NAME}") == b"paid", "there is no receipt"
+
+
+def pays_by_form() -> None:
+    assert call("POST", f"pay/{NAME}", b"form") == b"5", "the debit is wrong"
+
+
 def expects_error() -> None:
     with contextlib.suppress(OSError):
         call("PUT", NAME, b"poison")

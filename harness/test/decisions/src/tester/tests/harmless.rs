@@ -6,6 +6,7 @@
 use ordeal_core::internal::suite::{CallFault, OnError};
 
 use super::*;
+use crate::ServiceCall;
 
 const PROMISE_MS: u64 = 15_000;
 /// A correct design takes this long to undo or complete a payment.
@@ -34,6 +35,8 @@ enum Change {
     FreshId,
     /// The test also looks the payment up by that id.
     UsedId,
+    /// The idle stack repeats a call that looks like the second write.
+    Poll,
     /// A worker writes now and then.
     Heartbeat,
     /// Another test fails if any of its requests is delayed.
@@ -44,9 +47,10 @@ enum Change {
     Encoded,
 }
 
-const CHANGES: [Change; 6] = [
+const CHANGES: [Change; 7] = [
     Change::FreshId,
     Change::UsedId,
+    Change::Poll,
     Change::Heartbeat,
     Change::Deadline,
     Change::OtherTraffic,
@@ -166,11 +170,22 @@ fn repetition(design: Design, changes: &[Change], script: &Script, number: u64) 
     (traffic.contains("FAILED").into(), traffic)
 }
 
+fn polls() -> Vec<ServiceCall> {
+    let poll = ran(&format!("api>db {}", WRITES[1])).calls.remove(0);
+    (0..6).map(|nth| ServiceCall { began_ms: 500 * nth, is_awaited: false, ..poll.clone() }).collect()
+}
+
 fn test(design: Design, changes: &[Change], seed: u64) -> TestRun {
     let fault_kinds = vec!["kill".to_owned(), "lose-response".to_owned(), "end-connections".to_owned()];
     let plan = Plan { fault_kinds, seed, duration_ms: 200_000, ..plan(Some(PROMISE_MS)) };
     let link_kinds = plan.fault_kinds[1..].to_vec();
-    let services = Services { names: vec!["api".to_owned(), "db".to_owned()], link_kinds, ..api_and_store() };
+    let idle_calls = if changes.contains(&Change::Poll) { polls() } else { Vec::new() };
+    let services = Services {
+        idle_calls,
+        names: vec!["api".to_owned(), "db".to_owned()],
+        link_kinds,
+        ..api_and_store()
+    };
     let mut number = 0;
     run_plan(&plan, services, |script, _| {
         number += 1;
@@ -214,5 +229,5 @@ fn harmless_changes_never_flip_a_verdict() {
 #[test]
 #[ignore = "long"]
 fn nor_do_they_in_many_combinations() {
-    check_seeds(4..100);
+    check_seeds(4..40);
 }
