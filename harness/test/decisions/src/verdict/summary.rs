@@ -110,11 +110,12 @@ impl SuiteHistory {
     pub(super) fn failures_not_counted(&self) -> Vec<String> {
         let mut phrases = Vec::new();
         for (number, result) in &self.call_results {
-            if let CallResult::NotJudged { why, .. } = result
+            if let CallResult::NotJudged { why, is_open } = result
                 && let Some(trial) = self.repetition(*number)
                 && let Some(faults) = trial.fault_words()
             {
-                phrases.push(format!("{faults} (not judged: {why}; {})", trial.output));
+                let standing = if *is_open { "not judged, and open" } else { "not judged" };
+                phrases.push(format!("{faults} ({standing}: {why}; {})", trial.output));
             }
         }
         let of_services = self.trials().filter(|trial| !self.call_results.contains_key(&trial.number));
