@@ -5,6 +5,7 @@ pub(crate) mod output;
 pub(crate) mod request;
 pub(crate) mod service_call;
 pub(crate) mod services;
+pub(crate) mod totals;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -19,6 +19,7 @@ mod recovery;
 mod repeat;
 pub(crate) mod stack;
 mod state;
+mod uncounted;
 mod waits;
 
 use ordeal_campaign::internal::FaultShare;

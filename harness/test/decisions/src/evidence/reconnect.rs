@@ -8,7 +8,8 @@ use ordeal_core::internal::suite::{InconclusiveReason, Reconnection};
 use crate::baseline::Baseline;
 use crate::observation::Observation;
 use crate::observation::connection::Connection;
-use crate::observation::output::{failed_tests, has_timeout};
+use crate::observation::output::has_timeout;
+use crate::observation::totals::failed_tests;
 
 /// The shortest default of common test runners, Mocha's.
 const TEST_TIMEOUT_MS_MIN: u64 = 2_000;
@@ -26,7 +27,8 @@ pub(super) fn has_met_connection(observed: &Observation) -> bool {
     hit.any(|connection| observed.injections.iter().any(|fault| fault.nodes.contains(&connection.node)))
 }
 
-/// What the process did whose connection was hit; `Ok(None)` if the suite passed without showing a reconnection.
+/// What the process did whose connection was hit. `Ok(None)` means that the suite has passed without showing a
+/// reconnection, or has failed without saying how many of its tests have.
 pub(super) fn judge(
     baseline: &Baseline,
     observed: &Observation,
@@ -54,8 +56,11 @@ pub(super) fn judge(
     let turned_away = later.iter().filter(|connection| connection.has_failed(&baseline.connections)).count();
     let timed_out =
         if has_timeout(&observed.output) { (observed.held_ms / TEST_TIMEOUT_MS_MIN) as usize } else { 0 };
-    if !has_passed && failed_tests(&observed.output) > broken + turned_away + timed_out {
-        return Ok(Some(if has_reconnected { Reconnection::KeptFailing } else { Reconnection::Never }));
+    if !has_passed {
+        let Some(failed) = failed_tests(&observed.output) else { return Ok(None) };
+        if failed > broken + turned_away + timed_out {
+            return Ok(Some(if has_reconnected { Reconnection::KeptFailing } else { Reconnection::Never }));
+        }
     }
 
     // A teardown alone also opens a connection, so a failed suite must have made half of its remaining turns.
@@ -92,11 +97,13 @@ mod tests {
             ("", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
             ("", Some(1), 3, Ok(Some(Reconnection::Never))),
             ("TCP; TCP; TCP", Some(1), 3, Ok(Some(Reconnection::KeptFailing))),
+            ("TCP; TCP; TCP", Some(1), 0, Ok(None)),
+            ("", Some(1), 0, Ok(None)),
             ("", None, 0, Ok(Some(Reconnection::Hung))),
         ] {
             let mut trial = ran(&format!("TCP hit cut; {later}"));
             trial.exit_code = exit_code;
-            trial.output = Vec::from_iter((0..failed).map(|n| format!("FAILED t.py::test_{n}"))).join("\n");
+            trial.output = format!("FAILED [ 20%]\nFAILED t.py::a\n{failed} failed in 0.1s");
             trial.injections = vec![Injection { stops: true, nodes: [1].into(), ..Injection::default() }];
             assert_eq!(judge(&baseline, &trial, &trial.connections[0]), expected, "{later} {failed}");
         }

@@ -196,6 +196,12 @@ impl RepetitionResult {
         self.record.reconnection.is_some_and(|reconnection| reconnection != Reconnection::Reconnected)
     }
 
+    /// Whether it has failed after such a fault, and its runner does not say how many tests have.
+    pub(crate) fn has_uncounted_failures(&self) -> bool {
+        let is_judged = self.cause.is_some() || self.record.reconnection.is_some();
+        self.has_unexcused_failure() && self.observed.hit_connection().is_some() && !is_judged
+    }
+
     /// Whether it has failed for lack of answers, and only while a fault was active.
     pub(crate) fn has_failed_only_during_fault(&self, baseline: &Baseline) -> bool {
         matches!(self.cause, Some(Cause::Excused(InconclusiveReason::Unanswered { .. })))

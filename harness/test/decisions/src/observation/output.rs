@@ -1,6 +1,6 @@
 //! Finds in the output of a test runner which tests have failed, and why.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// How a line begins that names a failed test: pytest, unittest, Go, TAP, Node, Jest, Vitest, Cargo and RSpec.
 const FAILED_TEST: &[&str] = &[
@@ -28,7 +28,7 @@ fn lines(output: &str) -> impl DoubleEndedIterator<Item = String> {
     output.lines().map(plain_line).filter(|line| !line.is_empty())
 }
 
-fn plain_line(line: &str) -> String {
+pub(super) fn plain_line(line: &str) -> String {
     let mut parts = line.split("\u{1b}[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -51,29 +51,6 @@ pub fn names_a_test(line: &str) -> bool {
     let is_qualified = line.split(' ').nth(1).is_some_and(|name| name.contains("::"));
     let lists_qualified_name = is_qualified && (is_numbered || line.starts_with("ERROR "));
     has_mark || is_dotnet || lists_qualified_name
-}
-
-/// At least this many tests have failed. Runners name a test in several ways, and also name the groups that it is in.
-pub(crate) fn failed_tests(output: &str) -> usize {
-    let mut by_mark = BTreeMap::<_, BTreeSet<String>>::new();
-    let mut counted = None;
-    for line in lines(output) {
-        if let Some(total) = total_of_failures(&line) {
-            counted = Some(total);
-        }
-        if names_a_test(&line) {
-            let mark = line.chars().find(|c| !c.is_ascii_digit());
-            let is_subtest = line.starts_with("--- FAIL") && line.contains('/');
-            by_mark.entry((mark, is_subtest)).or_default().insert(line);
-        }
-    }
-    counted.or(by_mark.values().map(BTreeSet::len).max()).unwrap_or(0)
-}
-
-/// Reads the total that Mocha, or Node's own runner, prints.
-fn total_of_failures(line: &str) -> Option<usize> {
-    let of_node = || line.strip_prefix(['#', 'ℹ'])?.strip_prefix(" fail ");
-    line.strip_suffix(" failing").or_else(of_node)?.parse().ok()
 }
 
 /// Whether a timeout is among the reasons.
@@ -169,18 +146,6 @@ mod tests {
             ("starting\nthe sum is 2", "the sum is 2|starting"),
         ] {
             assert_eq!(excerpt(output).join("|"), expected);
-        }
-    }
-
-    #[test]
-    fn a_failed_test_counts_once() {
-        for (output, expected) in [
-            ("✕ sum (3 ms)\n● shop › sum\n● shop › sum", 1),
-            ("--- FAIL: TestA (0s)\n--- FAIL: TestA/b (0s)", 1),
-            ("not ok 1 - sum\nnot ok 1 - shop\n# fail 1", 1),
-            ("FAILED t.py::a - x\nFAILED t.py::b - x\nERROR t.py::b - y", 2),
-        ] {
-            assert_eq!(failed_tests(output), expected, "{output}");
         }
     }
 

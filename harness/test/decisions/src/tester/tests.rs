@@ -1,5 +1,6 @@
 mod at_call;
 mod harmless;
+mod uncounted;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

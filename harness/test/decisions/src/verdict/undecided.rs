@@ -4,6 +4,7 @@ use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition}
 
 use super::history::SuiteHistory;
 use super::wording::{answer_after_wait, condition, half_applied_claim, headline, incomplete_subject};
+use crate::baseline::recording::Visibility;
 use crate::evidence::repetition::may_be_leftovers;
 
 impl SuiteHistory {
@@ -30,7 +31,7 @@ impl SuiteHistory {
                 headline(self.repetition(last)?)
             )),
             Examination::Unexplained { last } => describe_unexplained(trial, self.repetition(last)?),
-            _ => describe_unproven(trial, result),
+            _ => describe_unproven(trial, result, self.visibility),
         }
     }
 
@@ -89,7 +90,7 @@ fn describe_incomplete_write(trial: &Repetition, last: &Repetition) -> Option<St
     ))
 }
 
-fn describe_unproven(trial: &Repetition, result: Examination) -> Option<String> {
+fn describe_unproven(trial: &Repetition, result: Examination, visibility: Visibility) -> Option<String> {
     let why = match (result, trial.reconnection, &trial.difference) {
         (Examination::Stuck { .. }, Some(reconnection), _) => format!(
             "{reconnection}. Answers were not judged, and a fixture may be at fault instead of the application. If the \
@@ -97,6 +98,11 @@ fn describe_unproven(trial: &Repetition, result: Examination) -> Option<String> 
         ),
         (Examination::Unproven, Some(reconnection), _) => {
             format!("{reconnection}, but not at every moment, so the fault may have hit a fixture")
+        }
+        (Examination::Unproven, None, _) if visibility == Visibility::ConnectionsOnly => {
+            "the output does not say how many tests have failed, so it is unknown whether the tests' process recovers. \
+             Let the runner print its summary, or end the output with a line like `2 failed in 1s`"
+                .to_owned()
         }
         (Examination::Unproven, None, Some(difference)) => {
             format!("{difference}, but that is not proved to be the cause. Run that test alone")
