@@ -196,6 +196,10 @@ fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
         (None, Purpose::Control) => "none, but the same delays and retries".to_owned(),
         (None, _) => "none".to_owned(),
     };
+    let faults = match &it.selection {
+        Some(selection) => format!("{faults}; only `{selection}` ran"),
+        None => faults,
+    };
     Execution {
         track: "repetitions",
         name: it.number.to_string(),
@@ -203,6 +207,8 @@ fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
         outcome: match it.inconclusive {
             Some(_) => Outcome::Inconclusive,
             None if it.has_passed() => Outcome::Passed,
+            // A test need not pass without the rest of its suite.
+            None if it.purpose == Purpose::Selection => Outcome::Inconclusive,
             None => Outcome::Failed,
         },
         has_failed: !it.has_passed(),

@@ -77,4 +77,5 @@ pub mod internal {
     pub use crate::logs::load_lengths;
     pub use crate::progress::{cut_load, take_warnings};
     pub use crate::sandbox::remedy::APPARMOR_COMMAND;
+    pub use crate::sandbox::variables::ListEntry;
 }

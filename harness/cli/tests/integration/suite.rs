@@ -2,6 +2,7 @@
 
 mod calls;
 mod commits;
+mod selection;
 
 use serde_json::Value;
 

@@ -22,6 +22,7 @@ use crate::cluster::Handle;
 use crate::command::in_node;
 use crate::listening::listening;
 use crate::sandbox::mirror::{Mirror, open_in};
+use crate::sandbox::variables::{LIST_ENTRIES, ListEntry};
 use crate::sandbox::{AS_ROOT, HOSTS, KEEP_NETWORK, dns, node_ip};
 
 /// The file in the run directory that a suite on the host sees as `/etc/hosts`.
@@ -160,6 +161,17 @@ impl SuiteHost {
         let gives_up_root = self.nodes.container(self.home?).is_some_and(|it| it.details.gives_up_root);
         command.envs((gives_up_root && self.entrypoint.is_none()).then_some((AS_ROOT, "1")));
         Some(command)
+    }
+
+    /// Appends to lists in the environment of the suite's command. In a node, they have that node's values.
+    pub fn append_to_lists(&self, suite: &mut Command, entries: &[ListEntry]) {
+        if self.home.is_some() {
+            suite.env(LIST_ENTRIES, ListEntry::encode(entries));
+        } else {
+            for entry in entries {
+                entry.append(suite, std::env::var_os(&entry.variable));
+            }
+        }
     }
 
     /// Moves the calling thread to where it can start the suite. The thread is of no other use afterwards.

@@ -20,6 +20,7 @@ use super::container::{
 };
 use super::disks::forward_calls;
 use super::init::{FOR_INIT, drop_capabilities};
+use super::variables::{LIST_ENTRIES, ListEntry};
 
 /// The hidden command under which the harness runs itself for this: `__exec INIT_PID DIR PROGRAM ARGS…`.
 pub const EXEC_COMMAND: &str = "__exec";
@@ -86,6 +87,12 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     }
     let dir = container.as_ref().map_or(dir, |container| &container.workdir);
     reveal(command.args(args).current_dir(dir).envs(&variables).env("PWD", dir), variables.iter());
+    if let Ok(entries) = std::env::var(LIST_ENTRIES) {
+        for entry in ListEntry::decode(&entries)? {
+            let inherited = if container.is_some() { None } else { std::env::var_os(&entry.variable) };
+            entry.append(command.env_remove(LIST_ENTRIES), inherited);
+        }
+    }
     spawn(&mut command).map_err(context(format!("start {}", program.display())))
 }
 

@@ -23,6 +23,7 @@ mod read_only;
 pub(crate) mod remedy;
 mod shell;
 mod switch;
+pub(crate) mod variables;
 
 pub use container::enter_container;
 pub(crate) use container::{CONTAINER, are_ulimits_granted, hidden};

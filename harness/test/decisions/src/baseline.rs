@@ -15,6 +15,7 @@ pub(crate) mod recording;
 pub(crate) mod request_names;
 pub(crate) mod series;
 mod template;
+pub(crate) mod test_index;
 pub(crate) mod trace;
 
 use std::collections::{BTreeMap, BTreeSet};

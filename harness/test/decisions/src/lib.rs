@@ -37,6 +37,7 @@ pub use observation::request::{
 };
 pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 pub use observation::services::Services;
+pub use observation::test_span::{Selection, TestSpan};
 pub use observation::{Aftermath, Injection, Observation, ProbeResult};
 pub use tester::stack::Stack;
 pub use tester::test_stack;

@@ -5,6 +5,7 @@ pub(crate) mod output;
 pub(crate) mod request;
 pub(crate) mod service_call;
 pub(crate) mod services;
+pub(crate) mod test_span;
 pub(crate) mod totals;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use ordeal_core::internal::suite::Call;
 use self::connection::Connection;
 use self::request::Request;
 use self::service_call::ServiceCall;
+use self::test_span::TestSpan;
 use crate::trials::script::PlacedFault;
 
 /// All that happened in one repetition.
@@ -31,6 +33,8 @@ pub struct Observation {
     pub output: String,
     /// The file with that output, relative to the run directory.
     pub file: String,
+    /// The tests that its runner has reported.
+    pub tests: Vec<TestSpan>,
     pub requests: Vec<Request>,
     pub connections: Vec<Connection>,
     /// How many further requests and connections were not kept.

@@ -1,7 +1,7 @@
 //! Tests one stack: records the suite without faults, lists the faults, and tries them until the time is over.
 //!
 //! A failure is examined on a fresh stack before it counts, and then the test goes on. `examine` does that for faults of
-//! whole services and links, and `at_call` for faults at calls.
+//! whole services and links, and `at_call` for faults at calls. `narrow` lets the latter run one test in place of the suite.
 
 mod acknowledged;
 mod at_call;
@@ -12,20 +12,24 @@ mod findings;
 mod half_applied;
 mod health;
 mod list;
+mod narrow;
 mod open_question;
 mod probe;
 mod record;
 mod recovery;
 mod repeat;
+mod selections;
 pub(crate) mod stack;
 mod state;
 mod uncounted;
 mod waits;
+mod widen;
 
 use ordeal_campaign::internal::FaultShare;
 use ordeal_core::{FaultStep, Plan};
 
 use self::findings::Outlook;
+use self::selections::Scope;
 use self::stack::Stack;
 use self::state::Tester;
 use crate::evidence::repetition::{RepetitionResult, speaks_for_stack};
@@ -49,6 +53,7 @@ pub async fn test_stack<S: Stack>(
     };
     let mut schedule = tester.list_faults(share).await?;
     let tried = tester.try_faults(&mut schedule).await?;
+    tester.widen().await?;
     tester.finish_examinations().await?;
     tester.stack.record(schedule.restarts.event()).await?;
     tester.stack.record(schedule.progress_event()).await?;
@@ -60,14 +65,20 @@ impl<S: Stack> Tester<'_, S> {
     async fn try_faults(&mut self, schedule: &mut Schedule) -> Result<Vec<FaultStep>, S::Error> {
         let mut tried = Vec::<FaultStep>::new();
         loop {
-            let began_ms = self.stack.elapsed_ms();
             let confirmed_before = self.findings.confirmed().len();
-            let Some((script, origin)) = schedule.next(began_ms) else { return Ok(tried) };
+            let Some((script, origin)) = schedule.next(self.stack.elapsed_ms()) else { return Ok(tried) };
             let is_at_call = script.at_call().is_some();
-            let result = if is_at_call {
-                self.try_call(script).await?
+            let may_narrow = is_at_call && origin != Origin::PlanWithSuite;
+            if !may_narrow {
+                self.widen().await?;
+            }
+            let began_ms = self.stack.elapsed_ms();
+            let result = if may_narrow {
+                self.try_call_narrowly(script.clone()).await?
+            } else if is_at_call {
+                self.try_call(script.clone()).await?
             } else {
-                self.try_service_fault(script).await?
+                self.try_service_fault(script.clone()).await?
             };
             let cost_ms = self.stack.elapsed_ms() - began_ms;
 
@@ -80,6 +91,10 @@ impl<S: Stack> Tester<'_, S> {
             }
             if origin == Origin::ServiceFaults {
                 schedule.take_feedback(&Feedback::of(&result, &self.recording.baseline, cost_ms));
+            }
+            let is_confirmed = self.findings.confirmed().len() > confirmed_before;
+            if origin == Origin::Plan && result.record.selection.is_some() && !is_confirmed {
+                schedule.repeat_with_suite(script);
             }
             self.adapt(schedule, &result, confirmed_before);
         }
@@ -99,6 +114,9 @@ impl<S: Stack> Tester<'_, S> {
         }
         for failure in &self.findings.confirmed()[confirmed_before..] {
             schedule.avoid_cause(failure.subject.as_deref(), &failure.faults[0].step);
+        }
+        if let Scope::Selection(_) = self.selections.scope {
+            schedule.stay_in_selection(self.recording.suite_ms, |point| self.is_in_current_selection(point));
         }
     }
 }

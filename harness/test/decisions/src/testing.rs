@@ -7,16 +7,23 @@ use crate::observation::Observation;
 use crate::observation::connection::Connection;
 use crate::observation::request::{Moment, NodeTraffic, Reply, Request};
 use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+use crate::observation::test_span::TestSpan;
 use crate::trials::script::PlacedFault;
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY`, `@LOCATION` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request. `FAILED …` is a line of
-/// the output.
+/// the output. `TEST FILE::NAME` begins a test that takes a second, and `BODY` ends its fixtures.
 pub(super) fn ran(text: &str) -> Observation {
     let mut observed = Observation { exit_code: Some(1), ..Observation::default() };
     let mut now_ms = 0;
     for line in text.split(';').filter(|line| !line.trim().is_empty()) {
         let words: Vec<&str> = line.split_whitespace().collect();
+        if let ["TEST", _] | ["BODY"] = words[..] {
+            now_ms += 1;
+            note_test(&mut observed, words.get(1).copied(), now_ms);
+            now_ms += 1_000;
+            continue;
+        }
         let has = |word| words.contains(&word);
         if words[0] == "FAILED" {
             observed.output += &format!("{line}\n");
@@ -105,7 +112,28 @@ pub(super) fn ran(text: &str) -> Observation {
             ..Request::default()
         });
     }
+    if let Some(last) = observed.tests.last_mut() {
+        last.ended_ms = now_ms;
+        observed.took_ms = now_ms;
+    }
     observed
+}
+
+/// Begins the test of this name, or else the body of the last one.
+fn note_test(observed: &mut Observation, name: Option<&str>, now_ms: u64) {
+    if let Some(last) = observed.tests.last_mut() {
+        *(if name.is_some() { &mut last.ended_ms } else { &mut last.body_ms }) = now_ms;
+    }
+    if let Some(name) = name {
+        let file = name.split("::").next().unwrap().to_owned();
+        observed.tests.push(TestSpan {
+            file,
+            name: name.to_owned(),
+            began_ms: now_ms,
+            body_ms: now_ms,
+            ended_ms: now_ms,
+        });
+    }
 }
 
 pub(super) fn requests(text: &str) -> Vec<Request> {

@@ -5,6 +5,7 @@ pub(crate) mod fault_log;
 mod faults;
 mod live;
 mod network;
+mod plugins;
 pub(crate) mod progress;
 
 pub(crate) use self::live::drive;

@@ -102,4 +102,5 @@ def stuck() -> None:
     in_process(reconnects=False)
 
 
-globals()[sys.argv[1]]()
+if __name__ == "__main__":
+    globals()[sys.argv[1]]()

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::internal::suite::{Point, SuiteEvent};
 
 use super::Baseline;
+use super::test_index::TestIndex;
 use super::trace::{Trace, TracedCall};
 use crate::observation::Observation;
 use crate::observation::services::Services;
+use crate::observation::test_span::TestSpan;
 use crate::trials::script::PlacedFault;
 
 /// How much Ordeal can read of the traffic between the suite and the application.
@@ -25,6 +27,8 @@ pub(crate) struct Recording {
     pub(crate) baseline: Baseline,
     /// The calls between services in each of the two repetitions.
     pub(crate) traces: [Trace; 2],
+    /// The tests of the second repetition.
+    pub(crate) tests: TestIndex,
     pub(crate) services: Services,
     pub(crate) visibility: Visibility,
     /// The time of the second repetition.
@@ -44,7 +48,8 @@ impl Recording {
             ports.extend(BTreeSet::from_iter(sites.map(|site| site.request.port)));
         }
         let visibility = visibility(&baseline, &services);
-        Recording { baseline, traces, services, visibility, suite_ms: repetitions[1].took_ms }
+        let tests = TestIndex::new(&baseline, &repetitions[1]);
+        Recording { baseline, traces, tests, services, visibility, suite_ms: repetitions[1].took_ms }
     }
 
     /// The event that tells the verdict which answers could be read.
@@ -60,6 +65,11 @@ impl Recording {
     pub(crate) fn subject(&self, faults: &[PlacedFault]) -> Option<String> {
         let (point, _) = faults.first()?.placement.at_call()?;
         self.traces.iter().find_map(|trace| Some(trace.subject(trace.find(point)?)))
+    }
+
+    /// The test that causes the call at this point, if that is known.
+    pub(crate) fn test_of(&self, point: &Point) -> Option<&TestSpan> {
+        self.tests.test_of(self.traces[1].find(point)?)
     }
 
     /// Whether a service makes calls for which no request waits.

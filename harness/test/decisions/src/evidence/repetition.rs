@@ -40,7 +40,7 @@ impl RepetitionResult {
         let record = Repetition {
             number,
             purpose: script.purpose,
-            selection: None,
+            selection: script.selection.as_ref().map(ToString::to_string),
             stack: None,
             began_ns: observed.began_ns,
             exit_code: observed.exit_code,
@@ -64,7 +64,7 @@ impl RepetitionResult {
     /// Compares it with the baseline, which learns from it if it has passed.
     pub(crate) fn compare(&mut self, script: &Script, recording: &mut Recording) {
         let is_void = self.observed.has_lost_service || has_missed_its_faults(script, &self.observed);
-        if !is_void && script.purpose != Purpose::Setup {
+        if !is_void {
             match recording.visibility {
                 Visibility::Answers => self.compare_answers(recording),
                 Visibility::ConnectionsOnly => self.compare_connections(&recording.baseline),

@@ -30,7 +30,7 @@ impl<S: Stack> Tester<'_, S> {
     /// Runs the trial, examines it, and records the result for its call. Returns the trial's own repetition.
     pub(super) async fn try_call(&mut self, script: Script) -> Result<RepetitionResult, S::Error> {
         self.ensure_working_stack().await?;
-        let fault = script.faults[0].clone();
+        let fault = self.selections.in_suite(&script.faults[0]);
         let trial = self.repeat_at_call(script).await?;
         let result = match fault.placement.at_call() {
             _ if trial.injected().is_empty() => CallResult::NotReached,

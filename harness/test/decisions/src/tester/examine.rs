@@ -38,7 +38,7 @@ use crate::trials::script::{PlacedFault, Script};
 
 /// Whether an examination has found what causes a failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Blame {
+pub(super) enum Blame {
     Assigned,
     Unassigned,
 }
@@ -127,7 +127,10 @@ impl<S: Stack> Tester<'_, S> {
     }
 
     /// Looks for a trial after which a fresh stack does not recover either.
-    async fn find_what_broke_stack(&mut self, suspects: &[&RepetitionResult]) -> Result<Blame, S::Error> {
+    pub(super) async fn find_what_broke_stack(
+        &mut self,
+        suspects: &[&RepetitionResult],
+    ) -> Result<Blame, S::Error> {
         for suspect in suspects {
             let first_fault = &suspect.injected()[0];
             if let Some(first) = self.findings.no_recovery_after(first_fault) {

@@ -8,6 +8,7 @@ use super::attempts::RecurrencesNeeded;
 use super::findings::{ConfirmedFailure, Findings};
 use super::health::StackHealth;
 use super::repeat::{needs_setup, run_suite};
+use super::selections::Selections;
 use super::stack::Stack;
 use crate::baseline::recording::{Recording, Visibility};
 use crate::evidence::repetition::RepetitionResult;
@@ -21,6 +22,7 @@ pub(super) struct Tester<'a, S> {
     pub(super) findings: Findings,
     pub(super) recurrences: RecurrencesNeeded,
     pub(super) waits: WaitHistory,
+    pub(super) selections: Selections,
     /// The number of the last repetition.
     repetitions: u32,
 }
@@ -54,6 +56,7 @@ impl<'a, S: Stack> Tester<'a, S> {
             findings: Findings::default(),
             recurrences: RecurrencesNeeded::default(),
             waits: WaitHistory::default(),
+            selections: Selections::default(),
             repetitions,
         }
     }
@@ -64,9 +67,14 @@ impl<'a, S: Stack> Tester<'a, S> {
         if self.recording.visibility == Visibility::ConnectionsOnly {
             script.recovery_ms = Some(self.recovery_ms());
         }
-        let baseline = if script.purpose == Purpose::Setup { None } else { Some(&self.recording.baseline) };
+        self.selections.apply_to(&mut script);
+        let has_baseline = !matches!(script.purpose, Purpose::Setup | Purpose::Selection);
+        let baseline = if has_baseline { Some(&self.recording.baseline) } else { None };
         let mut result = run_suite(self.stack, self.plan, self.repetitions, &script, baseline).await?;
-        result.compare(&script, &mut self.recording);
+        if has_baseline {
+            result.compare(&script, &mut self.recording);
+        }
+        self.selections.note_repetition(&script, result.observed.took_ms);
         self.health.note_repetition(&result);
         self.stack.record(SuiteEvent::Repetition(result.record.clone())).await?;
         Ok(result)
@@ -74,6 +82,13 @@ impl<'a, S: Stack> Tester<'a, S> {
 
     /// Replaces the stack with a fresh one, and prepares that.
     pub(super) async fn renew(&mut self) -> Result<(), S::Error> {
+        self.replace_stack().await?;
+        self.prepare_fresh_stack_for_selection().await
+    }
+
+    /// The same without regard to a selection.
+    pub(super) async fn replace_stack(&mut self) -> Result<(), S::Error> {
+        self.selections.note_fresh_stack();
         self.stack.record(SuiteEvent::FreshStack {}).await?;
         self.stack.renew().await?;
         self.health.note_fresh_stack();
@@ -121,6 +136,7 @@ impl<'a, S: Stack> Tester<'a, S> {
         faults: Vec<PlacedFault>,
     ) -> Result<(), S::Error> {
         let repetition = failed.number();
+        let faults = Vec::from_iter(faults.iter().map(|fault| self.selections.in_suite(fault)));
         self.stack.save_plan(repetition, plan_steps(&faults, 0))?;
         let subject = self.recording.subject(failed.injected());
         self.findings.add_confirmed(ConfirmedFailure { repetition, examination, faults, subject });

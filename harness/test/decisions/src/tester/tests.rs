@@ -1,5 +1,6 @@
 mod at_call;
 mod harmless;
+mod narrow;
 mod uncounted;
 
 use std::pin::pin;
@@ -115,6 +116,8 @@ struct TestRun {
     finding: Finding,
     steps: Vec<FaultStep>,
     purposes: Vec<Purpose>,
+    /// The ids of the faults that were tried at calls.
+    call_trials: Vec<u64>,
     results: Vec<Examination>,
 }
 
@@ -175,12 +178,19 @@ fn run_plan<T: AsRef<str>>(
     let ended = pin!(test_stack(&mut stack, plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
     let finding = crate::verdict::finding(plan, &stack.events);
-    let mut tested =
-        TestRun { verdict: finding.verdict, finding, steps, purposes: Vec::new(), results: Vec::new() };
+    let mut tested = TestRun {
+        verdict: finding.verdict,
+        finding,
+        steps,
+        purposes: Vec::new(),
+        call_trials: Vec::new(),
+        results: Vec::new(),
+    };
     for event in stack.events.iter().filter_map(SuiteEvent::of) {
         match event {
             SuiteEvent::Repetition(repetition) => tested.purposes.push(repetition.purpose),
             SuiteEvent::Examined { result, .. } => tested.results.push(result),
+            SuiteEvent::CallTried { trial, .. } => tested.call_trials.push(trial),
             _ => {}
         }
     }

@@ -27,11 +27,17 @@ const TURNS_MAX: usize = 3;
 const SILENCE_RANK: u32 = 12;
 /// What each like call before a call adds to its rank.
 const RANKS_PER_REPEAT: u32 = 3;
+/// By how many ranks a trial may overtake others in order to share the cost of running its test alone.
+const OVERTAKEN_RANKS_MAX: u32 = 2;
 
 struct CallTrial {
     fault: PlacedFault,
     /// See [`Trace::subject`].
     subject: String,
+    /// `None` once it is postponed.
+    rank: Option<u32>,
+    class: usize,
+    is_first_of_class: bool,
 }
 
 #[derive(Default)]
@@ -78,7 +84,13 @@ impl CallQueue {
                 let placement =
                     Placement::AtCall { point: Box::new(ranked.point.clone()), fault: ranked.fault };
                 let fault = PlacedFault { step: FaultStep { for_ms, ..step }, placement };
-                trials.push_back(CallTrial { fault, subject: ranked.subject.clone() });
+                trials.push_back(CallTrial {
+                    fault,
+                    subject: ranked.subject.clone(),
+                    rank: Some(ranked.rank),
+                    class: ranked.class,
+                    is_first_of_class: ranked.is_first_of_class,
+                });
             }
         }
         let in_second = traces[1].points();
@@ -101,6 +113,41 @@ impl CallQueue {
     /// Puts off the other faults in a request or job that is known to fail, or whose tests cannot be read.
     pub(crate) fn postpone(&mut self, subject: &str) {
         sort_by_key(self.0.make_contiguous(), |trial| trial.subject == subject);
+        for trial in self.0.iter_mut().filter(|trial| trial.subject == subject) {
+            trial.rank = None;
+        }
+    }
+
+    /// Moves a trial at one of these points to the front, if it is nearly as promising as the one there.
+    ///
+    /// The first of a class is only overtaken by the first of another. The later ones of a class are alike, so they may
+    /// change places.
+    pub(crate) fn bring_forward(&mut self, is_preferred: impl Fn(&Point) -> bool) {
+        let trials = self.0.make_contiguous();
+        let Some(best) = trials.iter().filter_map(|trial| trial.rank).min() else { return };
+        let is_near = |trial: &&CallTrial| trial.rank.is_some_and(|rank| rank <= best + OVERTAKEN_RANKS_MAX);
+        let is_preferred =
+            |trial: &CallTrial| trial.fault.placement.at_call().is_some_and(|(point, _)| is_preferred(point));
+        let mut follows_a_first = false;
+        for place in 0..trials.iter().take_while(is_near).count() {
+            let trial = &trials[place];
+            let is_alike = |other: &CallTrial| other.class == trial.class && !other.is_first_of_class;
+            let found = if trial.is_first_of_class {
+                follows_a_first = true;
+                is_preferred(trial).then_some(place)
+            } else if follows_a_first {
+                None
+            } else {
+                (place..trials.len()).find(|other| is_alike(&trials[*other]) && is_preferred(&trials[*other]))
+            };
+            if let Some(other) = found {
+                // The trial that gives up its place takes the other's rank with that.
+                trials[place].rank = trials[other].rank;
+                trials.swap(place, other);
+                trials[..=place].rotate_right(1);
+                return;
+            }
+        }
     }
 }
 
@@ -110,6 +157,9 @@ struct RankedFault<'a> {
     fault: CallFault,
     subject: String,
     rank: u32,
+    /// The same fault at the same kind of call in the same kind of request has the same number.
+    class: usize,
+    is_first_of_class: bool,
     /// Within a rank, the routes and the kinds of job take turns.
     round: u32,
 }
@@ -135,6 +185,7 @@ fn ranked_faults<'a>(
     let tasks = calls_by_task(baseline, trace, seed);
     let silenced = first_calls_on_links(&tasks, regular);
     let mut classes = Counter::default();
+    let mut class_numbers = BTreeMap::new();
     let mut rounds = Counter::default();
     let mut ranked = Vec::new();
     for calls in &tasks {
@@ -161,9 +212,19 @@ fn ranked_faults<'a>(
             }
             for (fault, own_rank) in faults {
                 let class = (subject.clone(), call.kind(), is_counted_from_start, answer, fault, repeats);
-                let rank = own_rank + classes.add(class) + RANKS_PER_REPEAT * distance;
+                let earlier_in_class = classes.add(class.clone());
+                let class = *class_numbers.entry(class).or_insert(ranked.len());
+                let rank = own_rank + earlier_in_class + RANKS_PER_REPEAT * distance;
                 let round = rounds.add((rank, subject.clone(), kind_of_job, is_counted_from_start));
-                ranked.push(RankedFault { point: &call.point, fault, subject: subject.clone(), rank, round });
+                ranked.push(RankedFault {
+                    point: &call.point,
+                    fault,
+                    subject: subject.clone(),
+                    rank,
+                    class,
+                    is_first_of_class: earlier_in_class == 0,
+                    round,
+                });
             }
         }
     }

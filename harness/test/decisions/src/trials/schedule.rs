@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent};
 
 use super::call_queue::CallQueue;
 use super::connection_rounds::ConnectionRounds;
@@ -18,6 +18,10 @@ const CALLS_WEIGHT: u64 = 3;
 /// However long other failures take to examine, calls get one of so many parts of the time. The first restarts of stores
 /// may take half as long before them.
 const RESERVED_PARTS: u64 = 2;
+/// A return from selections to the whole suite costs a repetition, so the other faults wait until calls are ahead by the
+/// time of this many suites, or by one of so many parts of the whole time.
+const LEAD_IN_SUITES: u64 = 9;
+const LEAD_PARTS: u64 = 4;
 
 /// Chooses the faults of whole services and links.
 pub(crate) enum ServiceFaultPicker {
@@ -70,6 +74,8 @@ impl ServiceFaultPicker {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     Plan,
+    /// The plan too, but it has been tried with a selection, and now needs the whole suite.
+    PlanWithSuite,
     Calls,
     ServiceFaults,
     Restarts,
@@ -77,13 +83,15 @@ pub(crate) enum Origin {
 
 pub(crate) struct Schedule {
     /// The repetitions whose faults the plan has placed. They come first, however long they take.
-    planned: VecDeque<Script>,
+    planned: VecDeque<(Script, Origin)>,
     calls: CallQueue,
     service_faults: ServiceFaultPicker,
     pub(crate) restarts: StoreRestarts,
     duration_ms: u64,
     /// The time that the calls have had.
     calls_ms: u64,
+    /// How far calls may be ahead of their share when the next trial is chosen.
+    lead_ms: u64,
     overtime_left: u32,
     /// Once a failure is confirmed, nothing is tried twice, and only calls and first restarts are tried after the time is over.
     has_confirmed_failure: bool,
@@ -98,12 +106,13 @@ impl Schedule {
         duration_ms: u64,
     ) -> Self {
         Schedule {
-            planned: planned.into(),
+            planned: planned.into_iter().map(|script| (script, Origin::Plan)).collect(),
             calls,
             service_faults,
             restarts,
             duration_ms,
             calls_ms: 0,
+            lead_ms: 0,
             overtime_left: OVERTIME_MAX,
             has_confirmed_failure: false,
         }
@@ -111,16 +120,17 @@ impl Schedule {
 
     /// The trial to begin at this time, or `None` if the test is over.
     pub(crate) fn next(&mut self, now_ms: u64) -> Option<(Script, Origin)> {
-        if let Some(script) = self.planned.pop_front() {
-            return Some((script, Origin::Plan));
+        if let Some(planned) = self.planned.pop_front() {
+            return Some(planned);
         }
         if let Some(script) = self.restarts.next(RestartTime::First) {
             return Some((script, Origin::Restarts));
         }
         let left_ms = self.duration_ms.saturating_sub(now_ms);
         let has_time = left_ms > 0;
+        let lead_ms = std::mem::take(&mut self.lead_ms);
         if has_time
-            && self.is_turn_of_service_faults(now_ms)
+            && self.is_turn_of_service_faults(now_ms, lead_ms)
             && let Some(script) = self.service_faults.next()
         {
             return Some((script, Origin::ServiceFaults));
@@ -146,10 +156,10 @@ impl Schedule {
         self.duration_ms / RESERVED_PARTS
     }
 
-    fn is_turn_of_service_faults(&self, now_ms: u64) -> bool {
+    fn is_turn_of_service_faults(&self, now_ms: u64, lead_ms: u64) -> bool {
         let spent_ms = now_ms - self.calls_ms;
         let may_restart_first = spent_ms < self.reserved_for_calls_ms() / 2;
-        let is_behind_calls = CALLS_WEIGHT * spent_ms < self.calls_ms;
+        let is_behind_calls = CALLS_WEIGHT * spent_ms + lead_ms < self.calls_ms;
         is_behind_calls || (may_restart_first && self.service_faults.owes_restart())
     }
 
@@ -161,6 +171,17 @@ impl Schedule {
     /// Counts the time of a trial at a call, with its examination.
     pub(crate) fn charge_calls(&mut self, cost_ms: u64) {
         self.calls_ms += cost_ms;
+    }
+
+    /// Tries a fault of the plan again. Its failure may have been found by another test than the one that makes its call.
+    pub(crate) fn repeat_with_suite(&mut self, script: Script) {
+        self.planned.push_back((script, Origin::PlanWithSuite));
+    }
+
+    /// Prefers for the next trial a call in the selection that has just run.
+    pub(crate) fn stay_in_selection(&mut self, suite_ms: u64, is_in_selection: impl Fn(&Point) -> bool) {
+        self.lead_ms = (LEAD_IN_SUITES * suite_ms).min(self.duration_ms / LEAD_PARTS);
+        self.calls.bring_forward(is_in_selection);
     }
 
     /// Takes in what came of the last trial of a service or link.

@@ -8,6 +8,7 @@ use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, P
 
 use crate::baseline::due_writes::DueWrites;
 use crate::observation::request::Request;
+use crate::observation::test_span::Selection;
 
 /// A request that took less time is not delayed in a control.
 const DELAY_MS_MIN: u64 = 20;
@@ -25,6 +26,15 @@ pub struct PlacedFault {
 impl PlacedFault {
     pub(crate) fn is_at_call(&self) -> bool {
         self.placement.at_call().is_some()
+    }
+
+    /// The same fault at another call. A fault that is not at a call stays as it is.
+    pub(crate) fn at_point(&self, other: &Point) -> Self {
+        let mut moved = self.clone();
+        if let Placement::AtCall { point, .. } = &mut moved.placement {
+            other.clone_into(point);
+        }
+        moved
     }
 }
 
@@ -53,6 +63,10 @@ pub struct SideEffect {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Script {
     pub purpose: Purpose,
+    /// What is run in place of the whole suite. Requests and calls are then numbered within that.
+    pub selection: Option<Selection>,
+    /// With a selection: the point in the whole suite of its fault at a call.
+    pub suite_point: Option<Point>,
     pub faults: Vec<PlacedFault>,
     /// No further fault is injected once faults have held up the suite for this long.
     pub budget_ms: u64,
@@ -108,6 +122,8 @@ impl Script {
     pub fn new(purpose: Purpose, faults: &[PlacedFault]) -> Self {
         Script {
             purpose,
+            selection: None,
+            suite_point: None,
             faults: faults.to_vec(),
             budget_ms: u64::MAX,
             spares_unanswered: false,
@@ -126,6 +142,20 @@ impl Script {
 
     pub(crate) fn without_faults(purpose: Purpose) -> Self {
         Script::new(purpose, &[])
+    }
+
+    /// Runs a selection as the baseline runs the suite.
+    pub(crate) fn of_selection(selection: &Selection) -> Self {
+        let selection = Some(selection.clone());
+        Script { selection, measures_traffic: true, ..Script::without_faults(Purpose::Selection) }
+    }
+
+    /// These faults of it as a plan names them, by their points in the whole suite.
+    pub fn in_suite(&self, faults: &[PlacedFault]) -> Vec<PlacedFault> {
+        match &self.suite_point {
+            Some(point) => faults.iter().map(|fault| fault.at_point(point)).collect(),
+            None => faults.to_vec(),
+        }
     }
 
     /// The same script, in which the suite waits until this long after its fault at a call.

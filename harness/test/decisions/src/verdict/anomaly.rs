@@ -43,9 +43,14 @@ impl SuiteHistory {
             [one] => format!(" It also fails with {one}."),
             [one, more @ ..] => format!(" It also fails with {one}, and {} more.", more.len()),
         };
+        let alone =
+            quoted.selection.as_ref().map(|test| format!(" Only `{test}` was run.")).unwrap_or_default();
         Some(Anomaly {
             name: name.to_owned(),
-            message: format!("{claim}.\n{reasons}{proof}{also} The suite's output is in {}.", quoted.output),
+            message: format!(
+                "{claim}.\n{reasons}{proof}{also}{alone} The suite's output is in {}.",
+                quoted.output
+            ),
             key: None,
             events: vec![*event_index],
             details: json!({

@@ -11,10 +11,11 @@ use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
 use ordeal_runner::internal::{Group, SuiteHost};
 use ordeal_runner::{RunConfig, RunDir, RunError, checks};
-use ordeal_test_decisions::Observation;
+use ordeal_test_decisions::{Observation, Script};
 use tokio::process::{Child, Command};
 
 use super::fault_log;
+use super::plugins::Plugins;
 
 /// The folder in the run directory.
 const FOLDER: &str = "suite";
@@ -31,12 +32,16 @@ pub(super) async fn run(
     config: &RunConfig,
     host: &SuiteHost,
     setup: Option<&str>,
+    plugins: Option<&Plugins>,
     timeout: Duration,
 ) -> io::Result<SuiteExit> {
     let RunConfig { plan, dir, interrupt, .. } = config;
     let Some(mut suite) = suite_command(plan, host, setup)? else {
         return Ok((None, "the service of `--in` is not running".to_owned()));
     };
+    if let Some(plugins) = plugins {
+        host.append_to_lists(suite.as_std_mut(), &plugins.list_entries());
+    }
     let (reader, writer) = io::pipe()?;
     suite.envs(checks::environment(dir, plan.all_nodes())).envs([checks::WIDE_TERMINAL]);
     suite.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).process_group(0);
@@ -134,17 +139,18 @@ fn spawn(suite: &mut Command, host: &SuiteHost) -> io::Result<Child> {
 pub(super) fn save(
     dir: &RunDir,
     number: u32,
+    script: &Script,
     exit: io::Result<SuiteExit>,
     ran: Observation,
 ) -> Result<Observation, RunError> {
     let (exit_code, output) = exit.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
     let ran = Observation { exit_code, output, file: format!("{FOLDER}/{number}.log"), ..ran };
-    write_files(dir.path(), number, &ran)
+    write_files(dir.path(), number, script, &ran)
         .map_err(|e| RunError::Harness(format!("cannot write {}: {e}", ran.file)))?;
     Ok(ran)
 }
 
-fn write_files(run: &Path, number: u32, ran: &Observation) -> io::Result<()> {
+fn write_files(run: &Path, number: u32, script: &Script, ran: &Observation) -> io::Result<()> {
     let requests = ran.requests.iter().map(|request| serde_json::json!(request));
     let connections = ran.connections.iter().map(|connection| serde_json::json!(connection));
     let traffic: String = requests.chain(connections).map(|line| format!("{line}\n")).collect();
@@ -152,7 +158,7 @@ fn write_files(run: &Path, number: u32, ran: &Observation) -> io::Result<()> {
     beneath::create_dir_all(run, &folder)?;
     let traffic_file = folder.join(format!("{number}.requests.jsonl"));
     beneath::replace(run, &traffic_file, secrets::mask(&traffic).as_bytes())?;
-    fault_log::append(run, number, &ran.injected)?;
+    fault_log::append(run, number, &script.in_suite(&ran.injected))?;
     beneath::replace(run, &run.join(&ran.file), ran.output.as_bytes())
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent, plan_file};
@@ -27,6 +27,7 @@ use ordeal_test_decisions::{
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
 use super::network::{Kernel, with_new_ports};
+use super::plugins::Plugins;
 use super::{command, progress};
 use crate::observer::{Observer, Reading, Tracer};
 use crate::reply::Refusal;
@@ -242,15 +243,18 @@ impl Stack for LiveStack<'_> {
                 wait_ms / 1_000
             )));
         }
-        let without_wait = if baseline.is_some() { self.timeout(&script) } else { BASELINE_TIMEOUT };
+        let is_time_known = baseline.is_some() || purpose == Purpose::Selection;
+        let without_wait = if is_time_known { self.timeout(&script) } else { BASELINE_TIMEOUT };
         let timeout = without_wait + Duration::from_millis(wait_ms);
         let home_pid = self.host.home_pid();
         let earlier_crashes = crashes(cluster);
         let began_ns = cluster.journal().now();
         let faults = Faults::on(cluster, script.recovery_ms.is_some());
-        let observed = self.observer.begin(script, baseline, Arc::new(faults)).await;
+        let observed = self.observer.begin(script.clone(), baseline, Arc::new(faults)).await;
+        let began = SystemTime::now();
+        let plugins = Plugins::install(&cluster.config().dir, &self.host, &script);
         let setup = if purpose == Purpose::Setup { self.setup.as_deref() } else { None };
-        let suite = command::run(cluster.config(), &self.host, setup, timeout);
+        let suite = command::run(cluster.config(), &self.host, setup, plugins.as_ref(), timeout);
         let ended = if baseline.is_none() {
             with_new_ports(&self.host, &mut self.proxy, suite).await
         } else {
@@ -263,8 +267,9 @@ impl Stack for LiveStack<'_> {
         }
         let traffic = self.observer.end(observed).await;
         let has_crash = crashes(cluster) > earlier_crashes;
-        let unsaved = Observation { began_ns, has_lost_service, has_crash, ..traffic };
-        let observation = command::save(&cluster.config().dir, number, ended, unsaved)?;
+        let tests = plugins.map(|plugins| plugins.tests(began)).unwrap_or_default();
+        let unsaved = Observation { began_ns, tests, has_lost_service, has_crash, ..traffic };
+        let observation = command::save(&cluster.config().dir, number, &script, ended, unsaved)?;
         self.check_interrupt()?;
         if purpose == Purpose::Baseline {
             self.has_calls |= !observation.calls.is_empty();

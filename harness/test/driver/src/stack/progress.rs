@@ -23,8 +23,10 @@ fn is_confirmed(result: Examination) -> bool {
 }
 
 fn repetition_line(repetition: &Repetition) -> String {
+    let only =
+        repetition.selection.as_ref().map(|selection| format!("only `{selection}`, ")).unwrap_or_default();
     let line = format!(
-        "repetition {}, {}: {}{}",
+        "repetition {}, {only}{}: {}{}",
         repetition.number,
         describe_conditions(repetition),
         describe_result(repetition),
@@ -50,6 +52,7 @@ fn describe_result(repetition: &Repetition) -> String {
         };
     }
     match &repetition.inconclusive {
+        None if repetition.purpose == Purpose::Selection => "failed, so more of the suite is run".to_owned(),
         None => "failed".to_owned(),
         Some(_) if is_wrong_after_wait(repetition) => "failed".to_owned(),
         Some(reason @ InconclusiveReason::Unanswered { .. }) if repetition.difference.is_some() => {
