@@ -7,7 +7,7 @@
 
 mod answers;
 pub(crate) mod call_names;
-pub(crate) mod due_writes;
+mod due_writes;
 mod pattern;
 pub(crate) mod polls;
 mod predictions;

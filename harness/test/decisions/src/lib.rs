@@ -27,7 +27,6 @@ pub mod verdict;
 
 pub use baseline::Baseline;
 pub use baseline::call_names::CallNamer;
-pub use baseline::due_writes::DueWrites;
 pub use baseline::polls::IDLE_MS;
 pub use baseline::request_names::RequestNamer;
 pub use observation::connection::{Connection, turns_at};
@@ -42,4 +41,4 @@ pub use observation::{Aftermath, Injection, Observation, ProbeResult};
 pub use tester::stack::Stack;
 pub use tester::test_stack;
 pub use trials::fault_spec::{FaultSpec, UnavailableFault};
-pub use trials::script::{PlacedFault, Probe, ProbeGoal, Script, SideEffect, Wait};
+pub use trials::script::{DueWrites, PlacedFault, Probe, ProbeGoal, Script, SideEffect, Wait};

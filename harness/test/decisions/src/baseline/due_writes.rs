@@ -11,10 +11,7 @@ use super::trace::{Trace, TracedCall};
 use crate::counter::Counter;
 use crate::observation::request::Request;
 use crate::observation::service_call::ServiceCall;
-
-/// How many writes are due, by caller, callee and label.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DueWrites(BTreeMap<[String; 3], u32>);
+use crate::trials::script::DueWrites;
 
 impl DueWrites {
     /// The commits from this call on that its request or job makes in both repetitions without faults.

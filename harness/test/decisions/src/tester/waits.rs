@@ -9,7 +9,6 @@ use super::attempts::{Attempt, Attempts, MISSES_MAX, Reproduction};
 use super::health::Resilience;
 use super::stack::Stack;
 use super::state::{RedeliveryWait, Tester};
-use crate::baseline::due_writes::DueWrites;
 use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
 use crate::evidence::call_failure::{CallEvidence, may_have_failed_over_wait};
 use crate::evidence::control::{self, ControlFinding};
@@ -17,7 +16,7 @@ use crate::evidence::not_judged::NotJudged;
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::Aftermath;
 use crate::observation::output::is_same_failure;
-use crate::trials::script::{Script, Wait};
+use crate::trials::script::{DueWrites, Script, Wait};
 
 /// The first wait, unless the stack is known to need longer.
 pub(super) const SHORT_WAIT_MS: u64 = 6_000;

@@ -6,7 +6,6 @@ use ordeal_core::FaultStep;
 use ordeal_core::internal::Marks;
 use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
 
-use crate::baseline::due_writes::DueWrites;
 use crate::observation::request::Request;
 use crate::observation::test_span::Selection;
 
@@ -90,6 +89,10 @@ pub struct Script {
     /// A write that gets its answer from the baseline, without any fault, to see whether the suite can go on with that.
     pub substituted: Option<Call>,
 }
+
+/// How many writes are due, by caller, callee and label.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DueWrites(pub(crate) BTreeMap<[String; 3], u32>);
 
 /// How a stack gets time for compensation and redelivery, the cheapest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
