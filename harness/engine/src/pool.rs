@@ -11,7 +11,7 @@ pub mod run_backend;
 pub mod simulation;
 pub mod stage;
 mod trouble;
-mod usage;
+pub mod usage;
 
 use std::path::PathBuf;
 

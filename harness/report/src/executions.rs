@@ -172,7 +172,8 @@ fn of_suite(history: &History) -> Vec<Execution> {
     for event in &history.events {
         match SuiteEvent::of(event) {
             Some(SuiteEvent::Repetition(it)) => {
-                all.insert(it.number, of_repetition(&it, event.time, std::mem::take(&mut is_fresh)));
+                all.insert(it.number, of_repetition(&it, event.time, is_fresh));
+                is_fresh &= it.stack.is_some();
             }
             Some(SuiteEvent::FreshStack {}) => is_fresh = true,
             Some(SuiteEvent::Examined { repetition, result }) => {
@@ -213,7 +214,11 @@ fn of_repetition(it: &Repetition, ended_ns: u64, is_fresh: bool) -> Execution {
         },
         has_failed: !it.has_passed(),
         remark: remark(it),
-        faults: if is_fresh { format!("{faults} (on a fresh stack)") } else { faults },
+        faults: match it.stack {
+            Some(stack) => format!("{faults} (on stack {stack})"),
+            None if is_fresh => format!("{faults} (on a fresh stack)"),
+            None => faults,
+        },
         failure: it.failure.first().cloned(),
         log: Some(it.output.clone()).filter(|file| driver::is_suite_log(file)),
         ..Execution::default()

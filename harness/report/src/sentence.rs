@@ -76,6 +76,8 @@ pub(crate) fn after_sentence(anomaly: &Anomaly) -> Vec<&str> {
 
 /// The measurement in which a valid finding lists the reasons why its run has tested little.
 pub const CAVEATS: &str = ordeal_core::internal::suite::CAVEATS;
+/// The measurement that says how much of a suite's faults was tried, and how long the rest would take.
+pub(crate) const PROGRESS: &str = "progress";
 /// The measurement with the groups of faults that a run did not try.
 pub const UNTRIED: &str = "untried";
 /// The measurement with the failovers and the long outages that a run has lacked, each as a phrase with the reason.

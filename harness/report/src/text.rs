@@ -103,6 +103,9 @@ pub(crate) fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style)
         let room = style.width.map_or(usize::MAX, |width| width.saturating_sub(word.len() + 2 + seed.len()));
         write!(out, "  {}{seed}", pairs::cut(&run, room))?;
     }
+    for progress in sentence::phrases(judged.judgement, sentence::PROGRESS) {
+        write!(out, "  {}", line(&progress))?;
+    }
     writeln!(out)
 }
 

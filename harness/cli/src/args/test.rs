@@ -71,9 +71,10 @@ pub(crate) struct TestArgs {
     /// An option of a manifest; may be repeated
     #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
     options: Vec<String>,
-    /// Number of stacks that share the faults, each with its own copy of the services
-    #[arg(long, default_value = "1", value_parser = clap::value_parser!(u16).range(1..=64))]
-    pub(crate) jobs: u16,
+    /// Number of stacks that share the faults, each with its own copy of the services [default: one, and more while
+    /// CPUs and memory are free]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
+    pub(crate) jobs: Option<u16>,
     /// Try one part of the faults, e.g. 3/20 or `auto`, as for `ordeal search`
     #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     shard: Option<Shard>,

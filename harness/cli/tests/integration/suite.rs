@@ -2,6 +2,7 @@
 
 mod calls;
 mod commits;
+mod further;
 mod selection;
 
 use serde_json::Value;

@@ -79,7 +79,7 @@ impl<Id> Pool<'_, Id> {
                 events.send(Event::CampaignInterrupted);
             }
         })?;
-        let mut meter = if self.jobs.is_none() { Some(Meter::start()) } else { None };
+        let mut meter = if self.jobs.is_none() { Some(Meter::of(std::process::id())) } else { None };
         let mut cap = job_memory(0).map(|memory| MemoryCap::new(memory.left_bytes()));
         loop {
             stage.poll()?;

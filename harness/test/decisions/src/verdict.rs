@@ -7,6 +7,7 @@
 mod account;
 mod anomaly;
 mod history;
+mod progress;
 mod rules;
 mod summary;
 mod tally;
@@ -20,6 +21,8 @@ use ordeal_core::{Event, Finding, Plan, Verdict};
 
 use self::account::Account;
 use self::history::SuiteHistory;
+use self::progress::PROGRESS;
+pub use self::progress::{OUT_OF_TIME, Progress};
 pub use self::rules::RULES;
 use self::rules::RuleCoverage;
 pub use self::tally::CallTally;
@@ -56,7 +59,11 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     };
 
     let mut finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
-    let left_out = history.left_out();
+    let progress = Progress::of(events);
+    if let Some(sentence) = progress.sentence() {
+        finding = finding.with(PROGRESS, [sentence]);
+    }
+    let left_out = Vec::from_iter(history.left_out().into_iter().map(|it| progress.with_time_needed(it)));
     if !left_out.is_empty() {
         finding = finding.with(LEFT_OUT, left_out);
     }

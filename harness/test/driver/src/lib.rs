@@ -4,6 +4,8 @@
 
 #![doc(hidden)]
 
+mod channel;
+pub mod further;
 mod injector;
 mod observer;
 mod protocol;

@@ -61,6 +61,12 @@ impl<'a, S: Stack> Tester<'a, S> {
         }
     }
 
+    /// Takes the number for a repetition of a further stack.
+    pub(super) fn next_number(&mut self) -> u32 {
+        self.repetitions += 1;
+        self.repetitions
+    }
+
     /// Runs the suite once, compares it with the baseline, and adds the result to the history.
     pub(super) async fn repeat(&mut self, mut script: Script) -> Result<RepetitionResult, S::Error> {
         self.repetitions += 1;

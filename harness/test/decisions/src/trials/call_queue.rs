@@ -3,14 +3,17 @@
 //! Only a request or job that commits more than once can be done in part, so these come first, with the writes of requests
 //! that overlap. A kind of call in a kind of request gets its second turn only after others have had their first.
 
+use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 
 use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
+use super::call_classes::CallClasses;
 use super::script::PlacedFault;
 use crate::baseline::Baseline;
 use crate::baseline::trace::{Task, Trace, TracedCall};
@@ -38,6 +41,13 @@ struct CallTrial {
     rank: Option<u32>,
     class: usize,
     is_first_of_class: bool,
+}
+
+impl CallTrial {
+    /// Whether it is not far longer than the time that is left.
+    fn fits(&self, left_ms: u64) -> bool {
+        self.fault.step.for_ms <= left_ms.max(HOLD_MS)
+    }
 }
 
 #[derive(Default)]
@@ -106,7 +116,7 @@ impl CallQueue {
 
     /// The next fault that is not far longer than the time that is left.
     pub(crate) fn next(&mut self, left_ms: u64) -> Option<PlacedFault> {
-        let index = self.0.iter().position(|trial| trial.fault.step.for_ms <= left_ms.max(HOLD_MS))?;
+        let index = self.0.iter().position(|trial| trial.fits(left_ms))?;
         self.0.remove(index).map(|trial| trial.fault)
     }
 
@@ -148,6 +158,58 @@ impl CallQueue {
                 return;
             }
         }
+    }
+}
+
+/// One queue for all stacks of a run, so that its order holds however many they are.
+#[derive(Clone)]
+pub(crate) struct SharedCalls(Rc<RefCell<CallQueue>>);
+
+impl From<CallQueue> for SharedCalls {
+    fn from(queue: CallQueue) -> Self {
+        SharedCalls(Rc::new(RefCell::new(queue)))
+    }
+}
+
+impl SharedCalls {
+    /// See [`CallQueue::next`].
+    pub(crate) fn next(&self, left_ms: u64) -> Option<PlacedFault> {
+        self.0.borrow_mut().next(left_ms)
+    }
+
+    /// See [`CallQueue::postpone`].
+    pub(crate) fn postpone(&self, subject: &str) {
+        self.0.borrow_mut().postpone(subject);
+    }
+
+    /// See [`CallQueue::bring_forward`].
+    pub(crate) fn bring_forward(&self, is_preferred: impl Fn(&Point) -> bool) {
+        self.0.borrow_mut().bring_forward(is_preferred);
+    }
+
+    /// The least time that one stack needs for the trials that can still begin.
+    pub(crate) fn least_ms(&self, suite_ms: u64, left_ms: u64) -> u64 {
+        let queue = self.0.borrow();
+        queue
+            .0
+            .iter()
+            .filter(|trial| trial.fits(left_ms))
+            .map(|trial| suite_ms + trial.fault.step.for_ms)
+            .sum()
+    }
+
+    /// The classes of the calls at which trials are left; `None` if there are none.
+    pub(crate) fn classes(&self) -> Option<CallClasses> {
+        let mut all = CallClasses::default();
+        for CallTrial { fault, subject, .. } in &self.0.borrow().0 {
+            let (point, _) = fault.placement.at_call()?;
+            let class = stable_id((subject, &point.caller, &point.callee, &point.label));
+            all.classes.entry(class).or_default().insert(call_id(fault));
+            if fault.step.for_ms > HOLD_MS {
+                all.long_trials.insert(trial_id(fault), fault.step.for_ms);
+            }
+        }
+        if all.classes.is_empty() { None } else { Some(all) }
     }
 }
 

@@ -7,6 +7,7 @@ use ordeal_core::{HarnessEvent, Phase};
 use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
+use ordeal_test_decisions::CallClasses;
 use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +26,7 @@ pub(super) struct StackRecord {
     /// `None` while the run goes on, and if it was killed.
     pub(super) outcome: Option<RunOutcome>,
     pub(super) entries: Vec<Entry>,
+    pub(super) classes: CallClasses,
     /// How many entries came before the first sign of a violation, if there is one.
     entries_before_violation: Option<usize>,
 }
@@ -47,6 +49,9 @@ impl StackRecord {
                 }
                 Some(HarnessEvent::NodeExited(_)) => record.note_sign_of_violation(),
                 _ => {}
+            }
+            if let Some(classes) = CallClasses::of(event) {
+                record.classes = classes;
             }
             let Some(suite_event) = SuiteEvent::of(event) else { return };
             if let SuiteEvent::Examined { result, .. } = suite_event

@@ -9,7 +9,7 @@ use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
 use ordeal_engine::error::Result;
 use ordeal_engine::stored::folder;
-use ordeal_test_decisions::verdict::CallTally;
+use ordeal_test_decisions::verdict::{CallTally, Progress};
 use serde::{Deserialize, Serialize};
 
 use super::layout;
@@ -160,17 +160,34 @@ impl Stacks {
     /// Counts the calls of all stacks of all parts.
     pub(super) fn calls(&self) -> CallTally {
         let mut tally = CallTally::default();
-        for part in self.parts() {
-            for list in part.call_lists() {
-                tally.add(list);
-            }
-            for entry in part.records.values().flat_map(StackRecord::counted_entries) {
-                if !matches!(entry.event, SuiteEvent::Calls { .. }) {
-                    tally.add(&entry.event);
-                }
-            }
+        for event in self.parts().flat_map(Stacks::counted_events) {
+            tally.add(event);
         }
         tally
+    }
+
+    /// How far all parts have come. They run side by side, so their time is that of the slowest.
+    pub(super) fn progress(&self) -> Progress {
+        let mut progress = Progress::default();
+        for event in self.parts().flat_map(Stacks::counted_events) {
+            progress.add(event);
+        }
+        for record in self.parts().flat_map(|part| part.records.values()) {
+            progress.add_classes(&record.classes);
+        }
+        progress.add_time(self.parts().map(Stacks::spent_ms).max().unwrap_or(0));
+        progress
+    }
+
+    fn spent_ms(&self) -> u64 {
+        let of_round = |round: &Vec<u32>| self.records_of(round).map(StackRecord::used_ms).max();
+        self.rounds.iter().filter_map(of_round).sum()
+    }
+
+    /// The events of this part that count, with each call listed once.
+    fn counted_events(&self) -> impl Iterator<Item = &SuiteEvent> {
+        let events = self.records.values().flat_map(StackRecord::counted_entries).map(|entry| &entry.event);
+        self.call_lists().into_iter().chain(events.filter(|event| !matches!(event, SuiteEvent::Calls { .. })))
     }
 
     /// Each round lists all calls again. So only one counts: the last in which all stacks got that far, or else the last.

@@ -9,9 +9,11 @@ use ordeal_engine::campaign::tested::Watch;
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_engine::pool::Engine;
+use ordeal_engine::quote::argument;
 use ordeal_engine::run::driver::ClusterDriver;
 use ordeal_engine::run::resolve::resolve;
 use ordeal_engine::run::{RunOptions, run_with};
+use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_engine::stored::saved;
 use ordeal_judge::Following;
 use ordeal_planner::Resolved;
@@ -21,7 +23,8 @@ use tokio::runtime::Runtime;
 
 use super::request::TestRequest;
 use super::results::Stacks;
-use crate::stack;
+use crate::stack::relay::{Keeper, may_add_stacks};
+use crate::stack::{self, Role};
 
 /// Executes the plan of a suite like [`ordeal_engine::run::run`]: for a campaign, or to repeat a stored plan.
 pub fn run_stack(
@@ -34,13 +37,25 @@ pub fn run_stack(
     run_with(&mut driver, resolved, options, events, show)
 }
 
-/// Tests one new stack like [`run_stack`], and leaves what a campaign needs in order to continue it.
+/// Tests one new stack like [`run_stack`], and leaves what a campaign needs in order to continue it. Without
+/// `--jobs`, further stacks may share its trials.
 pub fn single(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_>)) -> Result<u8> {
     let resolved = resolve(&request.run, &engine.events)?;
     let mut stacks = Stacks::new(request.main_arguments());
     stacks.at_top = stacks.add_round(1, resolved.plan.duration_ms).pop();
-    let mut driver = FirstStackDriver { engine, request, stacks, lock: None };
-    run_with(&mut driver, resolved, &request.run_options, &engine.events, show)
+    let may_add_stacks = engine.jobs.is_none() && may_add_stacks(&resolved.plan);
+    let mut driver = FirstStackDriver { engine, request, stacks, lock: None, may_add_stacks, keeper: None };
+    run_with(&mut driver, resolved, &request.run_options, &engine.events, &|judged| {
+        show(judged);
+        if let Some(dir) = judged.dir
+            && RunOutcome::read(dir).is_some_and(|outcome| outcome.cut_short.is_some())
+        {
+            let at = argument(dir);
+            engine
+                .events
+                .note(&format!("the test was cut short; the same command with --out {at} continues it"));
+        }
+    })
 }
 
 struct StackDriver<'a> {
@@ -56,7 +71,7 @@ impl ClusterDriver for StackDriver<'_> {
         resolved: &mut Resolved,
     ) -> Result<Option<Following>> {
         let share = FaultShare::of(&config.plan, self.order);
-        runtime.block_on(stack::drive(config, &share, resolved, self.events))?;
+        runtime.block_on(stack::drive(config, Role::Own(share, None), resolved, self.events))?;
         Ok(None)
     }
 }
@@ -68,6 +83,8 @@ struct FirstStackDriver<'a> {
     stacks: Stacks,
     /// Keeps a continuation out while the stack runs.
     lock: Option<Journal>,
+    may_add_stacks: bool,
+    keeper: Option<Keeper>,
 }
 
 impl ClusterDriver for FirstStackDriver<'_> {
@@ -75,6 +92,12 @@ impl ClusterDriver for FirstStackDriver<'_> {
         let folder = Stacks::KIND.folder(dir);
         let (lock, _) = Journal::open::<()>(&folder)?;
         self.lock = Some(lock);
+        if self.may_add_stacks {
+            match Keeper::start(&self.engine.program, dir) {
+                Ok(keeper) => self.keeper = Some(keeper),
+                Err(error) => self.engine.events.note(&format!("no further stacks can be started: {error}")),
+            }
+        }
         Watch::begin(self.request.subject(self.engine)?, &folder, false)?;
         saved::replace(&Stacks::KIND.results_file(dir), &serde_json::to_vec_pretty(&self.stacks)?)
     }
@@ -85,6 +108,10 @@ impl ClusterDriver for FirstStackDriver<'_> {
         config: RunConfig,
         resolved: &mut Resolved,
     ) -> Result<Option<Following>> {
-        StackDriver { order: None, events: &self.engine.events }.drive(runtime, config, resolved)
+        // The further stacks end with this function, before the run is judged and tidied.
+        let keeper = self.keeper.take();
+        let role = Role::Own(FaultShare::of(&config.plan, None), keeper.as_ref());
+        runtime.block_on(stack::drive(config, role, resolved, &self.engine.events))?;
+        Ok(None)
     }
 }

@@ -71,14 +71,20 @@ fn suspects_of_open_examination(record: &StackRecord) -> Vec<u32> {
     let mut suspects = Vec::new();
     let mut has_open_failure = false;
     let mut previous_purpose = None;
+    // What further stacks have done says nothing about this one.
+    let of_further_stacks: BTreeSet<u32> =
+        record.repetitions().filter(|it| it.stack.is_some()).map(|it| it.number).collect();
     for entry in &record.entries {
-        if concluded_repetition(&entry.event).is_some() {
+        if concluded_repetition(&entry.event).is_some_and(|number| !of_further_stacks.contains(&number)) {
             has_open_failure = false;
         }
         if let SuiteEvent::Examined { .. } = entry.event {
             suspects.clear();
         }
         let SuiteEvent::Repetition(repetition) = &entry.event else { continue };
+        if repetition.stack.is_some() {
+            continue;
+        }
         if repetition.purpose == Purpose::Faults {
             // The stack has worked after the earlier faults if this one passes, or if it was checked in between.
             if repetition.has_passed() || previous_purpose != Some(Purpose::Faults) {
