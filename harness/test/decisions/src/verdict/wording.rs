@@ -11,6 +11,7 @@ pub(super) fn counted(number: u64, noun: &str) -> String {
 pub(super) fn headline(repetition: &Repetition) -> String {
     match (repetition.failure.first(), repetition.exit_code) {
         (_, None) => "it did not end".to_owned(),
+        (_, Some(0)) if repetition.has_passed() => "it passed".to_owned(),
         (_, Some(0)) => "it skipped most of its requests".to_owned(),
         (Some(line), _) => format!("`{}`", line.replace('`', "'")),
         (None, Some(code)) => format!("it printed nothing, and exited with {code}"),
