@@ -83,6 +83,8 @@ struct FurtherStack {
     /// The trials that it has taken, and not yet given back.
     taken: Vec<PlacedFault>,
     last_taken: Option<PlacedFault>,
+    /// Those that it has cleared, by their ids. It may yet find that one has broken another test.
+    cleared: BTreeMap<u64, PlacedFault>,
 }
 
 #[derive(Default)]
@@ -125,11 +127,14 @@ impl Coordinator {
         match report {
             Report::Cleared(trial) => {
                 if let Some(fault) = give_back(trial.id) {
+                    stack.cleared.insert(trial.id, fault.clone());
                     self.cleared.push((number, fault, trial));
                 }
             }
             Report::HandedBack(id) => {
-                self.handed_back.extend(give_back(id).map(|fault| HandedBack { fault, anomaly: None }));
+                if let Some(fault) = give_back(id).or_else(|| stack.cleared.remove(&id)) {
+                    self.handed_back.push_back(HandedBack { fault, anomaly: None });
+                }
             }
             Report::WantsToRepeat => stack.activity = Activity::WaitsToRepeat,
             Report::WantsTrial => {

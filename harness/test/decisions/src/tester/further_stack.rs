@@ -1,9 +1,12 @@
 //! The loop of a [further stack](crate::sharing). It examines a trial like any stack, but stops before the first control.
 
+use std::collections::BTreeMap;
+
 use ordeal_core::internal::suite::{CallResult, Point, Purpose, SuiteEvent};
 use ordeal_core::{FaultStep, Plan};
 
 use super::record::record;
+use super::selections::Scope;
 use super::stack::Stack;
 use super::state::Tester;
 use crate::baseline::Baseline;
@@ -19,7 +22,13 @@ use crate::trials::script::{PlacedFault, Script};
 /// # Errors
 /// The first error of the stack.
 pub async fn serve_trials<S: Stack>(stack: &mut S, plan: &Plan, link: impl Link) -> Result<(), S::Error> {
-    let mut further = Further { stack, link, log: TrialLog::default(), unchecked: Vec::new() };
+    let mut further = Further {
+        stack,
+        link,
+        log: TrialLog::default(),
+        unchecked: Vec::new(),
+        narrow: NarrowTrials::default(),
+    };
     let served = match record(&mut further, plan).await {
         Ok(Some(mut tester)) => tester.serve().await,
         Ok(None) => {
@@ -61,6 +70,16 @@ struct Further<'a, S, L> {
     log: TrialLog,
     /// The cleared trials after which the stack has yet to show that it works.
     unchecked: Vec<ClearedTrial>,
+    narrow: NarrowTrials,
+}
+
+/// The trials since the whole suite has passed. Each has run one test, and may have broken what another test needs.
+#[derive(Default)]
+struct NarrowTrials {
+    /// The id of the latest for each fault of a service or link.
+    latest: BTreeMap<String, u64>,
+    /// Whether the whole suite has failed without faults after them.
+    have_failed_suite: bool,
 }
 
 impl<S: Stack, L: Link> Tester<'_, Further<'_, S, L>> {
@@ -74,19 +93,35 @@ impl<S: Stack, L: Link> Tester<'_, Further<'_, S, L>> {
             let id = trial_id(&fault);
             match self.clear(fault).await {
                 Ok(cleared) => self.stack.unchecked.push(cleared),
-                Err(Stop::Suspicion) => self.hand_back(id).await?,
+                Err(Stop::Suspicion) => {
+                    self.stack.hand_back(Some(id)).await;
+                    self.start_afresh().await?;
+                }
                 Err(stop) => return Err(stop),
             }
         }
-        self.finish_examinations().await?;
-        self.stack.release_unchecked().await;
-        Ok(())
+        let checked = self.check_at_end().await;
+        match checked {
+            Ok(()) => self.stack.release_unchecked().await,
+            Err(Stop::Suspicion) => self.stack.hand_back(None).await,
+            Err(_) => {}
+        }
+        checked
+    }
+
+    async fn check_at_end(&mut self) -> Result<(), Stop<S::Error>> {
+        self.widen().await?;
+        self.finish_examinations().await
     }
 
     async fn clear(&mut self, fault: PlacedFault) -> Result<ClearedTrial, Stop<S::Error>> {
         self.stack.log = TrialLog::default();
         let id = trial_id(&fault);
-        let trial = self.try_call(Script::new(Purpose::Faults, &[fault])).await?;
+        let step = format!("{} {}", fault.step.fault, fault.step.args);
+        let trial = self.try_call_narrowly(Script::new(Purpose::Faults, &[fault])).await?;
+        if trial.record.selection.is_some() {
+            self.stack.narrow.latest.insert(step, id);
+        }
         // The other stacks may have disturbed the suite, or an earlier trial may have broken this one.
         if trial.injected().is_empty() && !trial.has_passed() {
             return Err(Stop::Suspicion);
@@ -102,18 +137,29 @@ impl<S: Stack, L: Link> Tester<'_, Further<'_, S, L>> {
         })
     }
 
-    /// Hands back this trial, and the earlier ones that may be the real cause.
-    async fn hand_back(&mut self, id: u64) -> Result<(), Stop<S::Error>> {
-        let earlier = std::mem::take(&mut self.stack.unchecked);
-        for id in earlier.iter().map(|trial| trial.id).chain([id]) {
-            self.stack.link.send(Report::HandedBack(id)).await;
-        }
+    /// Leaves an examination behind that was cut short.
+    async fn start_afresh(&mut self) -> Result<(), Stop<S::Error>> {
+        self.deactivate();
+        self.selections.scope = Scope::Suite;
         self.health.forget_unchecked();
         self.renew().await
     }
 }
 
 impl<S, L: Link> Further<'_, S, L> {
+    /// Hands back this trial, and the earlier ones that may be the real cause.
+    async fn hand_back(&mut self, trial: Option<u64>) {
+        let narrow = std::mem::take(&mut self.narrow);
+        let mut ids = Vec::new();
+        if narrow.have_failed_suite {
+            ids.extend(narrow.latest.into_values());
+        }
+        ids.extend(std::mem::take(&mut self.unchecked).iter().map(|trial| trial.id));
+        for id in ids.into_iter().chain(trial) {
+            self.link.send(Report::HandedBack(id)).await;
+        }
+    }
+
     async fn release_unchecked(&mut self) {
         for trial in std::mem::take(&mut self.unchecked) {
             self.link.send(Report::Cleared(trial)).await;
@@ -154,6 +200,13 @@ impl<S: Stack, L: Link> Stack for Further<'_, S, L> {
             SuiteEvent::Repetition(record) => {
                 if record.has_passed() && record.purpose != Purpose::Setup {
                     self.release_unchecked().await;
+                }
+                if record.selection.is_none() && record.purpose != Purpose::Setup {
+                    if record.has_passed() {
+                        self.narrow = NarrowTrials::default();
+                    } else if record.faults.is_empty() {
+                        self.narrow.have_failed_suite = true;
+                    }
                 }
                 if record.purpose == Purpose::Faults || !record.faults.is_empty() {
                     let files = self.link.files(record.number);

@@ -145,7 +145,7 @@ impl<S: Stack> Tester<'_, S> {
         self.selections.active = Some(selection.clone());
     }
 
-    fn deactivate(&mut self) {
+    pub(super) fn deactivate(&mut self) {
         if let Some(selection) = self.selections.active.take() {
             self.swap_recordings(&selection);
         }
