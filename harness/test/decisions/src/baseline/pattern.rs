@@ -43,24 +43,33 @@ impl Pattern {
             form: request.form(),
             example: request.clone(),
             shape: Shape::of(&value(request)),
-            location: Shape::of(&location_of(request)),
+            location: Shape::of(&location_words(request.location())),
         }
     }
 
     /// Also allows this answer, which has the same form.
     pub(super) fn widen(&mut self, request: &Request) {
         self.shape.widen("", &value(&self.example), &value(request));
-        self.location.widen("", &location_of(&self.example), &location_of(request));
+        self.location.widen(
+            "",
+            &location_words(self.example.location()),
+            &location_words(request.location()),
+        );
     }
 
     /// Whether its answers are redirects to such a place.
     pub(super) fn redirects_like(&self, location: &str) -> bool {
-        matches!(self.example.status, Some(300..400))
-            && self.location.mismatch(&location_of(&self.example), &location_words(location)).is_none()
+        matches!(self.example.status, Some(300..400)) && self.allows_location(location)
     }
 
     pub(super) fn allows(&self, request: &Request) -> bool {
-        self.form == request.form() && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
+        self.form == request.form()
+            && self.shape.mismatch(&value(&self.example), &value(request)).is_none()
+            && self.allows_location(request.location())
+    }
+
+    fn allows_location(&self, other: &str) -> bool {
+        self.location.mismatch(&location_words(self.example.location()), &location_words(other)).is_none()
     }
 
     /// Whether only ids and times vary, so that an answer that it allows is certainly like the others.
@@ -98,6 +107,12 @@ impl Pattern {
             got: quote_whole(request),
         };
         if self.form != request.form() {
+            return Some(difference);
+        }
+        if !self.allows_location(request.location()) {
+            difference.field = Some("Location".to_owned());
+            difference.usual.text = quote(self.example.location());
+            difference.got.text = quote(request.location());
             return Some(difference);
         }
         if request.body().is_none() || self.example.body().is_none() {
@@ -224,11 +239,6 @@ pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
         }
     }
     count(&value(request), words)
-}
-
-fn location_of(request: &Request) -> Value {
-    let location = request.reply.as_ref().and_then(|reply| reply.location.as_deref());
-    location_words(location.unwrap_or_default())
 }
 
 fn location_words(location: &str) -> Value {

@@ -83,9 +83,9 @@ mod tests {
     use crate::observation::Observation;
     use crate::testing::ran;
 
-    fn learnt(repetitions: [Observation; 2]) -> Baseline {
+    fn learnt(repetitions: &[Observation; 2]) -> Baseline {
         let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-        baseline.learn_calls(&repetitions, &[]);
+        baseline.learn_calls(repetitions, &[]);
         baseline
     }
 
@@ -99,11 +99,11 @@ mod tests {
             ran(&format!("POST /users 201 =u{n}; POST /orders/{n} 200 =[u{n},{n},1,10:00:0{n},{receipt}]"))
         };
         let answer = |baseline: &Baseline| baseline.predict_answer(&suite(7, 0).requests)?.1.body;
-        assert_eq!(answer(&learnt([suite(1, 5), suite(2, 5)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
-        assert_eq!(answer(&learnt([suite(1, 5), suite(2, 6)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
+        assert_eq!(answer(&learnt(&[suite(1, 5), suite(2, 5)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
+        assert_eq!(answer(&learnt(&[suite(1, 5), suite(2, 6)])).as_deref(), Some("[u7,7,1,10:00:01,5]"));
 
         // Two counters are in step at first.
-        let mut in_step = learnt([suite(1, 1), suite(2, 2)]);
+        let mut in_step = learnt(&[suite(1, 1), suite(2, 2)]);
         assert_eq!(answer(&in_step).as_deref(), Some("[u7,7,1,10:00:01,7]"));
         in_step.check_predictions(&suite(3, 4).requests);
         assert_eq!(answer(&in_step).as_deref(), Some("[u7,7,1,10:00:01,1]"));
@@ -117,7 +117,7 @@ mod tests {
                             GET /items/iN 200 =4";
                 ran(&text.replace("ORDER", order).replace('N', n))
             };
-            let baseline = learnt([suite("1"), suite("2")]);
+            let baseline = learnt(&[suite("1"), suite("2")]);
             let depends = |route| baseline.depends_on(&first(route), &first("POST /orders"));
             assert_eq!(
                 ["GET /orders/*", "GET /receipts/*", "GET /items/*"].map(depends),
@@ -129,7 +129,7 @@ mod tests {
     #[test]
     fn a_redirect_is_usual_if_only_its_ids_differ() {
         let suite = |location: &str| ran(&format!("POST /orders 303 @{location}"));
-        let baseline = learnt([suite("/orders/1?new=1"), suite("/orders/2?new=1")]);
+        let baseline = learnt(&[suite("/orders/1?new=1"), suite("/orders/2?new=1")]);
         let is_unusual = |location| {
             let reply = suite(location).requests.remove(0).reply.unwrap();
             baseline.is_unusual_redirect(&first("POST /orders"), 303, &reply)

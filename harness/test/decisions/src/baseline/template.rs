@@ -52,7 +52,7 @@ impl Template {
         }
         let mut fresh = <[BTreeSet<String>; 2]>::default();
         let body = TextTemplate::of([example.body()?, other.body()?], [first, second], &mut fresh);
-        let location = TextTemplate::of([location(example), location(other)], [first, second], &mut fresh);
+        let location = TextTemplate::of([example.location(), other.location()], [first, second], &mut fresh);
         Some(Template { example: (*example).clone(), body, location, fresh })
     }
 
@@ -75,7 +75,7 @@ impl Template {
         let Some((_, real)) = context.last() else { return false };
         real.status == self.example.status
             && self.body.fits(real.body().unwrap_or_default(), context)
-            && self.location.fits(location(real), context)
+            && self.location.fits(real.location(), context)
     }
 
     /// Whether both give the same answer to the same request, apart from what is fresh.
@@ -143,10 +143,6 @@ impl Part {
             Part::Copy(source, index) => source_words(context, source.as_ref()).nth(*index),
         }
     }
-}
-
-fn location(request: &Request) -> &str {
-    request.reply.as_ref().and_then(|reply| reply.location.as_deref()).unwrap_or_default()
 }
 
 /// Looks for the place from which both repetitions have copied their word: in the request itself, and then backwards.

@@ -279,7 +279,11 @@ fn may_be_late(baseline: &Baseline, series: &Series<'_>) -> bool {
     let slow_ms = if baseline.is_polled(route) { SLOW_POLL_MS } else { SLOW_MS };
     let is_slow = series.requests.iter().any(|request| request.is_read() && request.took_ms() >= slow_ms);
     let has_slept = series.follows_pause && baseline.pauses_before(route);
-    (is_slow || has_slept) && !baseline.has_expected_answer(series)
+    // What a service answers during the fault is its fallback, unless the test waits there for a job.
+    let last = series.last();
+    let is_fallback =
+        last.has_met_fault && !baseline.is_polled(route) && !baseline.defers(&series.call, last);
+    (is_slow || has_slept) && !is_fallback && !baseline.has_expected_answer(series)
 }
 
 /// Whether it is a stream that has met a fault, and was open far longer than in the baseline.

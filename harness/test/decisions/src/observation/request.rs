@@ -166,6 +166,11 @@ impl Request {
         self.reply.as_ref()?.body.as_deref()
     }
 
+    /// The header `Location` of its answer; empty if there is none.
+    pub(crate) fn location(&self) -> &str {
+        self.reply.as_ref().and_then(|reply| reply.location.as_deref()).unwrap_or_default()
+    }
+
     /// Whether the suite got a whole answer whose body Ordeal could not read.
     pub(crate) fn is_undecoded(&self) -> bool {
         self.reply.as_ref().is_some_and(|reply| reply.body.is_none())

@@ -59,6 +59,7 @@ fn describe_result(repetition: &Repetition) -> String {
         Some(reason @ InconclusiveReason::Unanswered { .. }) if repetition.difference.is_some() => {
             format!("failed; {reason} after the healing")
         }
+        Some(reason @ InconclusiveReason::Polling { .. }) => format!("failed; {reason}"),
         Some(reason) => format!("failed, but that does not count, because {reason}"),
     }
 }

@@ -119,3 +119,25 @@ fn a_heartbeat_that_fails_during_a_request_excuses_no_wrong_answer() {
     let cause = first_difference(&Baseline::of(&baseline, &baseline), &failed);
     assert!(matches!(cause, Cause::Suspect(Suspicion { is_provable: true, .. })), "{cause:?}");
 }
+
+#[test]
+fn a_sleep_or_a_slow_read_does_not_excuse_a_fallback() {
+    let baseline = "POST /logout 200; GET /secret 401 sleep";
+    for (failed, expected) in [
+        ("POST /logout 200; GET /secret 200 sleep hit", "none"),
+        ("POST /logout 200; GET /secret 200 sleep slow hit", "none"),
+        ("POST /logout 200; GET /secret 202 sleep hit", "polling"),
+        ("POST /logout 200 hit; GET /secret 200 sleep", "polling"),
+    ] {
+        assert_eq!(kind(baseline, failed), expected, "{failed}");
+    }
+}
+
+#[test]
+fn a_redirect_to_the_place_of_another_request_is_a_difference() {
+    let suite = |last: &str| ran(&format!("GET /link 302 @/spring; PUT /link 200; GET /link 302 @{last}"));
+    let baseline = Baseline::of(&suite("/autumn"), &suite("/autumn"));
+    let Cause::Suspect(suspicion) = first_difference(&baseline, &suite("/spring")) else { panic!() };
+    let difference = suspicion.difference.unwrap().to_string();
+    assert_eq!(difference, "`GET /link` #2 got `/spring` in `Location` instead of `/autumn`");
+}

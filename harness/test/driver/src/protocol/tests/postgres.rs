@@ -15,8 +15,8 @@ fn unescape(line: &str) -> Vec<u8> {
     bytes
 }
 
-fn describe_call(label: Label) -> String {
-    format!("{}: {:?}", label.text, label.access)
+fn describe_call(Label { text, access, .. }: Label) -> String {
+    format!("{text}: {access:?}")
 }
 
 fn describe_answer(answer: CallAnswer) -> &'static str {
