@@ -62,7 +62,7 @@ fn a_lost_effect_breaks_the_promise_and_a_late_one_does_not() {
     let dir = stack();
     plan_at_receipt(&dir, &[FAILURE], "pays_eventually");
     dir.call("run --plan plan.json").exits(0);
-    dir.call("run --plan plan.json -o flaw=drops-work --promise suite-completes-within=300ms")
+    dir.call("run --plan plan.json -o flaw=gives-up-late --promise suite-completes-within=300ms")
         .exits(1)
         .prints("`POST /pay/*` is answered but never completed if `api → store: PUT /receipt/*` fails");
 }

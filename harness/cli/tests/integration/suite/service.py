@@ -46,14 +46,23 @@ def as_store(method: str, path: str, body: bytes) -> bytes:
     return file.read_bytes() if file.exists() else b""
 
 
+def put_receipt(name: str, attempts: int) -> None:
+    try:
+        store("PUT", f"/receipt/{name}", b"paid")
+    except OSError:
+        if attempts == 1:
+            raise
+        put_receipt(name, attempts - 1)
+
+
 def pay(name: str, compensates: bool) -> bytes:
     """If the second write fails, it undoes the first a little later, or else makes up for the second."""
     store("POST", f"/debit/{name}", b"5")
     try:
-        store("PUT", f"/receipt/{name}", b"paid")
+        put_receipt(name, attempts=11 if FLAW == "gives-up-late" else 1)
     except OSError:
         later = ("POST", f"/debit/{name}", b"-5") if compensates else ("PUT", f"/receipt/{name}", b"paid")
-        if FLAW not in ("drops-work", "fragile"):
+        if FLAW not in ("drops-work", "gives-up-late", "fragile"):
             threading.Timer(1, store, later).start()
         if compensates:
             raise

@@ -19,8 +19,10 @@ use crate::protocol::Decoder;
 
 /// The most calls of a repetition that are kept.
 const CALLS_MAX: usize = 200_000;
-/// How many retries of a call fail with it. Clients hide a single failure.
-const FAILED_RETRIES: u32 = 3;
+/// How many retries of a call fail with it, and for how long. Only a client that gives up shows what its caller does about
+/// the error, and some try ten times by default. One that never gives up must not hold the suite for long.
+const FAILED_RETRIES: u32 = 16;
+const FAILING_MS_MAX: u64 = 5_000;
 /// The most shapes of calls that a connection remembers.
 const ROUTINE_SHAPES_MAX: usize = 64;
 
@@ -333,7 +335,8 @@ fn count_failing_retry(observations: &mut PartialObservation, index: usize) -> b
     }
     let failed = &call_log.calls[failing.index];
     let is_same_request = call.request == failed.request && observations.open_requests.len() == 1;
-    if is_same_request && call.is_like(failed) {
+    let is_in_time = call.began_ms.saturating_sub(failed.began_ms) < FAILING_MS_MAX;
+    if is_same_request && is_in_time && call.is_like(failed) {
         call_log.failing = Some(FailingCall { retries_left: failing.retries_left - 1, ..failing });
         true
     } else {
