@@ -12,7 +12,7 @@
 //!
 //! | on the own stack | what follows |
 //! |---|---|
-//! | a control, a probe or the setup begins; or the suite fails twice in a row without faults | the others pause until the next trial |
+//! | a control or the setup begins; or the suite fails twice in a row without faults | the others pause until the next trial |
 //! | a question is open, although no control has run | the trial is repeated alone |
 //! | the suite fails without faults after a pass | it is repeated alone; if it then passes, all further stacks end |
 

@@ -24,7 +24,7 @@ pub(super) async fn repeat_beside_others<S: Stack>(
     let Some(others) = stack.coordinator() else { return stack.repeat(number, script, baseline).await };
     // One failure without faults is common: it shows what a failed trial has left behind.
     let may_not_recover = others.borrow().own.failures_without_fault > 1;
-    if matches!(script.purpose, Purpose::Control | Purpose::Probe | Purpose::Setup) || may_not_recover {
+    if matches!(script.purpose, Purpose::Control | Purpose::Setup) || may_not_recover {
         pause(stack, &others).await;
     }
     let mut observed = stack.repeat(number, script.clone(), baseline).await?;

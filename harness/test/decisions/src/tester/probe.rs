@@ -33,15 +33,25 @@ impl<S: Stack> Tester<'_, S> {
         call: &Call,
         recovery: &Recovery,
     ) -> Result<Option<Examination>, S::Error> {
-        let probe = Probe { call: call.clone(), goal: ProbeGoal::Accepted, for_ms: self.recovery_ms() };
-        let Some(probed) = self.probe(failed, faults, probe, recovery).await? else { return Ok(None) };
-        Ok(Some(match probed.observed.probed {
-            None | Some(ProbeResult::Answered) => return Ok(None),
-            Some(ProbeResult::Unclear) => Examination::Unproven,
-            Some(ProbeResult::Outlasted) if self.is_only_slow().await => {
+        // A test may expect another refusal with the same status there, so only the usual answer shows a recovery.
+        let form = self.last_request(failed, call).map(Request::form);
+        let is_expected = form.is_some_and(|form| self.recording.baseline.expects(call, form, true));
+        let goal = if is_expected { ProbeGoal::UsualAnswer } else { ProbeGoal::Accepted };
+        let key = (failed.observed.injections[0].words.clone(), call.clone());
+        if self.findings.probed_refusals.contains(&key) {
+            return Ok(None);
+        }
+        let probe = Probe { call: call.clone(), goal, for_ms: self.recovery_ms() };
+        let Some(probed) = self.probe(faults, probe, recovery).await? else { return Ok(None) };
+        let Some(result) = probed.observed.probed else { return Ok(None) };
+        self.findings.probed_refusals.insert(key);
+        Ok(Some(match result {
+            ProbeResult::Answered => return Ok(None),
+            ProbeResult::Unclear => Examination::Unproven,
+            ProbeResult::Outlasted if self.is_only_slow().await => {
                 Examination::StillRecovering { last: probed.number() }
             }
-            Some(ProbeResult::Outlasted) => self.confirm_wrong_answer(failed, faults).await?,
+            ProbeResult::Outlasted => self.confirm_wrong_answer(failed, faults).await?,
         }))
     }
 
@@ -76,7 +86,7 @@ impl<S: Stack> Tester<'_, S> {
         if is_recognisable && can_be_probed(request) {
             let probe =
                 Probe { call: call.clone(), goal: ProbeGoal::UsualAnswer, for_ms: self.whole_wait_ms() };
-            let Some(probed) = self.probe(failed, faults, probe, recovery).await? else { return Ok(None) };
+            let Some(probed) = self.probe(faults, probe, recovery).await? else { return Ok(None) };
             match probed.observed.probed {
                 Some(ProbeResult::Answered) => return Ok(Some(Examination::Late)),
                 Some(ProbeResult::Outlasted) => outlasted = Some(probed.number()),
@@ -93,31 +103,20 @@ impl<S: Stack> Tester<'_, S> {
         }))
     }
 
-    /// Returns the repetition with the probe; `None` if that was made before, or a fresh stack does not work.
+    /// Returns the repetition with the probe; `None` if a fresh stack does not work.
     async fn probe(
         &mut self,
-        failed: &RepetitionResult,
         faults: &[PlacedFault],
         probe: Probe,
         recovery: &Recovery,
     ) -> Result<Option<RepetitionResult>, S::Error> {
-        let key = (failed.observed.injections[0].words.clone(), probe.call.clone());
-        // An answer that was only late after one write may be lost after another, so only refusals are probed once.
-        let is_once = probe.goal == ProbeGoal::Accepted;
-        if is_once && self.findings.probed_refusals.contains(&key) {
-            return Ok(None);
-        }
         if let Recovery::Broken(_) = recovery
             && !self.passes_on_fresh_stack(1).await?
         {
             return Ok(None);
         }
-        let probed =
-            self.repeat(Script { probe: Some(probe), ..Script::new(Purpose::Probe, faults) }).await?;
-        if is_once && probed.observed.probed.is_some() {
-            self.findings.probed_refusals.insert(key);
-        }
-        Ok(Some(probed))
+        let script = Script { probe: Some(probe), ..Script::new(Purpose::Probe, faults) };
+        Ok(Some(self.repeat(script).await?))
     }
 
     fn lacks_writes(&self, failed: &RepetitionResult, call: &Call) -> bool {

@@ -447,3 +447,17 @@ fn a_control_excuses_only_the_same_failure_of_the_same_test() {
     assert_eq!(verdict("FAILED test_time - 2.7 s; FAILED test_sum - 0 != 1", late), Verdict::Invalid);
     assert_eq!(verdict("FAILED test_time - the sum is wrong", late), Verdict::Unknown);
 }
+
+#[test]
+fn a_refusal_that_resembles_an_expected_one_is_probed_for_its_usual_answer() {
+    let mut goals = Vec::new();
+    let tested = run(Vec::new(), |script, _| {
+        goals.extend(script.probe.as_ref().map(|probe| probe.goal));
+        if restarts_the_store(script) {
+            (1, "PUT /a 200; POST /buy 400 =unknown forever")
+        } else {
+            (0, "PUT /a 200; POST /buy 400 =sold")
+        }
+    });
+    assert_eq!((tested.verdict, goals), (Verdict::Invalid, vec![crate::ProbeGoal::UsualAnswer]));
+}
