@@ -44,7 +44,9 @@ pub(super) fn select(root: &mut Node, selection: &Selection, notes: &mut Notes) 
     }
     let is_home = |name: &str| tests_in.as_deref() == Some(name);
     let is_left_out = |name: &str| !is_home(name) && without.iter().any(|it| it == name);
-    let asked = with_dependencies(services, named.iter().chain(tests_in), is_left_out);
+    let asked = with_dependencies(services, named.iter().chain(tests_in), is_left_out, dependencies);
+    let required =
+        with_dependencies(services, named.iter().chain(tests_in), is_left_out, required_dependencies);
     let stays = |name: &str| !is_left_out(name) && (named.is_empty() || asked.contains(name));
     for name in without.iter().filter(|name| is_left_out(name)) {
         notes.note(name, "left out, because of --without");
@@ -62,8 +64,10 @@ pub(super) fn select(root: &mut Node, selection: &Selection, notes: &mut Notes) 
             );
             make_idle(service);
         }
-        // As with Compose, naming a service activates it.
-        remove(service, &["profiles"]);
+        // As with Compose, naming a service activates it, and what it cannot do without.
+        if required.contains(name) {
+            remove(service, &["profiles"]);
+        }
     }
     for keys in ["services.*.depends_on", "services.*.links"] {
         root.each(keys, &mut |node| match node {
@@ -79,6 +83,7 @@ fn with_dependencies<'a>(
     services: &'a [(String, Node)],
     named: impl Iterator<Item = &'a String>,
     is_left_out: impl Fn(&str) -> bool,
+    dependencies: fn(&Node) -> Vec<&str>,
 ) -> BTreeSet<String> {
     let mut pending: Vec<&str> = named.map(String::as_str).collect();
     let mut found = BTreeSet::new();
@@ -91,12 +96,19 @@ fn with_dependencies<'a>(
     found
 }
 
-fn dependencies(service: &Node) -> impl Iterator<Item = &str> {
-    ["depends_on", "links"].into_iter().flat_map(|key| match service.get(key) {
+fn dependencies(service: &Node) -> Vec<&str> {
+    let named_at = |key| match service.get(key) {
         Some(Node::Map(entries)) => entries.iter().map(|(name, _)| &**name).collect(),
         Some(Node::List(links)) => links.iter().filter_map(linked).collect(),
         _ => Vec::new(),
-    })
+    };
+    [named_at("depends_on"), named_at("links")].concat()
+}
+
+/// Those without `required: false`.
+fn required_dependencies(service: &Node) -> Vec<&str> {
+    let required = |name| service.get("depends_on")?.get(name)?.get("required")?.text();
+    dependencies(service).into_iter().filter(|name| required(name) != Some("false")).collect()
 }
 
 fn linked(link: &Node) -> Option<&str> {
@@ -147,7 +159,8 @@ mod tests {
 
     const FILE: &str = "services:
   db: {image: a}
-  api: {command: rails server -e test, depends_on: [db], ports: ['80:80']}
+  api: {command: rails server -e test, depends_on: {db: {}, mail: {required: false}}, ports: ['80:80']}
+  mail: {profiles: [optional]}
   app: {command: yarn test, links: ['db:store'], ports: ['81:80']}
   checks: {profiles: [ci], depends_on: {api: {}}}
   worker: {image: a}";
@@ -175,6 +188,7 @@ mod tests {
             ("checks", "", "", "db api checks"),
             ("checks", "api", "", "checks"),
             ("app", "", "", "db app"),
+            ("api mail", "", "", "db api mail"),
             ("", "", "api", "db api app worker"),
             ("", "", "worker", "db api app worker"),
             ("", "worker", "worker", "db api app worker*"),

@@ -161,7 +161,8 @@ impl Coordinator {
                     .push(Order::Note(format!("stack {number} has ended, and no more are added: {why}")));
             }
             StackEnd::Anomaly { name, folder } => {
-                self.has_stopped_growing = true;
+                // If the own stack has crashes too, they do not come from running side by side.
+                self.has_stopped_growing |= !self.own.has_crashed;
                 let anomaly = format!("stack {number} had the anomaly `{name}`; its run is in {folder}");
                 self.orders.push(Order::Note(anomaly.clone()));
                 if let Some(fault) = stack.last_taken.take() {
