@@ -103,7 +103,7 @@ def main() -> None:
                 total.update(correct(stack, out / f"{stack}-{seed}", f"{options} --jobs {args.jobs}"))
                 continue
             for variant in BUGS[stack]:
-                bug(stack, variant, out / f"{stack}-{variant}-{seed}", options, args.repeat)
+                bug(stack, variant, out / f"{stack}-{variant}-{seed}", f"{options} --jobs 1", args.repeat)
     if total:
         print("total", dict(total))
 
