@@ -103,7 +103,7 @@ fn a_line_counts_neither_too_early_nor_too_late() {
 
 #[test]
 fn each_state_is_at_the_recorded_path_with_nothing_of_other_commands() {
-    let check = "test $(cat path) = $(pwd -P) && mkdir /tmp/once-only";
+    let check = format!("test $(cat path) = $(pwd -P) && mkdir /tmp/ordeal-once-{}", std::process::id());
     crash_test(&format!("--setup 'pwd -P > path' --load 'touch a b; sleep 1000 &' --check '{check}'"))
         .exits(0);
 }

@@ -95,7 +95,9 @@ fn no_verdict_rests_on_a_file_that_is_not_restored() {
     call("mkdir a b", "test -e b || test ! -e a || { date +%N > h/f; test ! -s h/f; }", "")
         .exits(3)
         .prints("home/f`");
-    call("echo 1 > /tmp/t; mv /tmp/t f", "test -s f", "").exits(1).prints("crosses file systems");
+    // A command sees what the host has in /tmp, so this name must be new there.
+    let draft = format!("/tmp/ordeal-draft-{}", std::process::id());
+    call(&format!("echo 1 > {draft}; mv {draft} f"), "test -s f", "").exits(1).prints("crosses file systems");
     call("true", "true", "--data hone").exits(2).logs("no such directory");
 }
 
