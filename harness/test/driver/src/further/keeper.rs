@@ -55,9 +55,9 @@ pub fn keep(program: &Path, run: &Path) -> Result<()> {
                     };
                     tasks.spawn(worker.run(orders));
                 }
-                Ok(Some(order @ (Order::Answer(number, _) | Order::Kill(number)))) => {
+                Ok(Some(ref order @ (Order::Answer(number, _) | Order::Kill(number)))) => {
                     // An error means that it has just ended.
-                    let _ = workers.get(&number).map(|worker| worker.send(order));
+                    let _ = workers.get(&number).map(|worker| worker.send(order.clone()));
                 }
                 Ok(Some(Order::Note(_))) | Err(_) => {}
             }
