@@ -231,6 +231,11 @@ impl Baseline {
         requests.iter().map(|request| (namer.next(request).0, request)).collect()
     }
 
+    /// The last of these requests that has this name.
+    pub(crate) fn last_request<'a>(&self, requests: &'a [Request], call: &Call) -> Option<&'a Request> {
+        self.named(requests).into_iter().rfind(|(name, _)| name == call).map(|(_, request)| request)
+    }
+
     /// The requests of a repetition, grouped by their names.
     pub(crate) fn series<'a>(&self, requests: &'a [Request]) -> Vec<Series<'a>> {
         series::group(self.named(requests), self.pause_ms)

@@ -23,19 +23,16 @@ pub(crate) fn compare(
     failed: &RepetitionResult,
     control: &RepetitionResult,
 ) -> ControlFinding {
-    if control.has_passed() {
+    if control.has_passed() || !own_failures(failed, control).is_empty() {
         return ControlFinding::NeedsFault;
     }
-    let wrong_call = failed.record.difference.as_ref().map(|difference| &difference.call);
-    let all = baseline.series(&control.observed.requests);
-    let at_wrong_call = all.iter().find(|series| Some(&series.call) == wrong_call);
-    let is_wrong_too = at_wrong_call.is_some_and(|series| !baseline.allows(&series.call, series.last()));
-    if !own_failures(failed, control).is_empty() {
-        ControlFinding::NeedsFault
-    } else if is_wrong_too || reasons(failed).is_subset(&reasons(control)) {
-        ControlFinding::Excuses
-    } else if wrong_call.is_none() {
+    let Some(wrong) = &failed.record.difference else {
         // No answer speaks against the stack, and a test may miss its deadline at another step each time.
+        return ControlFinding::Excuses;
+    };
+    let in_control = baseline.last_request(&control.observed.requests, &wrong.call);
+    let is_wrong_too = in_control.is_some_and(|request| !baseline.allows(&wrong.call, request));
+    if is_wrong_too || reasons(failed).is_subset(&reasons(control)) {
         ControlFinding::Excuses
     } else {
         ControlFinding::Obscures

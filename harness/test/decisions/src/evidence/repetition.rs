@@ -157,8 +157,7 @@ impl RepetitionResult {
         else {
             return None;
         };
-        let (_, last) =
-            baseline.named(&self.observed.requests).into_iter().rfind(|(name, _)| name == call)?;
+        let last = baseline.last_request(&self.observed.requests, call)?;
         if last.status.is_some() { baseline.difference(call, last) } else { None }
     }
 

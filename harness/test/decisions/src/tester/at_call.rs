@@ -11,7 +11,7 @@
 //! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict.
 
 use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination, SuiteEvent};
+use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination};
 
 use super::stack::Stack;
 use super::state::Tester;
@@ -20,7 +20,6 @@ use crate::evidence::not_judged::NotJudged;
 use crate::evidence::promises::is_violation;
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::Observation;
-use crate::trials::call_queue::{call_id, trial_id};
 use crate::trials::script::Script;
 
 const UNPROVEN: &str = "the failure recurs, but its cause is not proved";
@@ -40,10 +39,7 @@ impl<S: Stack> Tester<'_, S> {
         if matches!(result, CallResult::Failed | CallResult::NotJudged { is_open: true, .. }) {
             self.health.forget_unchecked();
         }
-        let repetition = trial.number();
-        let event =
-            SuiteEvent::CallTried { call: call_id(&fault), trial: trial_id(&fault), repetition, result };
-        self.stack.record(event).await?;
+        self.record_call(&fault, trial.number(), result).await?;
         Ok(trial)
     }
 

@@ -11,7 +11,6 @@ use super::stack::Stack;
 use super::state::Tester;
 use crate::sharing::coordinator::{Coordinator, HandedBack, Work};
 use crate::sharing::messages::ClearedTrial;
-use crate::trials::call_queue::{call_id, trial_id};
 use crate::trials::schedule::{Origin, Schedule};
 use crate::trials::script::{PlacedFault, Script, plan_steps};
 
@@ -143,16 +142,5 @@ impl<S: Stack> Tester<'_, S> {
             schedule.postpone_calls_of(&subject);
         }
         self.record_call(&fault, own_number, trial.result).await
-    }
-
-    async fn record_call(
-        &mut self,
-        fault: &PlacedFault,
-        repetition: u32,
-        result: CallResult,
-    ) -> Result<(), S::Error> {
-        let event =
-            SuiteEvent::CallTried { call: call_id(fault), trial: trial_id(fault), repetition, result };
-        self.stack.record(event).await
     }
 }

@@ -125,8 +125,7 @@ impl<S: Stack> Tester<'_, S> {
     }
 
     fn last_request<'a>(&self, result: &'a RepetitionResult, call: &Call) -> Option<&'a Request> {
-        let mut named = self.recording.baseline.named(&result.observed.requests).into_iter();
-        named.rfind(|(name, _)| name == call).map(|(_, request)| request)
+        self.recording.baseline.last_request(&result.observed.requests, call)
     }
 }
 

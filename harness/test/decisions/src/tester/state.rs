@@ -2,7 +2,7 @@
 
 use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Examination, Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{CallResult, Examination, Purpose, SuiteEvent};
 
 use super::attempts::RecurrencesNeeded;
 use super::findings::{ConfirmedFailure, Findings};
@@ -12,6 +12,7 @@ use super::selections::Selections;
 use super::stack::Stack;
 use crate::baseline::recording::{Recording, Visibility};
 use crate::evidence::repetition::RepetitionResult;
+use crate::trials::call_queue::{call_id, trial_id};
 use crate::trials::script::{PlacedFault, Script, plan_steps};
 
 pub(super) struct Tester<'a, S> {
@@ -147,6 +148,18 @@ impl<'a, S: Stack> Tester<'a, S> {
         let subject = self.recording.subject(failed.injected());
         self.findings.add_confirmed(ConfirmedFailure { repetition, examination, faults, subject });
         self.record_examined(repetition, examination).await
+    }
+
+    /// Records what has come of a fault at a call, which has its point in the whole suite.
+    pub(super) async fn record_call(
+        &mut self,
+        fault: &PlacedFault,
+        repetition: u32,
+        result: CallResult,
+    ) -> Result<(), S::Error> {
+        let event =
+            SuiteEvent::CallTried { call: call_id(fault), trial: trial_id(fault), repetition, result };
+        self.stack.record(event).await
     }
 
     pub(super) async fn record_examined(

@@ -131,8 +131,8 @@ impl<S: Stack> Tester<'_, S> {
         Err(EarlyEnd::NotJudged(NotJudged::NotReachedAgain))
     }
 
-    /// Runs the suite, which must reach the call and fail. If the suite passes without any help from Ordeal, it has won a race or the
-    /// fault has hit a neighbouring job, so the failure gets a second try.
+    /// Runs the suite, which must reach the call and fail. If the suite passes without any help from Ordeal, it has
+    /// won a race or the fault has hit a neighbouring job, so the failure gets a second try.
     pub(super) async fn expect_failure(&mut self, script: &Script) -> OrEarlyEnd<RepetitionResult, S> {
         for _ in 0..=MISSES_MAX {
             let result = self.repeat_until_reached(script).await?;
