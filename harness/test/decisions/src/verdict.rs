@@ -48,8 +48,12 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     let asks_for_faults = !plan.all_fault_kinds().is_empty() || !plan.faults_skipped.is_empty();
     let summary = history.summary(conclusive, &account);
 
+    let mut notes = history.notes(account.verdict());
     let (verdict, summary) = match (account.verdict(), &open_question) {
-        (Verdict::Unknown, Some(why)) => (Verdict::Unknown, why.clone()),
+        (Verdict::Unknown, Some(why)) => {
+            notes.push(format!("the run has tried {summary}"));
+            (Verdict::Unknown, why.clone())
+        }
         (_, None) if trials == 0 && !asks_for_faults => {
             (Verdict::Valid, "it passed twice, without faults".to_owned())
         }
@@ -75,7 +79,7 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     history
         .calls
         .add_to(finding)
-        .with(NOTES, history.notes(verdict))
+        .with(NOTES, notes)
         .with("account", serde_json::json!(account))
         .with("repetitions", trials)
         .with("conclusive", conclusive)

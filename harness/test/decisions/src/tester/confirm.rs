@@ -42,7 +42,7 @@ impl<S: Stack> Tester<'_, S> {
         wrong: &RepetitionResult,
         faults: &[PlacedFault],
     ) -> Result<Examination, S::Error> {
-        let control = self.control_for(wrong);
+        let control = self.control_for_first(wrong, faults.len());
         let mut script = Script::new(Purpose::Recurrence, faults);
         if let Some(Cause::Refused(_)) = wrong.cause {
             // The probe has shown that waiting does not help.

@@ -8,7 +8,7 @@ use super::waits::{EarlyEnd, OrEarlyEnd};
 use crate::evidence::not_judged::{Consequence, NotJudged};
 use crate::evidence::repetition::RepetitionResult;
 use crate::observation::ProbeResult;
-use crate::trials::script::{Probe, ProbeGoal, Script, Wait};
+use crate::trials::script::{Script, Wait};
 
 impl<S: Stack> Tester<'_, S> {
     /// The result of a trial whose examination has ended for this reason.
@@ -57,8 +57,7 @@ impl<S: Stack> Tester<'_, S> {
         let script = trial.recurrence();
         match why {
             NotJudged::RefusedAfterFault(call) => {
-                let probe =
-                    Probe { call: call.clone(), goal: ProbeGoal::Accepted, for_ms: self.recovery_ms() };
+                let probe = self.probe_of_refusal(trial, call);
                 let probed =
                     self.repeat_until_reached(&Script { probe: Some(probe), ..script.clone() }).await?;
                 match probed.observed.probed {

@@ -33,15 +33,11 @@ impl<S: Stack> Tester<'_, S> {
         call: &Call,
         recovery: &Recovery,
     ) -> Result<Option<Examination>, S::Error> {
-        // A test may expect another refusal with the same status there, so only the usual answer shows a recovery.
-        let form = self.last_request(failed, call).map(Request::form);
-        let is_expected = form.is_some_and(|form| self.recording.baseline.expects(call, form, true));
-        let goal = if is_expected { ProbeGoal::UsualAnswer } else { ProbeGoal::Accepted };
         let key = (failed.observed.injections[0].words.clone(), call.clone());
         if self.findings.probed_refusals.contains(&key) {
             return Ok(None);
         }
-        let probe = Probe { call: call.clone(), goal, for_ms: self.recovery_ms() };
+        let probe = self.probe_of_refusal(failed, call);
         let Some(probed) = self.probe(faults, probe, recovery).await? else { return Ok(None) };
         let Some(result) = probed.observed.probed else { return Ok(None) };
         self.findings.probed_refusals.insert(key);
@@ -53,6 +49,15 @@ impl<S: Stack> Tester<'_, S> {
             }
             ProbeResult::Outlasted => self.confirm_wrong_answer(failed, faults).await?,
         }))
+    }
+
+    /// The probe that shows whether this refusal ends with the recovery.
+    pub(super) fn probe_of_refusal(&self, failed: &RepetitionResult, call: &Call) -> Probe {
+        // A test may expect another refusal with the same status there, so only the usual answer shows a recovery.
+        let form = self.last_request(failed, call).map(Request::form);
+        let is_expected = form.is_some_and(|form| self.recording.baseline.expects(call, form, true));
+        let goal = if is_expected { ProbeGoal::UsualAnswer } else { ProbeGoal::Accepted };
+        Probe { call: call.clone(), goal, for_ms: self.recovery_ms() }
     }
 
     /// Whether work that is still to come can make this wrong answer right.

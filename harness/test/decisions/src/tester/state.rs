@@ -121,7 +121,14 @@ impl<'a, S: Stack> Tester<'a, S> {
 
     /// The script of a repetition with the delays and retries of this one, but without its faults.
     pub(super) fn control_for(&self, failed: &RepetitionResult) -> Script {
-        Script::control(self.recording.baseline.named(&failed.observed.requests))
+        self.control_for_first(failed, failed.injected().len())
+    }
+
+    /// The same for a failure that is repeated with only its first faults. The delays of the others are left out too.
+    pub(super) fn control_for_first(&self, failed: &RepetitionResult, faults: usize) -> Script {
+        let first_left_out = failed.injected().get(faults).and_then(|fault| fault.placement.call());
+        let requests = self.recording.baseline.named(&failed.observed.requests).into_iter();
+        Script::control(requests.take_while(|(call, _)| Some(call) != first_left_out).collect())
     }
 
     /// How long after the healing the stack may still fail.

@@ -38,6 +38,19 @@ struct Simulated<F> {
     events: Vec<Event>,
 }
 
+impl<F> Simulated<F> {
+    fn new(services: Services, answer: F) -> Self {
+        let history = StackHistory::default();
+        Simulated { answer, services, history, now_ms: 0, is_progressing: false, events: Vec::new() }
+    }
+}
+
+fn finish<T>(work: impl Future<Output = Result<T, ()>>) -> T {
+    let ended = pin!(work).poll(&mut Context::from_waker(Waker::noop()));
+    let Poll::Ready(Ok(result)) = ended else { panic!("a simulated stack never waits or fails") };
+    result
+}
+
 impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simulated<F> {
     type Error = ();
 
@@ -166,17 +179,8 @@ fn run_plan<T: AsRef<str>>(
     services: Services,
     answer: impl FnMut(&Script, &StackHistory) -> (i32, T),
 ) -> TestRun {
-    let mut stack = Simulated {
-        answer,
-        services,
-        history: StackHistory::default(),
-        now_ms: 0,
-        is_progressing: false,
-        events: Vec::new(),
-    };
-    let share = FaultShare::ALL;
-    let ended = pin!(test_stack(&mut stack, plan, &share)).poll(&mut Context::from_waker(Waker::noop()));
-    let Poll::Ready(Ok(steps)) = ended else { panic!("a simulated stack never waits or fails") };
+    let mut stack = Simulated::new(services, answer);
+    let steps = finish(test_stack(&mut stack, plan, &FaultShare::ALL));
     let finding = crate::verdict::finding(plan, &stack.events);
     let mut tested = TestRun {
         verdict: finding.verdict,
@@ -460,4 +464,22 @@ fn a_refusal_that_resembles_an_expected_one_is_probed_for_its_usual_answer() {
         }
     });
     assert_eq!((tested.verdict, goals), (Verdict::Invalid, vec![crate::ProbeGoal::UsualAnswer]));
+}
+
+#[test]
+fn a_control_has_only_the_delays_of_the_faults_that_are_repeated() {
+    let restart_after = |route: &str| {
+        let call = ordeal_core::internal::suite::Call { route: route.to_owned(), nth: 1 };
+        PlacedFault { placement: Placement::After { call }, ..crate::testing::kill_during("") }
+    };
+    let mut delayed = Vec::new();
+    let tested = run(plan_steps(&["PUT /a", "PUT /b"].map(restart_after), 0), |script, _| {
+        delayed.extend(script.side_effects.keys().map(|call| call.route.clone()));
+        match script.faults.len() {
+            0 => (0, "PUT /a 200; GET /a 200 =1; PUT /b 200"),
+            1 => (1, "PUT /a 200 slow hit; GET /a 200 =0; PUT /b 200"),
+            _ => (1, "PUT /a 200 slow hit; GET /a 200 =0; PUT /b 503 slow hit"),
+        }
+    });
+    assert_eq!((tested.verdict, delayed), (Verdict::Invalid, vec!["PUT /a".to_owned(); 3]));
 }

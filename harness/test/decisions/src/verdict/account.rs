@@ -122,10 +122,6 @@ impl SuiteHistory {
         for trial in self.with_purpose(Purpose::Faults) {
             standings.insert(trial.number, self.standing_before_examination(trial));
         }
-        // A further stack reports the results of its trials, but may keep their repetitions.
-        for (number, result) in &self.call_results {
-            standings.entry(*number).or_insert(standing_at_call(result));
-        }
         for &(number, result) in &self.examined {
             let found = self.standing_after(number, result);
             let standing = standings.entry(number).or_insert(found);

@@ -4,7 +4,7 @@ use ordeal_core::internal::suite::{Call, CallFault, OnError};
 
 use super::*;
 use crate::testing::kill_during;
-use crate::{Aftermath, Wait};
+use crate::{Aftermath, ProbeGoal, Wait};
 
 const WITHOUT_FAULTS: &str = "POST /pay 200 =ok; api>db SET a; api>db SET b; GET /sum 200 =5";
 
@@ -122,6 +122,7 @@ fn a_failure_that_recurs_and_cannot_be_read_is_an_open_question() {
     assert_eq!((unreadable.results, unreadable.verdict), (vec![], Verdict::Unknown));
     assert_eq!(unreadable.finding.measurements["account"]["calls"]["open"], 1);
     assert!(unreadable.finding.summary.contains("no answer that Ordeal can read"));
+    assert!(unreadable.finding.measurements["notes"].to_string().contains("1 call: 1 not judged"));
 
     let mut count = 0;
     let once = tried("encoded", |_| {
@@ -151,4 +152,18 @@ fn a_failure_at_a_call_that_cannot_be_aimed_at_is_an_open_question() {
     assert_eq!(open_calls("SET b", "missed"), 1);
     assert_eq!(open_calls("SET b", "fails prompt"), 0);
     assert_eq!(open_calls("turn", "fails prompt"), 1);
+}
+
+#[test]
+fn a_lasting_refusal_that_resembles_an_expected_one_is_an_open_question() {
+    let mut goals = Vec::new();
+    let tested = run(failing_twice("SET b"), |script, _| {
+        goals.extend(script.probe.as_ref().map(|probe| probe.goal));
+        if script.faults.is_empty() {
+            (0, "POST /pay 200 =ok; api>db SET b; GET /quota 429 =spent")
+        } else {
+            (1, "POST /pay 200 =ok hit; api>db SET b fails; GET /quota 429 =locked forever")
+        }
+    });
+    assert_eq!((tested.verdict, goals[0]), (Verdict::Unknown, ProbeGoal::UsualAnswer));
 }

@@ -1,8 +1,12 @@
 //! A simulated suite of six tests in three files, each of which makes a payment of two writes.
 
+use std::collections::BTreeMap;
+
 use ordeal_core::internal::suite::{Call, CallFault};
 
 use super::*;
+use crate::serve_trials;
+use crate::sharing::messages::{Answer, Link, Report, SharedTrial};
 use crate::testing::kill_during;
 use crate::trials::call_queue::trial_id;
 
@@ -33,15 +37,21 @@ struct Execution<'a> {
 }
 
 /// Tries these payments of the suite. Also returns what each repetition has run, with `!` if it had a fault.
-fn tried(
-    payments: &[u32],
-    mut behaviour: impl FnMut(&Execution<'_>) -> &'static str,
-) -> (TestRun, Vec<String>) {
+fn tried(payments: &[u32], behaviour: impl FnMut(&Execution<'_>) -> &'static str) -> (TestRun, Vec<String>) {
     let faults = Vec::from_iter(payments.iter().copied().map(fault));
     let mut scopes = Vec::new();
-    let mut earlier = Vec::new();
     let plan = Plan { faults: plan_steps(&faults, 0), ..plan(Some(20_000)) };
-    let tested = run_plan(&plan, api_and_store(), |script, history| {
+    let tested = run_plan(&plan, api_and_store(), suite(behaviour, &mut scopes));
+    (tested, scopes)
+}
+
+/// The answers of a stack on which each test has this behaviour.
+fn suite(
+    mut behaviour: impl FnMut(&Execution<'_>) -> &'static str,
+    scopes: &mut Vec<String>,
+) -> impl FnMut(&Script, &StackHistory) -> (i32, String) {
+    let mut earlier = Vec::new();
+    move |script, history| {
         if history.repetitions == 1 {
             earlier.clear();
         }
@@ -60,8 +70,7 @@ fn tried(
         }
         scopes.push(if hit.is_some() { format!("{scope}!") } else { scope });
         (has_failed.into(), lines.join(";"))
-    });
-    (tested, scopes)
+    }
 }
 
 fn correct(execution: &Execution<'_>) -> &'static str {
@@ -133,16 +142,60 @@ fn what_a_test_leaves_behind_when_it_runs_alone_is_not_blamed_on_a_fault() {
     assert_eq!(scopes.iter().filter(|scope| *scope == "b::2!").count(), 1, "selections are given up");
 }
 
-#[test]
-fn a_fault_that_breaks_another_test_for_good_is_found() {
+/// After a fault in `b::2`, the test `c::2` fails on that stack.
+fn breaking_another_test() -> impl FnMut(&Execution<'_>) -> &'static str {
     let mut is_broken = false;
-    let (tested, _) = tried(&[4, 1], |execution| {
+    move |execution| {
         is_broken =
             (is_broken && !execution.earlier.is_empty()) || (execution.is_hit && execution.test == "b::2");
         if is_broken && execution.test == "c::2" { "POST /pay 503" } else { correct(execution) }
-    });
+    }
+}
+
+#[test]
+fn a_fault_that_breaks_another_test_for_good_is_found() {
+    let (tested, _) = tried(&[4, 1], breaking_another_test());
     assert!(matches!(tested.results[..], [Examination::NoRecovery { .. }, ..]), "{:?}", tested.results);
     assert_eq!(tested.steps, plan_steps(&[fault(4)], 0));
+}
+
+/// The own stack, which has one trial for a further one.
+struct OneTrial<'a> {
+    fault: Option<PlacedFault>,
+    reports: &'a mut Vec<Report>,
+}
+
+impl Link for OneTrial<'_> {
+    async fn send(&mut self, report: Report) {
+        self.reports.push(report);
+    }
+
+    async fn receive(&mut self) -> Option<Answer> {
+        if !matches!(self.reports.last(), Some(Report::WantsTrial)) {
+            return Some(Answer::Repeat);
+        }
+        let Some(PlacedFault { step, placement }) = self.fault.take() else { return Some(Answer::Finish) };
+        Some(Answer::Try(Box::new(SharedTrial { step, placement, settling_ms_max: 0 })))
+    }
+
+    fn files(&self, _: u32) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+}
+
+fn is_handed_back(behaviour: impl FnMut(&Execution<'_>) -> &'static str) -> bool {
+    let mut scopes = Vec::new();
+    let mut reports = Vec::new();
+    let mut stack = Simulated::new(api_and_store(), suite(behaviour, &mut scopes));
+    let link = OneTrial { fault: Some(fault(4)), reports: &mut reports };
+    finish(serve_trials(&mut stack, &plan(Some(20_000)), link));
+    reports.iter().any(|report| matches!(report, Report::HandedBack(id) if *id == trial_id(&fault(4))))
+}
+
+#[test]
+fn a_further_stack_hands_back_a_trial_that_has_broken_another_test() {
+    assert!(is_handed_back(breaking_another_test()));
+    assert!(!is_handed_back(correct));
 }
 
 #[test]
