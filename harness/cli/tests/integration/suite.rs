@@ -2,6 +2,7 @@
 
 mod calls;
 mod commits;
+mod compose_run;
 mod further;
 mod selection;
 

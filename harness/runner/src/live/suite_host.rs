@@ -23,7 +23,7 @@ use crate::command::in_node;
 use crate::listening::listening;
 use crate::sandbox::mirror::{Mirror, open_in};
 use crate::sandbox::variables::{LIST_ENTRIES, ListEntry};
-use crate::sandbox::{AS_ROOT, HOSTS, KEEP_NETWORK, dns, node_ip};
+use crate::sandbox::{AS_ROOT, HOSTS, KEEP_NETWORK, OWN_FILES, dns, node_ip};
 
 /// The file in the run directory that a suite on the host sees as `/etc/hosts`.
 const HOSTS_FILE: &str = "suite/hosts";
@@ -161,6 +161,13 @@ impl SuiteHost {
         let gives_up_root = self.nodes.container(self.home?).is_some_and(|it| it.details.gives_up_root);
         command.envs((gives_up_root && self.entrypoint.is_none()).then_some((AS_ROOT, "1")));
         Some(command)
+    }
+
+    /// Lets a command leave no files behind if it runs in a node that only holds tests.
+    pub fn discard_changes(&self, suite: &mut Command) {
+        if self.entrypoint.is_some() {
+            suite.env(OWN_FILES, "1");
+        }
     }
 
     /// Appends to lists in the environment of the suite's command. In a node, they have that node's values.

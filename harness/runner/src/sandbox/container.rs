@@ -4,6 +4,7 @@
 //! an overlay of the unpacked image. Source: user_namespaces(7), pivot_root(2), and the kernel's overlayfs.rst.
 
 mod copy;
+mod execution;
 mod limits;
 mod one_user;
 mod output;
@@ -29,6 +30,7 @@ use ordeal_os::beneath;
 use ordeal_os::files::cannot;
 
 pub(super) use self::copy::seed;
+pub(super) use self::execution::{add_scratch, enter_own_files};
 pub(crate) use self::limits::are_ulimits_granted;
 pub(super) use self::limits::{limit_capabilities, set_ulimits};
 pub(super) use self::one_user::{appear_as_root, ignore_changes_of_user};

@@ -4,8 +4,6 @@
 //! [`DISK_KIND`]). Each node keeps only its own: it must not see the others' data, and a copy would keep a disk alive
 //! after the harness unmounted it.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -15,6 +13,7 @@ use ordeal_os::seccomp::suspend;
 use ordeal_os::syncs;
 
 use super::SandboxError;
+use super::mount_table;
 
 /// Whether the node with this directory has a disk with faults.
 pub(super) fn has_disk(home: &Path) -> bool {
@@ -50,35 +49,10 @@ pub(super) fn unmount_other_disks() -> Result<Vec<PathBuf>, SandboxError> {
     Ok(own)
 }
 
-/// The mount points of disks, parsed according to proc_pid_mountinfo(5): the fifth field is the mount point, and the
-/// type follows a single dash.
+/// The mount points of the disks in a table of mounts.
 fn disks(mounts: &[u8]) -> Vec<PathBuf> {
-    let point = |line: &[u8]| {
-        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
-        let dash = fields.iter().position(|field| *field == b"-")?;
-        let is_disk = fields.get(dash + 1) == Some(&DISK_KIND.as_bytes());
-        if is_disk { Some(PathBuf::from(OsString::from_vec(unescape(fields.get(4)?)))) } else { None }
-    };
-    mounts.split(|byte| *byte == b'\n').filter_map(point).collect()
-}
-
-/// Decodes spaces and similar characters, which are written as a backslash and three octal digits.
-fn unescape(field: &[u8]) -> Vec<u8> {
-    let (mut plain, mut rest) = (Vec::new(), field);
-    while let [first, after @ ..] = rest {
-        let digits = after.get(..3).and_then(|digits| std::str::from_utf8(digits).ok());
-        match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
-            Some(byte) if *first == b'\\' => {
-                plain.push(byte);
-                rest = &after[3..];
-            }
-            _ => {
-                plain.push(*first);
-                rest = after;
-            }
-        }
-    }
-    plain
+    let disks = mount_table::parse(mounts).into_iter().filter(|mount| mount.kind == DISK_KIND);
+    disks.map(|mount| mount.point).collect()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -16,7 +16,8 @@ use ordeal_core::Container;
 use ordeal_os::program::{exit_code, spawn};
 
 use super::container::{
-    CONTAINER, appear_as_root, ignore_changes_of_user, limit_capabilities, reveal, set_ulimits,
+    CONTAINER, appear_as_root, enter_own_files, ignore_changes_of_user, limit_capabilities, reveal,
+    set_ulimits,
 };
 use super::disks::forward_calls;
 use super::init::{FOR_INIT, drop_capabilities};
@@ -27,6 +28,8 @@ pub const EXEC_COMMAND: &str = "__exec";
 
 /// If this variable is set for that command, the program appears to be root in its container.
 pub(crate) const AS_ROOT: &str = "ORDEAL_EXEC_AS_ROOT";
+/// If this one is set, the program's changes to the files of its container are gone for the next such program.
+pub(crate) const OWN_FILES: &str = "ORDEAL_EXEC_OWN_FILES";
 
 const NAMESPACES: [&str; 5] = ["net", "uts", "ipc", "pid", "mnt"];
 /// That of a container comes last, because the capabilities to enter the others end there.
@@ -79,6 +82,21 @@ fn start(init_pid: i32, dir: &Path, program: &OsString, args: &[OsString]) -> io
     let mut command = Command::new(program);
     if let Some(container) = &container {
         limit_capabilities(container)?;
+        if std::env::var_os(OWN_FILES).is_some() {
+            let container = container.clone();
+            let enter = move || {
+                if let Err(error) = enter_own_files(&container) {
+                    // Most suites pass nevertheless, and the output of the others should say why they do not.
+                    let _ = writeln!(
+                        io::stderr(),
+                        "ordeal: the files of earlier repetitions are still here: {error}"
+                    );
+                }
+                Ok(())
+            };
+            // SAFETY: this process has one thread, so its child may do anything. Only the child is in the node's `/proc`.
+            unsafe { command.pre_exec(enter) };
+        }
         if std::env::var_os(AS_ROOT).is_some() {
             // SAFETY: this process has one thread, so its child may do anything. Only the child is in the node's `/proc`.
             unsafe { command.pre_exec(appear_as_root) };

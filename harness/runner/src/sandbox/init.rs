@@ -39,7 +39,8 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::container::{
-    CONTAINER, Pipes, enter_container, expect_no_links, limit_capabilities, reveal, seed, set_ulimits,
+    CONTAINER, Pipes, add_scratch, enter_container, expect_no_links, limit_capabilities, reveal, seed,
+    set_ulimits,
 };
 use super::disks::{forward_calls, unmount_other_disks};
 use super::enter::{file_limits, make_mounts_private, mount_proc};
@@ -147,8 +148,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     };
     let started = prepare(program, args, &warn).and_then(|done| {
         drop_capabilities();
-        let is_idle = args.last().map_or(program, OsString::as_os_str) == ordeal_core::internal::suite::IDLE;
-        let is_done = done.as_ref().is_some_and(|done| is_idle || done.exists());
+        let is_done = done.as_ref().is_some_and(|done| is_idle(program, args) || done.exists());
         Ok((if is_done { Vec::new() } else { start(program, args)? }, done))
     });
     match started {
@@ -164,12 +164,22 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
     }
 }
 
+/// Whether the node only holds tests, and so starts no program.
+fn is_idle(program: &OsStr, args: &[OsString]) -> bool {
+    args.last().map_or(program, OsString::as_os_str) == ordeal_core::internal::suite::IDLE
+}
+
 /// Gives the node its view of the files. If its program runs once, returns the file that says that it has.
 fn prepare(program: &OsStr, args: &[OsString], warn: &dyn Fn(String)) -> Result<Option<PathBuf>, String> {
     let disks = make_mounts_private().and_then(|()| mount_proc()).and_then(|()| unmount_other_disks());
     let disks = disks.map_err(|e| e.to_string())?;
     forward_calls(disks.first().map(PathBuf::as_path));
     if let Ok(container) = std::env::var(CONTAINER) {
+        let mut container = serde_json::from_str(&container).map_err(|e| e.to_string())?;
+        if is_idle(program, args) {
+            add_scratch(&mut container)
+                .map_err(|e| format!("cannot make room for the files of the tests: {e}"))?;
+        }
         return contain(&container, &disks, warn).map_err(|e| e.to_string());
     }
     skip_used_pids();
@@ -180,17 +190,21 @@ fn prepare(program: &OsStr, args: &[OsString], warn: &dyn Fn(String)) -> Result<
     restrict().map(|()| None)
 }
 
-fn contain(container: &str, disks: &[PathBuf], warn: &dyn Fn(String)) -> std::io::Result<Option<PathBuf>> {
-    let (container, home): (Container, _) = (serde_json::from_str(container)?, std::env::current_dir()?);
-    expect_no_links(&container)?;
+fn contain(
+    container: &Container,
+    disks: &[PathBuf],
+    warn: &dyn Fn(String),
+) -> std::io::Result<Option<PathBuf>> {
+    let home = std::env::current_dir()?;
+    expect_no_links(container)?;
     container.mounts.iter().try_for_each(|mount| seed(mount, &home, disks, warn))?;
     container.hostname.iter().try_for_each(sethostname)?;
     // The setting belongs to the node's network. Without it, only servers on ports below 1024 fail.
     let _ = std::fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");
     let _ = std::fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{0} {0}", getegid()));
-    set_ulimits(&container);
-    enter_container(&container)?;
-    limit_capabilities(&container)?;
+    set_ulimits(container);
+    enter_container(container)?;
+    limit_capabilities(container)?;
     if container.details.service.as_ref().is_some_and(|service| service.stdin_open) {
         let (input, writer) = std::io::pipe()?;
         dup2_stdin(input)?;

@@ -58,7 +58,7 @@ pub(super) fn mount_root(
     Ok(root)
 }
 
-fn overlay(image: &Path, layer: &Path, root: &Path, more_options: &str) -> io::Result<()> {
+pub(super) fn overlay(image: &Path, layer: &Path, root: &Path, more_options: &str) -> io::Result<()> {
     let (upper, work) = (layer.join(LAYER_CHANGES), layer.join(LAYER_WORK));
     // The work folder of a volatile overlay cannot be used again.
     let _ = fs::remove_dir_all(&work);

@@ -39,6 +39,9 @@ pub(super) async fn run(
     let Some(mut suite) = suite_command(plan, host, setup)? else {
         return Ok((None, "the service of `--in` is not running".to_owned()));
     };
+    if setup.is_none() {
+        host.discard_changes(suite.as_std_mut());
+    }
     if let Some(plugins) = plugins {
         host.append_to_lists(suite.as_std_mut(), &plugins.list_entries());
     }
