@@ -2,6 +2,7 @@ mod at_call;
 mod harmless;
 mod narrow;
 mod uncounted;
+mod unusable;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};

@@ -84,7 +84,7 @@ impl SuiteHistory {
             ));
             phrases.push("faults at single calls (they need answers that can be judged)".to_owned());
         } else if !ports.is_empty() {
-            phrases.push(format!("the answers at port {ports} (not plain HTTP)"));
+            phrases.push(format!("the traffic at port {ports} that is not plain HTTP (it cannot be read)"));
         }
         if let Some(service) = &self.settings.suite_in {
             phrases.push(format!("stopping {service} (the tests run in it)"));

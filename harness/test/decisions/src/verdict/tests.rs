@@ -142,3 +142,12 @@ fn only_the_rules_that_were_tested_hold() {
     let examined = SuiteEvent::Examined { repetition: 3, result: Examination::WrongAnswer { recurred: 3 } };
     assert_eq!(outcomes(&[repetition(Purpose::Faults, 1, None), examined]), "✗???");
 }
+
+#[test]
+fn a_websocket_leaves_out_only_itself_and_not_the_answers_at_its_port() {
+    let traffic = SuiteEvent::Traffic { sees_answers: true, opaque_ports: vec![80] };
+    let found = judged(&[traffic, repetition(Purpose::Faults, 0, None)]);
+    let left_out = found.measurements[LEFT_OUT].to_string();
+    assert!(left_out.contains("at port 80 that is not plain HTTP"), "{left_out}");
+    assert!(!left_out.contains("answers"), "{left_out}");
+}

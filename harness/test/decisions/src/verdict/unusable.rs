@@ -35,7 +35,9 @@ impl SuiteHistory {
             ),
             [] | [_] => "the run ended before the suite had passed twice".to_owned(),
             [_, second, ..] if !second.has_passed() => format!(
-                "it passes once, but fails the second time on the same stack: let the tests use new names, or clean up. {}",
+                "it passes once, but fails the second time on the same stack: let the tests use new names, or, if they need \
+                 an empty database, begin their command with one that empties it, as in `./reset && pytest`. `--setup` \
+                 cannot do that, because it runs only once on each stack. {}",
                 quote_output(second)
             ),
             [first, second, ..] if first.requests == 0 && second.requests == 0 => format!(
