@@ -6,7 +6,7 @@ use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::merge;
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::error::{Result, usage};
-use ordeal_engine::event::Events;
+use ordeal_engine::event::{Event, Events};
 use ordeal_engine::exit::Conclusion;
 use ordeal_engine::shrink;
 use ordeal_engine::stored::folder::LOST_AND_FOUND;
@@ -44,8 +44,12 @@ pub(crate) fn of(dir: &Path) -> Option<&'static StoredKind> {
 /// The result of the parts in these directories together.
 pub fn merge_parts(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
     let mut parts = Vec::from_iter(dirs.iter().map(PathBuf::as_path));
-    // A part that was evicted before it saved anything counts as missing.
+    // A part that was evicted before it saved anything, or even made its directory, counts as missing.
     if !parts.iter().all(|dir| is_unused(dir)) {
+        // The name may also be mistyped.
+        for absent in parts.iter().filter(|dir| !dir.exists()) {
+            events.send(Event::Note(&format!("{} does not exist, so it has no results", absent.display())));
+        }
         parts.retain(|dir| !is_unused(dir));
     }
     let Some(first) = parts.first() else { return usage("name the directories of the parts") };
@@ -59,5 +63,5 @@ pub fn merge_parts(dirs: &[PathBuf], events: &Events) -> Result<Conclusion> {
 }
 
 fn is_unused(dir: &Path) -> bool {
-    dir.is_dir() && (dir.ends_with(LOST_AND_FOUND) || KINDS.iter().any(|stored| stored.kind.is_unused(dir)))
+    dir.ends_with(LOST_AND_FOUND) || KINDS.iter().any(|stored| stored.kind.is_unused(dir))
 }

@@ -69,6 +69,10 @@ fn parts_number_themselves_and_begin_on_empty_volumes() {
         part("", "a").exits(2).logs("no variable says which part");
         part("JOB_COMPLETION_INDEX=0 ORDEAL_PARTS=2", "a").exits(0).logs("part 1/2 has");
         dir.call("merge a b").exits(3).prints("1 of 2 parts are missing");
+        for merge in ["merge a absent", "merge absent a"] {
+            dir.call(merge).exits(3).prints("1 of 2 parts are missing").logs("absent does not exist");
+        }
+        dir.call("merge absent").exits(2);
         part(second, "a").exits(2).logs("was begun with --shard 1/2");
         part(second, "b").exits(0);
         dir.call("merge a b lost+found").exits(0);
