@@ -31,6 +31,7 @@ pub use baseline::Baseline;
 pub use baseline::call_names::CallNamer;
 pub use baseline::polls::IDLE_MS;
 pub use baseline::request_names::RequestNamer;
+pub use observation::call_times::CallTimes;
 pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};
 pub use observation::request::{

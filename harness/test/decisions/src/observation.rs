@@ -1,5 +1,6 @@
 //! What the driver has observed in one repetition of the suite, before anything is judged.
 
+pub(crate) mod call_times;
 pub(crate) mod connection;
 pub(crate) mod output;
 pub(crate) mod request;

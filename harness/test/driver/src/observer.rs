@@ -22,7 +22,7 @@ use ordeal_core::BoxFuture;
 use ordeal_core::internal::suite::Placement;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
-use ordeal_test_decisions::{Baseline, Observation, Script, is_read_method};
+use ordeal_test_decisions::{Baseline, Observation, Script, ServiceCall, is_read_method};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::meter::Reading;
@@ -51,6 +51,11 @@ impl RunningRepetition {
     /// Whether a service has called another.
     pub(crate) fn has_calls(&self) -> bool {
         !self.0.observations().call_log.calls.is_empty()
+    }
+
+    /// The calls between services so far, and for how many milliseconds they were recorded.
+    pub(crate) fn calls(&self) -> (Vec<ServiceCall>, u64) {
+        (self.0.observations().call_log.calls.clone(), self.0.now_ms())
     }
 
     /// Ends every wait for the stack.

@@ -12,7 +12,7 @@ use super::predictions::Predictions;
 use super::template::Template;
 use crate::observation::Observation;
 use crate::observation::request::{Form, Reply, Request};
-use crate::observation::service_call::ServiceCall;
+use crate::observation::services::Services;
 
 /// With these words, an answer says that some work was given up.
 const GIVEN_UP: [&str; 10] =
@@ -25,11 +25,11 @@ const EMPTY: [&str; 7] = ["", "\"\"", "[]", "{}", "null", "0", "false"];
 
 impl Baseline {
     /// Learns how to name the calls between services, and how to predict the answers to writes.
-    pub(crate) fn learn_calls(&mut self, repetitions: &[Observation; 2], idle_calls: &[ServiceCall]) {
+    pub(crate) fn learn_calls(&mut self, repetitions: &[Observation; 2], services: &Services) {
         let [first, second] = repetitions.each_ref().map(|observed| self.named(&observed.requests));
         let overlapping = &overlapping(&first) | &overlapping(&second);
         let calls = repetitions.each_ref().map(|observed| &*observed.calls);
-        self.call_namer = CallNamer::of(calls, [&first, &second], idle_calls, overlapping);
+        self.call_namer = CallNamer::of(calls, [&first, &second], services, overlapping);
         self.predictions = Arc::new(Predictions::of(&first, &second));
         self.recorded = repetitions[0].requests.clone().into();
     }

@@ -11,6 +11,7 @@ use super::polls::Polls;
 use crate::counter::Counter;
 use crate::observation::request::Request;
 use crate::observation::service_call::{Access, Origin, ServiceCall};
+use crate::observation::services::Services;
 
 const SEPARATORS: [char; 3] = [' ', '/', ':'];
 
@@ -34,7 +35,7 @@ impl CallNamer {
     pub(super) fn of(
         repetitions: [&[ServiceCall]; 2],
         requests: [&[(Call, &Request)]; 2],
-        idle_calls: &[ServiceCall],
+        services: &Services,
         overlapping: BTreeSet<Call>,
     ) -> Self {
         let mut namer = CallNamer { overlapping, ..CallNamer::default() };
@@ -44,7 +45,7 @@ impl CallNamer {
             };
             Vec::from_iter(requests.iter().map(scope))
         });
-        namer.polls = Polls::of(idle_calls, repetitions, &scopes);
+        namer.polls = Polls::of(services, repetitions, &scopes);
         namer.learn_values(repetitions);
         for calls in repetitions {
             namer.learn_jobs(calls);

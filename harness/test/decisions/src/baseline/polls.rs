@@ -1,13 +1,15 @@
 //! Tells the polls of the stack from the calls that the suite causes.
 //!
-//! What the idle stack repeats is a poll. A request may make a call of the same shape, such as a commit. That is no poll if
-//! the request makes it in both baselines, and if it either differs from the polls or is unlikely to be one by chance.
+//! What the idle stack repeats is a poll, and so is a heartbeat. A request may make a call of the same shape, such as a
+//! commit. That is no poll if the request makes it in both baselines, and if it either differs from the polls or is
+//! unlikely to be one by chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::suite::Call;
 
 use crate::observation::service_call::{Access, Origin, ServiceCall};
+use crate::observation::services::Services;
 
 /// For how long the stack is watched without the suite. A call that is made in both halves of this time is polling.
 pub const IDLE_MS: u64 = 3_000;
@@ -24,7 +26,7 @@ pub(super) struct Polls(BTreeMap<Origin, Poll>);
 struct Poll {
     /// The size of its largest answer that has found no job.
     empty_size: usize,
-    /// How often the idle stack has made it.
+    /// How often the idle stack has made it within [`IDLE_MS`]. For a heartbeat, that may be never.
     count: u32,
     /// Its variants while no request waited.
     variants: BTreeSet<u64>,
@@ -80,21 +82,21 @@ impl Poll {
 
     /// The chance that it falls into a request that is open for so long.
     fn chance_within(&self, ms: u64) -> f64 {
-        f64::from(self.count) * (ms + 1) as f64 / IDLE_MS as f64
+        f64::from(self.count.max(1)) * (ms + 1) as f64 / IDLE_MS as f64
     }
 }
 
 impl Polls {
     /// `requests` has the scope and the milliseconds of each request of the two repetitions.
     pub(super) fn of(
-        idle_calls: &[ServiceCall],
+        services: &Services,
         repetitions: [&[ServiceCall]; 2],
         requests: &[Vec<(Scope, u64)>; 2],
     ) -> Self {
         let mut polls = Polls::default();
-        polls.learn_shapes(idle_calls);
+        polls.learn_shapes(services);
         let in_background = repetitions.into_iter().flatten().filter(|call| !call.is_awaited);
-        for call in idle_calls.iter().chain(in_background) {
+        for call in services.idle_calls.iter().chain(in_background) {
             if let Some(poll) = polls.0.get_mut(&call.origin()) {
                 poll.variants.insert(call.label.variant);
             }
@@ -117,15 +119,21 @@ impl Polls {
         polls
     }
 
-    fn learn_shapes(&mut self, idle_calls: &[ServiceCall]) {
-        let (early, late): (Vec<_>, Vec<_>) = idle_calls.iter().partition(|call| call.began_ms < IDLE_MS / 2);
+    fn learn_shapes(&mut self, services: &Services) {
+        // The watch may have gone on to wait for a heartbeat.
+        let in_watch = Vec::from_iter(services.idle_calls.iter().filter(|call| call.began_ms < IDLE_MS));
+        let (early, late): (Vec<&ServiceCall>, Vec<_>) =
+            in_watch.iter().partition(|call| call.began_ms < IDLE_MS / 2);
         let early = BTreeSet::from_iter(early.into_iter().map(ServiceCall::origin));
-        for call in late.into_iter().filter(|call| early.contains(&call.origin())) {
+        let repeated = late.into_iter().filter(|call| early.contains(&call.origin()));
+        let heartbeats = services.call_times.heartbeats();
+        let beats = services.idle_calls.iter().filter(|call| heartbeats.contains(&call.origin()));
+        for call in repeated.chain(beats) {
             let poll = self.0.entry(call.origin()).or_default();
             poll.empty_size = call.answer.unwrap_or_default().size.max(poll.empty_size);
             poll.changes_connection |= !call.is_routine;
         }
-        for call in idle_calls {
+        for call in in_watch {
             if let Some(poll) = self.0.get_mut(&call.origin()) {
                 poll.count += 1;
             }
@@ -158,6 +166,7 @@ mod tests {
     use crate::baseline::Baseline;
     use crate::baseline::trace::Trace;
     use crate::observation::Observation;
+    use crate::observation::services::Services;
     use crate::testing::ran;
 
     /// Each letter is a commit during the request: `p` like the poll's, `v` of another variant, `c` on another connection.
@@ -179,7 +188,7 @@ mod tests {
         }
         let repetitions = baselines.map(|commits| observed(request, commits));
         let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-        baseline.learn_calls(&repetitions, &idle);
+        baseline.learn_calls(&repetitions, &Services { idle_calls: idle, ..Services::default() });
         let trial = observed(request, trial);
         let mut places = Vec::new();
         for (index, traced) in Trace::of(&baseline, &trial).calls.iter().enumerate() {

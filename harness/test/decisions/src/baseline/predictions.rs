@@ -81,11 +81,12 @@ mod tests {
 
     use crate::baseline::Baseline;
     use crate::observation::Observation;
+    use crate::observation::services::Services;
     use crate::testing::ran;
 
     fn learnt(repetitions: &[Observation; 2]) -> Baseline {
         let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-        baseline.learn_calls(repetitions, &[]);
+        baseline.learn_calls(repetitions, &Services::default());
         baseline
     }
 

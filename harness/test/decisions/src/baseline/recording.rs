@@ -39,7 +39,7 @@ impl Recording {
     /// Learns from two repetitions that have passed without faults.
     pub(crate) fn new(repetitions: &[Observation; 2], mut services: Services) -> Self {
         let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-        baseline.learn_calls(repetitions, &services.idle_calls);
+        baseline.learn_calls(repetitions, &services);
         let traces = repetitions.each_ref().map(|observed| Trace::of(&baseline, observed));
         note_used_nodes(&mut baseline, &traces, &services.names);
         // The suite may also reach a service by its name, at a port that is not published.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Topology, names};
 
+use super::call_times::CallTimes;
 use super::request::NodeTraffic;
 use super::service_call::ServiceCall;
 
@@ -25,6 +26,8 @@ pub struct Services {
     pub idle_traffic: Vec<NodeTraffic>,
     /// The calls that they made then.
     pub idle_calls: Vec<ServiceCall>,
+    /// When they made these calls, and those of the repetitions before.
+    pub call_times: CallTimes,
     /// The service of each node, as calls name it.
     pub names: Vec<String>,
 }

@@ -24,8 +24,8 @@ use ordeal_runner::internal::{
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 use ordeal_test_decisions::sharing::{Coordinator, FurtherRepetition};
 use ordeal_test_decisions::{
-    Baseline, CallClasses, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script, ServiceCall,
-    Services, Stack, UnavailableFault, serve_trials, test_stack,
+    Baseline, CallClasses, CallTimes, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script,
+    ServiceCall, Services, Stack, UnavailableFault, serve_trials, test_stack,
 };
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
@@ -169,6 +169,7 @@ struct LiveStack<'a> {
     baseline_time: Duration,
     /// Whether services have called each other then.
     has_calls: bool,
+    call_times: CallTimes,
     /// The steps of the failures that are confirmed so far. They are saved after an interrupt.
     confirmed: Vec<FaultStep>,
     coordinator: Option<Rc<RefCell<Coordinator>>>,
@@ -198,6 +199,7 @@ impl<'a> LiveStack<'a> {
             events,
             baseline_time: Duration::ZERO,
             has_calls: false,
+            call_times: CallTimes::default(),
             confirmed: Vec::new(),
             coordinator: None,
         })
@@ -209,6 +211,7 @@ impl<'a> LiveStack<'a> {
             return Default::default();
         }
         let faults = Arc::new(Faults::on(&self.cluster, false));
+        let began_ns = self.cluster.journal().now();
         let observed = self.observer.begin(Script::new(Purpose::Baseline, &[]), None, faults).await;
         self.sleep(IDLE_AFTER_MS).await;
         let before = Reading::new(self.host.segments_sent());
@@ -217,7 +220,14 @@ impl<'a> LiveStack<'a> {
             self.sleep(IDLE_MS / 2).await;
         }
         let traffic = Reading::new(self.host.segments_sent()).since(&before);
-        (traffic, self.observer.end(observed).await.calls)
+
+        let (calls, watched_ms) = observed.calls();
+        let mut so_far = self.call_times.clone();
+        so_far.add(began_ns, watched_ms, &calls);
+        self.sleep(so_far.further_watch_ms()).await;
+        let idle = self.observer.end(observed).await;
+        self.call_times.add(began_ns, idle.took_ms, &idle.calls);
+        (traffic, idle.calls)
     }
 
     /// How long a repetition may take once the time of the baseline is known, apart from its waits.
@@ -301,6 +311,7 @@ impl Stack for LiveStack<'_> {
         self.check_interrupt()?;
         if purpose == Purpose::Baseline {
             self.has_calls |= !observation.calls.is_empty();
+            self.call_times.add(began_ns, observation.took_ms, &observation.calls);
             self.baseline_time = self.baseline_time.max(Duration::from_millis(observation.took_ms));
         } else if observation.exit_code != Some(0) {
             revive(cluster, READY_TIMEOUT).await?;
@@ -358,6 +369,7 @@ impl Stack for LiveStack<'_> {
             home: self.host.home(),
             idle_traffic,
             idle_calls,
+            call_times: std::mem::take(&mut self.call_times),
             names: service_names(&self.cluster),
             topology: self.cluster.topology().clone(),
             nodes: running.cloned().collect(),

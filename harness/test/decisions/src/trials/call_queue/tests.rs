@@ -1,4 +1,5 @@
 use super::*;
+use crate::observation::services::Services;
 use crate::testing::{kill_during, ran};
 
 const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
@@ -7,7 +8,7 @@ const IDLE: &str = "worker>db GET jobs; worker>db GET jobs slow";
 fn queue(suite: &str, share: &FaultShare) -> CallQueue {
     let repetitions = ["anna", "bert"].map(|name| ran(&suite.replace("NAME", name)));
     let mut baseline = Baseline::of(&repetitions[0], &repetitions[1]);
-    baseline.learn_calls(&repetitions, &ran(IDLE).calls);
+    baseline.learn_calls(&repetitions, &Services { idle_calls: ran(IDLE).calls, ..Services::default() });
     let traces = repetitions.each_ref().map(|observed| Trace::of(&baseline, observed));
     let steps =
         |_: &Point, fault| if fault <= CallFault::Fail { vec![kill_during("").step] } else { Vec::new() };
