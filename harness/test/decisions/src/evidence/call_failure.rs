@@ -26,8 +26,10 @@ pub(crate) struct CallEvidence {
     pub(crate) is_final: bool,
     /// Whether that request has itself waited for the call with the fault.
     pub(crate) is_direct: bool,
-    /// Whether the stack seems not to have done all its work.
+    /// Whether the stack may not have done all its work.
     pub(crate) is_unfinished: bool,
+    /// Whether a missing write or the answer itself shows that. Calls that cannot be read may as well be doubled.
+    pub(crate) shows_missing_work: bool,
 }
 
 impl CallEvidence {
@@ -54,12 +56,15 @@ impl CallEvidence {
         let is_wrong = |series: &Series<'_>| wrong_call == Some(&series.call);
         let mut others = in_sequence.iter().filter(|series| !is_wrong(series));
         let balance = trace.write_balance(&recording.traces, wrong_call);
+        let shows_missing_work = shows_missing_work(baseline, balance, wrong.as_ref());
+        let has_surplus = wrong.as_ref().is_some_and(|(call, request)| baseline.has_surplus(call, request));
         Ok(CallEvidence {
             is_in_sequence: baseline.is_ordered && in_sequence.iter().any(is_wrong),
             is_only_difference: others.all(|series| baseline.allows(&series.call, series.last())),
             is_final: matches!(&failed.cause, Some(Cause::Suspect(suspicion)) if suspicion.is_provable),
             is_direct: !hit.is_in_job() && wrong.as_ref().is_some_and(|(_, request)| request.is_hit),
-            is_unfinished: seems_unfinished(baseline, balance, wrong.as_ref()),
+            is_unfinished: shows_missing_work || (balance == Some(WriteBalance::Unclear) && !has_surplus),
+            shows_missing_work,
             wrong,
         })
     }
@@ -176,20 +181,13 @@ fn reject_excused_answer(failed: &RepetitionResult, call: &Call, request: &Reque
     })
 }
 
-/// Whether the calls between services, or the wrong answer, suggest that work is missing.
-fn seems_unfinished(
+/// Whether the calls between services, or the wrong answer, show that work is missing.
+fn shows_missing_work(
     baseline: &Baseline,
     balance: Option<WriteBalance>,
     wrong: Option<&(Call, Request)>,
 ) -> bool {
-    let may_lack_writes = match balance {
-        Some(WriteBalance::Missing) => true,
-        Some(WriteBalance::Unclear) => {
-            !wrong.is_some_and(|(call, request)| baseline.has_surplus(call, request))
-        }
-        Some(WriteBalance::Repeated | WriteBalance::Even) | None => false,
-    };
-    may_lack_writes
+    balance == Some(WriteBalance::Missing)
         || wrong.is_some_and(|(call, request)| request.is_read() && baseline.looks_unfinished(call, request))
 }
 

@@ -5,6 +5,7 @@
 //! | fails over an answer that no outstanding work can explain | `confirm_wrong_answer` | `WrongAnswer`, or why not |
 //! | fails, and work seems to be missing | it recurs on a fresh stack, and outlasts the whole wait | `NeverCompleted` |
 //! | fails, and no work is missing after the wait | the same | `WrongAnswer` |
+//! | fails, and nothing shows whether work is missing | the same | `WrongAnswer`, if a time is promised |
 //! | passes, but the writes of a job are repeated or missing | it fails again and again if it looks later | `WrongAnswer` |
 //!
 //! `NeverCompleted` is a violation only with `--completes-within`. Without it, the run is undecided.
@@ -47,8 +48,10 @@ impl<S: Stack> Tester<'_, S> {
                 None => Ok(self.confirm_wrong_answer(trial, trial.injected()).await?),
             };
         }
+        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
         let examination_after = |waited: &CallFailure| {
-            if waited.evidence.is_unfinished {
+            // After the promised time, the answer is wrong whatever the reason. Without one, it may still be late.
+            if waited.evidence.shows_missing_work || (waited.evidence.is_unfinished && !has_promise) {
                 Examination::NeverCompleted { last: waited.result.number() }
             } else {
                 wrong_answer

@@ -10,7 +10,7 @@
 //! | the same | stays refused, and that recurs | **`WrongAnswer`** |
 //! | unusual, and it may be late | gets the usual answer during the whole wait | `Late` |
 //! | the same | does not, that recurs, and work seems to be missing | **`NeverCompleted`** |
-//! | the same | does not, that recurs, and no work is missing | **`WrongAnswer`** |
+//! | the same | does not, that recurs, and nothing shows that work is missing | **`WrongAnswer`** |
 //! | the same | cannot tell when the answer is right, and the failure recurs | `Unproven` |
 
 use ordeal_core::internal::Settings;
@@ -78,8 +78,11 @@ impl<S: Stack> Tester<'_, S> {
     ) -> Result<Option<Examination>, S::Error> {
         let Some(request) = self.last_request(failed, call) else { return Ok(None) };
         let baseline = &self.recording.baseline;
+        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
+        // A test that polls may also wait in vain because the work was done twice.
+        let may_lack_work = !has_promise || baseline.looks_unfinished(call, request);
         let is_unfinished = self.lacks_writes(failed, call)
-            || baseline.is_polled(&call.route)
+            || (baseline.is_polled(&call.route) && may_lack_work)
             || baseline.defers(call, request);
         let is_recognisable = !baseline.allows(call, request);
         if !is_recognisable && request.has_met_fault {

@@ -1,6 +1,7 @@
 mod at_call;
 mod harmless;
 mod narrow;
+mod polled;
 mod uncounted;
 mod unusable;
 

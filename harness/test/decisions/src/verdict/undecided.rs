@@ -78,11 +78,11 @@ fn describe_partial_write(trial: &Repetition, resent: &Repetition, answered: &Re
     ))
 }
 
-/// A write whose effect is missing, where no time was promised for it.
+/// A write whose effect may be missing, where no time was promised for it.
 fn describe_incomplete_write(trial: &Repetition, last: &Repetition) -> Option<String> {
     Some(format!(
-        "{} is answered but not completed {}: {}. A redelivery may take longer still; promise a time with \
-         `--completes-within`, which makes this a violation. See {}",
+        "{} is answered, but does not have its usual effect {}: {}. A redelivery may take longer still; promise a time \
+         with `--completes-within`, which makes this a violation. See {}",
         incomplete_subject(trial),
         condition(trial)?,
         answer_after_wait(last),

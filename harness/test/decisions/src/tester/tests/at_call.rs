@@ -167,3 +167,21 @@ fn a_lasting_refusal_that_resembles_an_expected_one_is_an_open_question() {
     });
     assert_eq!((tested.verdict, goals[0]), (Verdict::Unknown, ProbeGoal::UsualAnswer));
 }
+
+#[test]
+fn where_calls_cannot_be_read_only_the_answer_can_show_that_a_write_was_never_completed() {
+    let tested = |completes_ms: Option<u64>, sum: u32| {
+        let plan = Plan { faults: failing_twice("turn"), ..plan(completes_ms) };
+        run_plan(&plan, api_and_store(), |script, _| {
+            if script.faults.is_empty() {
+                return (0, "POST /pay 200 =ok; api>db turn; GET /sum 200 =5".to_owned());
+            }
+            (1, format!("POST /pay 200 =ok; api>db turn lost; api>db turn; GET /sum 200 ={sum} unchanged"))
+        })
+    };
+    assert_eq!(tested(Some(2_000), 10).finding.anomalies[0].name, "wrong-answer");
+    assert_eq!(tested(Some(2_000), 0).finding.anomalies[0].name, "never-completed");
+    let without_promise = tested(None, 10);
+    assert_eq!(without_promise.verdict, Verdict::Unknown);
+    assert!(without_promise.finding.summary.contains("does not have its usual effect"));
+}
