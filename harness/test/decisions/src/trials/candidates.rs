@@ -36,7 +36,7 @@ pub(crate) enum Impact {
     FailsFast,
     /// Each request waits for a timeout.
     Hangs,
-    /// The same, but another fault is much like this one.
+    /// The same, for a partition that drops packets. Another fault is much like it, and another partition rejects them.
     HangsLikeAnother,
     Restarts,
     /// Nothing waits for the service, so its faults mostly delay jobs.
@@ -96,6 +96,15 @@ impl Candidate {
             nodes: Vec::new(),
             clients: Vec::new(),
             restarts_store: false,
+        }
+    }
+
+    /// What the verdict calls it if it was never tried. The two partitions of a link look alike in a repetition's line.
+    pub(crate) fn name_if_untried(&self) -> String {
+        if self.impact == Impact::HangsLikeAnother {
+            format!("{} with dropped instead of rejected packets", self.name)
+        } else {
+            self.name.clone()
         }
     }
 }

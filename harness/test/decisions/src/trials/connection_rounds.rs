@@ -97,9 +97,13 @@ impl ConnectionRounds {
         Some(Script::new(Purpose::Faults, &[PlacedFault { step, placement }]))
     }
 
+    pub(crate) fn fault_names(&self) -> impl Iterator<Item = String> {
+        self.faults.iter().map(|(_, fault)| fault.name.clone())
+    }
+
     /// The names of the faults that have had no trial.
     pub(crate) fn untried(&self) -> Vec<String> {
-        self.faults.iter().skip(self.trials).map(|(_, fault)| fault.name.clone()).collect()
+        self.faults.iter().skip(self.trials).map(|(_, fault)| fault.name_if_untried()).collect()
     }
 }
 

@@ -231,6 +231,18 @@ mod tests {
     }
 
     #[test]
+    fn an_untried_partition_says_how_it_differs_from_the_other_one_of_its_link() {
+        let faults = candidates(&services(), &["partition"]);
+        let names = faults.iter().map(Candidate::name_if_untried).filter(|name| name.contains("-db"));
+        let expected = [
+            "partition(api-db) with dropped instead of rejected packets",
+            "partition(api-db, reject)",
+            "partition(worker-db)",
+        ];
+        assert_eq!(Vec::from_iter(names), expected);
+    }
+
+    #[test]
     fn the_entrance_is_only_restarted_between_requests() {
         let faults = candidates(&services(), &["kill"]);
         let of = |name: &str| {

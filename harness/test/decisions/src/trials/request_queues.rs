@@ -318,11 +318,11 @@ impl RequestQueues {
 
     /// The names of the faults that were never injected.
     pub(crate) fn untried(&self) -> Vec<String> {
-        let mut names = BTreeSet::from_iter(self.queues.iter().map(|queue| &queue.fault.name));
+        let mut names = BTreeSet::from_iter(self.queues.iter().map(|queue| queue.fault.name_if_untried()));
         for queue in self.queues.iter().filter(|queue| !queue.tried.is_empty()) {
-            names.remove(&queue.fault.name);
+            names.remove(&queue.fault.name_if_untried());
         }
-        names.into_iter().cloned().collect()
+        names.into_iter().collect()
     }
 
     /// How many pairs of a fault and a request were tried, and how many there are.

@@ -58,7 +58,7 @@ impl ServiceFaultPicker {
     pub(crate) fn fault_names(&self) -> BTreeSet<String> {
         match self {
             ServiceFaultPicker::AtRequests(queues) => queues.fault_names(),
-            ServiceFaultPicker::AtConnections(rounds) => rounds.untried().into_iter().collect(),
+            ServiceFaultPicker::AtConnections(rounds) => rounds.fault_names().collect(),
         }
     }
 
