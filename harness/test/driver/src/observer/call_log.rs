@@ -15,6 +15,16 @@ pub(super) struct CallLog {
     /// When a service last wrote something, polling aside.
     pub(super) last_write_at: Option<Instant>,
     pub(super) failing: Option<FailingCall>,
+    /// The last count of the missing writes, with the traffic from which it was made.
+    pub(super) missing_writes: Option<(TrafficCounts, u32)>,
+}
+
+/// These differ after any new request, call or answer to a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct TrafficCounts {
+    pub(super) requests: usize,
+    pub(super) calls: usize,
+    pub(super) unanswered_calls: usize,
 }
 
 /// A call that was made to fail, and whose retries fail too.

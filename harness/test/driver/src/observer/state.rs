@@ -11,7 +11,7 @@ use ordeal_test_decisions::{
 };
 use tokio::time::Instant;
 
-use super::call_log::{CallFaultProgress, CallLog};
+use super::call_log::{CallFaultProgress, CallLog, TrafficCounts};
 use super::meter::{ActivityMeter, Reading};
 use crate::injector::FaultController;
 use crate::reply::{self, Refusal};
@@ -114,8 +114,21 @@ impl RepetitionState {
     /// How many of the script's due writes have not come yet.
     pub(super) fn missing_writes(&self) -> u32 {
         let Some(baseline) = &self.baseline else { return 0 };
-        let observations = self.observations();
-        self.script.due_writes.missing(baseline, &observations.requests, &observations.call_log.calls)
+        let PartialObservation { requests, call_log, .. } = &mut *self.observations();
+        let traffic = TrafficCounts {
+            requests: requests.len(),
+            calls: call_log.calls.len(),
+            unanswered_calls: call_log.unanswered.len(),
+        };
+        // A wait asks again and again, and counting holds up all traffic.
+        if let Some((counted, missing)) = call_log.missing_writes
+            && counted == traffic
+        {
+            return missing;
+        }
+        let missing = self.script.due_writes.missing(baseline, requests, &call_log.calls);
+        call_log.missing_writes = Some((traffic, missing));
+        missing
     }
 
     /// Waits while the suite is held back.
