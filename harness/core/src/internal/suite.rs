@@ -7,7 +7,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-pub use self::calls::{Arrow, Call, CallFault, CallResult, OnError, Point, Sequence, TURN, TURNS};
+pub use self::calls::{
+    Arrow, Call, CallClasses, CallFault, CallResult, OnError, Point, Sequence, TURN, TURNS,
+};
 pub use crate::plan::SUITE as WORKLOAD;
 use crate::{Event, EventKind, Plan, Process};
 
@@ -132,6 +134,8 @@ pub enum SuiteEvent {
         /// How many others were made in only one of the repetitions without faults.
         irregular: u64,
     },
+    /// Which of those calls are alike, so that the history shows how much of their variety was tried.
+    CallClasses(CallClasses),
     /// A fault was tried at a call.
     CallTried {
         /// The id of the call, which is the same in every run.

@@ -44,6 +44,5 @@ pub use observation::{Aftermath, Injection, Observation, ProbeResult};
 pub use tester::further_stack::serve_trials;
 pub use tester::stack::Stack;
 pub use tester::test_stack;
-pub use trials::call_classes::CallClasses;
 pub use trials::fault_spec::{FaultSpec, UnavailableFault};
 pub use trials::script::{DueWrites, PlacedFault, Probe, ProbeGoal, Script, SideEffect, Wait};

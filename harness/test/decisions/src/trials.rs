@@ -4,7 +4,6 @@
 //! `request_queues`, or by `connection_rounds` if the suite's answers cannot be read. `schedule` shares the time between
 //! them, and hands out each trial as a `script`. `restarts` sees to it that no store is left out.
 
-pub(crate) mod call_classes;
 pub(crate) mod call_queue;
 pub(crate) mod candidates;
 pub(crate) mod connection_rounds;

@@ -1,5 +1,6 @@
 //! The requests of a suite, the calls between services that they cause, and the faults at those calls.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,15 @@ use serde::{Deserialize, Serialize};
 pub const TURNS: &str = "port ";
 /// The label that plans have for a call in a protocol that Ordeal cannot read.
 pub const TURN: &str = "turn";
+
+/// Which calls are alike: those with the same link and label in one route or job.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallClasses {
+    /// The ids of the calls of each class, by its id. All ids are the same in every run.
+    pub classes: BTreeMap<u64, BTreeSet<u64>>,
+    /// The trials that take far longer than the others, each with that time in milliseconds.
+    pub long_trials: BTreeMap<u64, u64>,
+}
 
 /// A request of the suite, named so that it is found again in another repetition.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ impl<S: Stack> Tester<'_, S> {
     pub(super) async fn share_calls(&mut self, schedule: &Schedule) -> Result<(), S::Error> {
         let calls = schedule.calls();
         if let Some(classes) = calls.classes() {
-            self.stack.record_classes(classes).await?;
+            self.stack.record(SuiteEvent::CallClasses(classes)).await?;
         }
         if let Some(others) = self.stack.coordinator() {
             let suite_ms = self.recording.suite_ms;

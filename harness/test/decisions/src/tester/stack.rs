@@ -10,7 +10,6 @@ use crate::baseline::Baseline;
 use crate::observation::Observation;
 use crate::observation::services::Services;
 use crate::sharing::{Coordinator, FurtherRepetition};
-use crate::trials::call_classes::CallClasses;
 use crate::trials::fault_spec::{FaultSpec, UnavailableFault};
 use crate::trials::script::Script;
 
@@ -56,11 +55,6 @@ pub trait Stack {
     /// # Errors
     /// If this stack cannot have the fault.
     fn build_step(&self, fault: &FaultSpec) -> Result<FaultStep, UnavailableFault>;
-
-    /// Adds the classes of the calls to the history. Without them, the verdict only counts calls.
-    async fn record_classes(&mut self, _classes: CallClasses) -> Result<(), Self::Error> {
-        Ok(())
-    }
 
     /// What directs the further stacks, if there may be any.
     fn coordinator(&self) -> Option<Rc<RefCell<Coordinator>>> {

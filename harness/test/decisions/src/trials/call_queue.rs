@@ -9,11 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{CallFault, Placement, Point, SuiteEvent};
+use ordeal_core::internal::suite::{CallClasses, CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{FaultStep, Rng};
 
-use super::call_classes::CallClasses;
 use super::script::PlacedFault;
 use crate::baseline::Baseline;
 use crate::baseline::trace::{Task, Trace, TracedCall};

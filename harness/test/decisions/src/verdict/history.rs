@@ -96,7 +96,7 @@ impl SuiteHistory {
                 self.restarts = done;
                 self.missed_restarts = missed;
             }
-            SuiteEvent::FreshStack {} => {}
+            SuiteEvent::FreshStack {} | SuiteEvent::CallClasses(_) => {}
         }
     }
 

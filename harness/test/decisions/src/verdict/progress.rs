@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::Event;
-use ordeal_core::internal::suite::{CallResult, SuiteEvent};
-
-use crate::trials::call_classes::CallClasses;
+use ordeal_core::internal::suite::{CallClasses, CallResult, SuiteEvent};
 
 /// The measurement with [`Progress::sentence`].
 pub(super) const PROGRESS: &str = "progress";
@@ -30,9 +28,6 @@ impl Progress {
         let mut progress = Progress::default();
         let mut listed_ns = None;
         for event in events {
-            if let Some(classes) = CallClasses::of(event) {
-                progress.add_classes(&classes);
-            }
             let Some(suite_event) = SuiteEvent::of(event) else { continue };
             match (&suite_event, listed_ns) {
                 (SuiteEvent::Calls { .. }, _) => listed_ns = Some(event.time),
@@ -53,6 +48,7 @@ impl Progress {
                 self.calls = self.calls.saturating_add(*calls);
                 self.trials = self.trials.saturating_add(*trials);
             }
+            SuiteEvent::CallClasses(classes) => self.add_classes(classes),
             SuiteEvent::CallTried { call, trial, result, .. } => {
                 self.done.insert(*trial);
                 if *result != CallResult::NotReached {
@@ -63,8 +59,12 @@ impl Progress {
         }
     }
 
-    pub fn add_classes(&mut self, classes: &CallClasses) {
-        self.classes.extend(classes);
+    /// Adds the classes of one stack, which may have only a share of each.
+    pub fn add_classes(&mut self, share: &CallClasses) {
+        for (class, calls) in &share.classes {
+            self.classes.classes.entry(*class).or_default().extend(calls);
+        }
+        self.classes.long_trials.extend(&share.long_trials);
     }
 
     /// Counts time in which trials ran, on however many stacks.
@@ -131,7 +131,10 @@ mod tests {
             classes: [(7, [1, 2].into()), (8, [3].into()), (9, [4].into())].into(),
             long_trials: [(39, 35_000)].into(),
         };
-        let mut events = vec![SuiteEvent::Calls { calls: 4, trials: 40, irregular: 0 }.at(0), classes.at(0)];
+        let mut events = vec![
+            SuiteEvent::Calls { calls: 4, trials: 40, irregular: 0 }.at(0),
+            SuiteEvent::CallClasses(classes).at(0),
+        ];
         for trial in 0..trials {
             let tried = SuiteEvent::CallTried {
                 call: trial / 10 + 1,

@@ -24,8 +24,8 @@ use ordeal_runner::internal::{
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 use ordeal_test_decisions::sharing::{Coordinator, FurtherRepetition};
 use ordeal_test_decisions::{
-    Baseline, CallClasses, CallTimes, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script,
-    ServiceCall, Services, Stack, UnavailableFault, serve_trials, test_stack,
+    Baseline, CallTimes, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script, ServiceCall,
+    Services, Stack, UnavailableFault, serve_trials, test_stack,
 };
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
@@ -389,11 +389,6 @@ impl Stack for LiveStack<'_> {
         };
         requested_step(planner, &fault.kind, fault.arguments())
             .map_err(|why| UnavailableFault::new(fault, &why))
-    }
-
-    async fn record_classes(&mut self, classes: CallClasses) -> Result<(), StackError> {
-        let journal = self.cluster.journal();
-        Ok(journal.record(classes.at(journal.now())).await?)
     }
 
     fn coordinator(&self) -> Option<Rc<RefCell<Coordinator>>> {

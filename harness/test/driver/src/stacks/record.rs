@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::internal::suite::{CallClasses, CallResult, Examination, Purpose, Repetition, SuiteEvent};
 use ordeal_core::{HarnessEvent, Phase};
 use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
-use ordeal_test_decisions::CallClasses;
 use ordeal_test_decisions::verdict::CallTally;
 use serde::{Deserialize, Serialize};
 
@@ -50,10 +49,11 @@ impl StackRecord {
                 Some(HarnessEvent::NodeExited(_)) => record.note_sign_of_violation(),
                 _ => {}
             }
-            if let Some(classes) = CallClasses::of(event) {
-                record.classes = classes;
-            }
             let Some(suite_event) = SuiteEvent::of(event) else { return };
+            if let SuiteEvent::CallClasses(classes) = suite_event {
+                record.classes = classes;
+                return;
+            }
             if let SuiteEvent::Examined { result, .. } = suite_event
                 && !is_dismissed(result)
             {
