@@ -22,7 +22,7 @@ use ordeal_core::{Event, Finding, Plan, Verdict};
 use self::account::Account;
 use self::history::SuiteHistory;
 use self::progress::PROGRESS;
-pub use self::progress::{OUT_OF_TIME, Progress};
+pub use self::progress::Progress;
 pub use self::rules::RULES;
 use self::rules::RuleCoverage;
 pub use self::tally::CallTally;
@@ -63,11 +63,10 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     };
 
     let mut finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
-    let progress = Progress::of(events);
-    if let Some(sentence) = progress.sentence() {
+    if let Some(sentence) = Progress::of(events).sentence() {
         finding = finding.with(PROGRESS, [sentence]);
     }
-    let left_out = Vec::from_iter(history.left_out().into_iter().map(|it| progress.with_time_needed(it)));
+    let left_out = history.left_out();
     if !left_out.is_empty() {
         finding = finding.with(LEFT_OUT, left_out);
     }

@@ -1,25 +1,18 @@
 //! Says what share of the calls was tried, and how long the rest would take at the pace so far.
 
-use std::collections::BTreeSet;
-
 use ordeal_core::Event;
-use ordeal_core::internal::suite::{CallClasses, CallResult, SuiteEvent};
+use ordeal_core::internal::suite::{CallClasses, SuiteEvent};
+
+use super::tally::CallTally;
 
 /// The measurement with [`Progress::sentence`].
 pub(super) const PROGRESS: &str = "progress";
-/// How the reason begins why faults at calls were not tried.
-pub const OUT_OF_TIME: &str = "faults at calls (out of time";
 
 /// How far one stack or several have come.
 #[derive(Default)]
 pub struct Progress {
-    calls: u64,
-    trials: u64,
+    calls: CallTally,
     classes: CallClasses,
-    /// The ids of the calls that a fault has hit.
-    hit_calls: BTreeSet<u64>,
-    /// The ids of the trials that have a result.
-    done: BTreeSet<u64>,
     spent_ms: u64,
 }
 
@@ -43,19 +36,9 @@ impl Progress {
 
     /// Counts an event about calls, and ignores any other.
     pub fn add(&mut self, event: &SuiteEvent) {
-        match event {
-            SuiteEvent::Calls { calls, trials, .. } => {
-                self.calls = self.calls.saturating_add(*calls);
-                self.trials = self.trials.saturating_add(*trials);
-            }
-            SuiteEvent::CallClasses(classes) => self.add_classes(classes),
-            SuiteEvent::CallTried { call, trial, result, .. } => {
-                self.done.insert(*trial);
-                if *result != CallResult::NotReached {
-                    self.hit_calls.insert(*call);
-                }
-            }
-            _ => {}
+        self.calls.add(event);
+        if let SuiteEvent::CallClasses(classes) = event {
+            self.add_classes(classes);
         }
     }
 
@@ -74,24 +57,25 @@ impl Progress {
 
     /// `None` if nothing is left, or nothing shows the pace.
     fn rest_ms(&self) -> Option<u64> {
-        let done = self.done.len() as u64;
-        let left = self.trials.saturating_sub(done);
+        let done = self.calls.with_result();
+        let left = self.calls.possible().saturating_sub(done.len() as u64);
         if left == 0 {
             return None;
         }
-        let usual_ms = self.spent_ms.saturating_mul(left).checked_div(done)?;
-        let long = self.classes.long_trials.iter().filter(|(trial, _)| !self.done.contains(trial));
+        let usual_ms = self.spent_ms.saturating_mul(left).checked_div(done.len() as u64)?;
+        let long = self.classes.long_trials.iter().filter(|(trial, _)| !done.contains(trial));
         Some(long.fold(usual_ms, |sum_ms, (_, for_ms)| sum_ms.saturating_add(*for_ms)))
     }
 
     /// `33 % of the calls and 20 of their 44 classes; the remaining faults need about 6 min more`.
     pub fn phrase(&self) -> Option<String> {
-        let hit = (self.hit_calls.len() as u64).min(self.calls);
-        let mut phrase = format!("{} % of the calls", (100 * hit).checked_div(self.calls)?);
+        let hit_calls = self.calls.tried_calls();
+        let hit = (hit_calls.len() as u64).min(self.calls.listed());
+        let mut phrase = format!("{} % of the calls", (100 * hit).checked_div(self.calls.listed())?);
         // Runs of earlier releases have no classes.
         let classes = &self.classes.classes;
         if !classes.is_empty() {
-            let tried = classes.values().filter(|calls| !calls.is_disjoint(&self.hit_calls)).count();
+            let tried = classes.values().filter(|calls| !calls.is_disjoint(hit_calls)).count();
             phrase += &format!(" and {tried} of {} kinds of call", classes.len());
         }
         if let Some(rest_ms) = self.rest_ms() {
@@ -103,12 +87,6 @@ impl Progress {
     /// The end of a run's last line.
     pub(super) fn sentence(&self) -> Option<String> {
         Some(format!("Tried {}.", self.phrase()?))
-    }
-
-    /// Adds the time that they need to a phrase about faults that were left out for lack of it.
-    pub fn with_time_needed(&self, left_out: String) -> String {
-        let Some(rest_ms) = self.rest_ms() else { return left_out };
-        left_out.replace(OUT_OF_TIME, &format!("{OUT_OF_TIME}: they need about {} more", rough_time(rest_ms)))
     }
 }
 
@@ -123,6 +101,8 @@ fn rough_time(ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::internal::suite::CallResult;
+
     use super::*;
 
     /// Of the calls 1 to 4, the first two are alike. Each has ten trials, and the last trial is a long hold.
@@ -159,10 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_out_of_time_says_how_long_it_needs_with_a_long_hold() {
-        let mut tally = crate::verdict::CallTally::default();
-        tally.add(&SuiteEvent::Calls { calls: 1, trials: 1, irregular: 0 });
-        let phrase = after(39).with_time_needed(tally.left_out().remove(0));
-        assert!(phrase.contains("out of time: they need about 40 s more"), "{phrase}");
+    fn a_long_hold_adds_its_own_time() {
+        assert!(after(39).sentence().unwrap().ends_with("need about 40 s more."));
     }
 }

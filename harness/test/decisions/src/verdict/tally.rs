@@ -51,6 +51,16 @@ impl CallTally {
         &self.reached
     }
 
+    /// The ids of the faults that were tried, even if their call was not made.
+    pub(super) fn with_result(&self) -> BTreeSet<u64> {
+        &self.reached | &self.missed
+    }
+
+    /// The ids of the calls that a fault has hit.
+    pub(super) fn tried_calls(&self) -> &BTreeSet<u64> {
+        &self.tried_calls
+    }
+
     /// The number of calls that were listed.
     pub(super) fn listed(&self) -> u64 {
         self.calls

@@ -21,7 +21,7 @@ use ordeal_engine::quote::argument;
 use ordeal_report::count;
 use ordeal_report::internal::campaign::Section;
 use ordeal_report::internal::{ListedRule, left_out, own_plan, phrases};
-use ordeal_test_decisions::verdict::{OUT_OF_TIME, UNDECIDED};
+use ordeal_test_decisions::verdict::UNDECIDED;
 
 use super::record::StackRecord;
 use super::results::Stacks;
@@ -88,12 +88,11 @@ impl Results for Stacks {
 
         let calls = self.calls();
         let stack_count = count(stacks.len() as u64, "stack");
-        let progress = self.progress();
         let mut tried = match calls.summary() {
             Some(calls) => format!("{calls}, on {stack_count}"),
             None => stack_count,
         };
-        if let Some(phrase) = progress.phrase() {
+        if let Some(phrase) = self.progress().phrase() {
             tried += &format!(". That is {phrase}");
         }
         let summary = match findings.len() {
@@ -103,7 +102,7 @@ impl Results for Stacks {
         };
         let exit = if is_decided { Exit::Valid } else { Exit::Undecided };
         let mut left_out = left_out_beside_calls(&stacks);
-        left_out.extend(calls.left_out().into_iter().map(|phrase| progress.with_time_needed(phrase)));
+        left_out.extend(calls.left_out());
         Report {
             rules: Some(rules(&stacks)),
             findings,
@@ -263,7 +262,7 @@ fn left_out_beside_calls(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<Strin
             && role != StackRole::Reexamination
         {
             let about_calls = record.calls().left_out();
-            let is_other = |phrase: &String| !about_calls.contains(phrase) && !phrase.contains(OUT_OF_TIME);
+            let is_other = |phrase: &String| !about_calls.contains(phrase);
             all.extend(left_out(&outcome.judgement).into_iter().filter(is_other));
         }
     }
