@@ -11,6 +11,8 @@ use crate::trials::script::PlacedFault;
 
 /// The number of the first further stack. The own stack is the first of all.
 const FIRST_NUMBER: u32 = 2;
+/// The number of stacks grows by at most this factor at once, because their starts take much of the machine.
+const GROWTH_MAX: usize = 3;
 
 /// What the driver is to do.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -218,8 +220,9 @@ impl Coordinator {
         let wanted = self
             .forced
             .unwrap_or_else(|| self.room.stacks().min(worthwhile_stacks(start_ms, left_ms, work_ms)));
-        // The number at most doubles, so two stacks have passed side by side before there is a third.
-        for _ in running..wanted.min(2 * running) {
+        // Two stacks must have passed side by side before there is a third.
+        let allowed = if running == 1 { 2 } else { GROWTH_MAX * running };
+        for _ in running..wanted.min(allowed) {
             let number = FIRST_NUMBER + self.started;
             self.started += 1;
             self.stacks.insert(number, FurtherStack::default());

@@ -48,8 +48,8 @@ impl<S: Stack> Tester<'_, S> {
             for (stack, fault, trial) in cleared {
                 self.adopt(stack, fault, trial, schedule, tried).await?;
             }
-            if let Some(script) = self.next_handed_back(&mut others.borrow_mut()) {
-                return Ok(Some((script, Origin::Calls)));
+            if let Some(next) = take_handed_back(&others, |trial| !self.is_known_to_fail(trial)) {
+                return Ok(Some(next));
             }
             if !others.borrow().cleared.is_empty() {
                 continue;
@@ -58,6 +58,12 @@ impl<S: Stack> Tester<'_, S> {
             if next.is_some() {
                 return Ok(next);
             }
+            if self.stack.elapsed_ms() < self.plan.duration_ms
+                && let Some(next) = take_handed_back(&others, |_| true)
+            {
+                return Ok(Some(next));
+            }
+            others.borrow_mut().handed_back.clear();
             others.borrow_mut().close();
             if !others.borrow().has_stacks() {
                 return Ok(None);
@@ -82,20 +88,11 @@ impl<S: Stack> Tester<'_, S> {
         true
     }
 
-    /// These trials are due even when the time is over, unless their request or job is known to fail by then.
-    fn next_handed_back(&self, others: &mut Coordinator) -> Option<Script> {
-        let has_time = self.stack.elapsed_ms() < self.plan.duration_ms;
-        loop {
-            let trial = others.handed_back.pop_front()?;
-            let faults = [trial.fault.clone()];
-            let subject = self.recording.subject(&faults);
-            let is_known = subject.is_some()
-                && self.findings.confirmed().iter().any(|failure| failure.subject == subject);
-            if has_time || !is_known || trial.anomaly.is_some() {
-                others.own.retried = Some(trial);
-                return Some(Script::new(Purpose::Faults, &faults));
-            }
-        }
+    /// Whether its request or job has a confirmed failure. Such a trial comes last, and only if there is time.
+    fn is_known_to_fail(&self, trial: &HandedBack) -> bool {
+        let subject = self.recording.subject(std::slice::from_ref(&trial.fault));
+        let is_confirmed = self.findings.confirmed().iter().any(|failure| failure.subject == subject);
+        subject.is_some() && is_confirmed && trial.anomaly.is_none()
     }
 
     /// Leaves a question open if the last trial was to repeat the anomaly of a further stack, and has not.
@@ -143,4 +140,17 @@ impl<S: Stack> Tester<'_, S> {
         }
         self.record_call(&fault, own_number, trial.result).await
     }
+}
+
+/// Makes the first trial that was handed back and `is_due` the own stack's next one.
+fn take_handed_back(
+    others: &RefCell<Coordinator>,
+    is_due: impl Fn(&HandedBack) -> bool,
+) -> Option<(Script, Origin)> {
+    let mut others = others.borrow_mut();
+    let place = others.handed_back.iter().position(is_due)?;
+    let trial = others.handed_back.remove(place)?;
+    let script = Script::new(Purpose::Faults, std::slice::from_ref(&trial.fault));
+    others.own.retried = Some(trial);
+    Some((script, Origin::Calls))
 }
