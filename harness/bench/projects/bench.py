@@ -41,7 +41,6 @@ def main() -> None:
         name = identify(checkout)
         run = args.out.resolve() / f"{name}-{args.seed}"
         command = ["ordeal", "test", "--json", "--out", str(run), "--seed", args.seed, "--for", args.duration]
-        command += ["--jobs", "1"]
         command += shlex.split(PROJECTS[name]["arguments"])
         folder = checkout / PROJECTS[name].get("folder", ".")
         ended = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, check=False)
