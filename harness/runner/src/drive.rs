@@ -230,6 +230,9 @@ impl Driver {
         let mark = step.marks.scenario.clone().unwrap_or_default();
         // It may wait for an operation, or need one for its proof.
         let _load = (!mark.armed).then(|| self.clients.bursts.demand());
+        // The writes before a fault go on while it begins, so that it meets operations in flight.
+        let is_passive = matches!(mark.part, Some(TrialPart::Injection | TrialPart::Recording));
+        let burst = (mark.writes_before.is_some() && !is_passive).then(|| self.clients.bursts.demand());
         let finished =
             |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
         let lull = if is_long_outage && held.is_none() { self.clients.lull(&mut stop).await } else { None };
@@ -252,12 +255,18 @@ impl Driver {
         // A fault that others have delayed is shortened, so that the schedule catches up.
         let mut end = Instant::now() + planned.saturating_sub(delay);
         let hit = permit.aim.targets.clone();
-        let attempt = match &held {
-            Some(held) if mark.part == Some(TrialPart::Recording) => {
-                held.record(&*fault, &hit, mark.number, &self.journal, &mut stop).await.map(|()| None)
+        let injection = async {
+            match &held {
+                Some(held) if mark.part == Some(TrialPart::Recording) => {
+                    held.record(&*fault, &hit, mark.number, &self.journal, &mut stop).await.map(|()| None)
+                }
+                Some(held) => held.inject(&self.injections, &fault, &step, permit, stop.clone()).await,
+                None => self.injections.inject(&fault, &step, permit, None).await,
             }
-            Some(held) => held.inject(&self.injections, &fault, &step, permit, stop.clone()).await,
-            None => self.injections.inject(&fault, &step, permit, None).await,
+        };
+        let attempt = match burst {
+            Some(burst) => burst.last_into(injection).await,
+            None => injection.await,
         };
         drop(lull);
         let Some(mut attempt) = attempt? else {

@@ -128,6 +128,10 @@ impl<'a> Worker<'a> {
             {
                 break;
             }
+            // The burst may have ended while the worker waited for its turn.
+            if self.clients.bursts.is_resting() && !*stop.borrow() {
+                continue;
+            }
             // Taken only when it is due, because the generator relies on every operation being run.
             let Some(op) = self.next(&stop).await else { break };
             if !self.clients.is_held_back(&op) {
