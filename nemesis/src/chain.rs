@@ -201,7 +201,8 @@ impl Chain {
     /// Orders a step, with the nodes that its names stand for by now.
     fn order(&mut self, position: usize, now_ms: u64) -> Decision {
         let Step { planned, mark, .. } = &self.steps[position];
-        let nodes_of = |name: &String| self.named.get(&(mark.number, name.clone()));
+        let scenario = mark.number.saturating_sub(mark.keeps_nodes.into());
+        let nodes_of = |name: &String| self.named.get(&(scenario, name.clone()));
         let mut step = FaultStep { at_ms: now_ms, ..planned.clone() };
         match mark.name.as_ref().and_then(nodes_of) {
             Some(nodes) => self.registry.aim_at_these(&mut step, nodes),

@@ -53,7 +53,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use ordeal_core::internal::{DiskModel, FileCalls};
+use ordeal_core::internal::{CallSequence, DiskModel};
 use ordeal_core::{Cluster, RunEvent, names};
 
 use self::core::Setup;
@@ -210,16 +210,10 @@ impl Disks {
             .ok_or_else(|| format!("no disk is mounted for {}", names::node(node)))
     }
 
-    /// Counts the calls of a node until the result is called. It has none unless its disk is mounted.
-    pub(crate) fn count_calls(&self, node: usize) -> impl FnOnce() -> FileCalls + Send + use<> {
-        let attached = self.of(node).map(|disk| disk.attach(Probe::counting(Call::CHANGING)));
-        move || {
-            let mut calls = FileCalls::new();
-            if let Ok(attached) = attached {
-                attached.probe.add_counts_to(&mut calls);
-            }
-            calls
-        }
+    /// Records the calls of a node until the result is called. It has none unless its disk is mounted.
+    pub(crate) fn record_calls(&self, node: usize) -> impl FnOnce() -> CallSequence + Send + use<> {
+        let attached = self.of(node).map(|disk| disk.attach(Probe::sequencing()));
+        move || attached.map(|attached| attached.probe.sequence()).unwrap_or_default()
     }
 
     /// Records how often the nodes have made each rare call on their files.

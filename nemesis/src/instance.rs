@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{Aimed, Arming, FaultFuture, FaultProfile, FileCalls, Nemesis, SetupStage, Step};
+use ordeal_core::internal::{
+    Aimed, Arming, CallSequence, FaultFuture, FaultProfile, Nemesis, SetupStage, Step,
+};
 use ordeal_core::{BoxFuture, Cluster, Effect, Lock, Machine, Probe};
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -184,7 +186,7 @@ impl Nemesis for Instance {
         self.spec.queue.is_none().then(another)
     }
 
-    fn count_calls(&self, node: usize) -> Box<dyn FnOnce() -> FileCalls + Send> {
-        Box::new(self.context.disks.count_calls(node))
+    fn record_calls(&self, node: usize) -> Box<dyn FnOnce() -> CallSequence + Send> {
+        Box::new(self.context.disks.record_calls(node))
     }
 }

@@ -148,6 +148,8 @@ pub enum Feature {
     OnConnections,
     /// It delays calls on files, and can hold them up for long.
     DelaysCalls,
+    /// It delays packets by a time that can be chosen.
+    DelaysPackets,
     /// It is only proved if each process of its nodes can be examined.
     ExaminesProcesses,
     /// It kills a node at a call on a file.

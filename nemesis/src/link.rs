@@ -31,7 +31,7 @@ use self::kinds::{Detector, LinkKind};
 use self::which::{Which, Word};
 use crate::args::{ArgsError, parse, unexpected};
 use crate::ends::{Links, NOT_IN_USE, in_use, names};
-use crate::kinds::{Excludes, Group, Severity, Spec, Targets};
+use crate::kinds::{Excludes, Feature, Group, Severity, Spec, Targets};
 use crate::port::{self, Port};
 use crate::processes::blocking;
 use crate::selection::{self, Selection};
@@ -75,7 +75,8 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
         let effects = if self.name == FLAP.name { &[Effect::LinkCut] } else { &[Effect::LinkDegraded] };
         let severity = if self.clients { Severity::Survivable } else { Severity::Damaging };
         let spec = Spec::new(self.name, self.about, Group::Link, effects);
-        Spec { excludes: Excludes::Nothing, severity, targets: Targets::Links, ..spec }
+        let features: &[Feature] = if self.name == DELAY.name { &[Feature::DelaysPackets] } else { &[] };
+        Spec { excludes: Excludes::Nothing, severity, targets: Targets::Links, features, ..spec }
     }
 
     fn unavailable(&self, _: &FaultContext, nodes: usize) -> Option<&'static str> {
@@ -135,6 +136,10 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
 
     fn change(&self, args: &mut Args<P>, change: Change<'_>) {
         args.links.change(change);
+        if let Change::DelayPrimary(ms) = change {
+            // A kind that has no time among its words keeps its parameters.
+            let _ = (self.read)(&mut Words::parse(&format!("{ms}ms")), &mut args.parameters);
+        }
     }
 
     fn listed(&self, args: &Args<P>) -> Option<Vec<usize>> {

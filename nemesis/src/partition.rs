@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use self::injection::CutLinks;
 use self::shapes::Shape;
-use self::variants::Variant;
+use self::variants::{OneWay, Variant};
 use crate::FaultContext;
 use crate::args::ArgsError;
 use crate::in_force::PARTITION;
@@ -121,6 +121,9 @@ impl TypedFault for Partition {
             (Change::Isolate(node), _) => {
                 let shape = node.map_or(Shape::Primary {}, |node| Shape::One { node });
                 *args = Args { shape, variant: Variant { port: args.variant.port, ..Variant::default() } };
+            }
+            (Change::OnlyInward(is_inward), _) => {
+                args.variant.one_way = Some(if is_inward { OneWay::In } else { OneWay::Out });
             }
             (Change::Relist(nodes), Shape::Minority { left } | Shape::MinorityThird { left }) => {
                 *left = nodes.to_vec();

@@ -228,8 +228,13 @@ pub enum Change<'a> {
     Silent,
     /// Every sync takes this many microseconds.
     StallSyncs(u64),
-    /// It is injected at this file call. Damage only takes the pattern of the path.
+    /// It is injected at this file call. Damage only takes the pattern of the path, and a delay begins at the first
+    /// such call.
     Point(&'a CallPoint),
+    /// A partition only drops the packets to the node that it isolates or, if this is `false`, those from it.
+    OnlyInward(bool),
+    /// A delay of packets takes this many milliseconds, on all links between the primary and the other nodes.
+    DelayPrimary(u64),
     /// Whether a node that it kills also loses what is not synced.
     LosePower(bool),
     /// It runs this operator action.

@@ -35,7 +35,7 @@ pub mod internal {
     pub use crate::confirmation::{Confirmation, Recurrence, Threshold};
     pub use crate::explore::experience::MISSES_MAX;
     pub use crate::explore::lesson::RunFeedback;
-    pub use crate::explore::sweep::{PhaseProgress, SweepProgress, TrialOutcome};
+    pub use crate::explore::sweep::{PhaseProgress, SweepProgress, Trace, TrialOutcome};
     pub use crate::explore::system::Role;
     pub use crate::fatal_line::general_line;
     pub use crate::known::{KnownCause, KnownCauseError};

@@ -37,7 +37,7 @@ pub use node_names::NodeNames;
 pub use numbers::thousands;
 pub use operator_status::{OperatorState, OperatorStatus};
 pub use reach::Reach;
-pub use scenario::{FileCalls, ScenarioMark, TrialPart};
+pub use scenario::{CallSequence, FileCalls, ScenarioMark, TrialPart};
 pub use step::Step;
 pub use stores::only_stores;
 pub use test_event::{TestEvent, TestOutcome};

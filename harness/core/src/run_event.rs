@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::assertions::Assertion;
-use crate::internal::{ConsumerTrial, CopyComparison, OperatorStatus};
+use crate::internal::{CallSequence, ConsumerTrial, CopyComparison, OperatorStatus};
 use crate::{Condition, Event, EventKind, Process, Topology};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
@@ -64,8 +64,9 @@ pub enum RunEvent {
         node: String,
         /// When it began, in the times of the history.
         from_ns: u64,
-        /// How often the node has changed or synced files since, by call and pattern of the path.
-        calls: BTreeMap<String, BTreeMap<String, u64>>,
+        /// The calls by which the node has changed or synced files since. Older histories lack them.
+        #[serde(default)]
+        sequence: CallSequence,
     },
     /// While the run waited for the healed system, these nodes were mostly idle, and made no progress.
     #[doc(hidden)]

@@ -62,6 +62,7 @@ fn groups_of(step: &Step, all: &[Step]) -> Vec<(u64, Rank, Vec<Task>)> {
     let scenario = all.iter().filter(|other| number(other) == mark.number);
     let end_ms = step.end_ms().max(step.at_ms + 1);
     let mut beginning = waits(step.marks.after.map(Task::Gate), mark.writes_before);
+    beginning.extend(mark.rest_ms.map(Task::Linger));
     beginning.push(Task::Order);
     beginning.extend(step.trigger.is_none().then_some(Task::AwaitBeginning));
     let mut groups = vec![(step.at_ms, Rank::Beginning, beginning)];

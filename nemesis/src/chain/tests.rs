@@ -89,6 +89,29 @@ fn names_stand_for_the_nodes_that_were_hit() {
 }
 
 #[test]
+fn a_name_keeps_its_nodes_in_the_next_scenario_only_on_request() {
+    for (keeps_nodes, node) in [(true, 2), (false, 0)] {
+        let first = step("pause", (0, 100), json!({ "nodes": "primary" }), json!({ "name": "a" }));
+        let mut second = step("kill", (50, 100), json!({ "nodes": [0] }), json!({}));
+        second.args["scenario"] = json!({ "number": 2, "name": "a", "keeps_nodes": keeps_nodes });
+        let mut chain = chain(vec![first, second]);
+        chain.ordered(0);
+        chain.observe(Observation::Begun { tag: 0, nodes: &[2] });
+        chain.next(0);
+        assert_eq!(chain.ordered(50).args["nodes"], json!([node]));
+    }
+}
+
+#[test]
+fn a_step_rests_after_its_writes() {
+    let mark = json!({ "writes_before": 15, "rest_ms": 200 });
+    let mut chain = chain(vec![step("kill", (0, 100), json!({ "nodes": [0] }), mark)]);
+    assert_eq!(chain.waited(0, 300, true).writes, 15);
+    assert_eq!(chain.next(300), Decision::WaitUntil(500));
+    assert_eq!(chain.ordered(500).fault, "kill");
+}
+
+#[test]
 fn a_step_whose_event_does_not_come_is_withdrawn_after_its_cause_has_ended() {
     let mut armed = step("kill", (0, 100), json!({ "nodes": "that-node" }), json!({ "wait_ms": 2_000 }));
     armed.trigger = Some(Trigger::Primary { node: None });

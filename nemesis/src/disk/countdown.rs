@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::path::PathBuf;
 
+use super::counts::glob;
 use super::pattern::{Call, masked, matches};
 use super::point::CallPoint;
 
@@ -23,6 +24,8 @@ enum Files {
     Matching(String),
     /// Those whose [`masked`] path is exactly this.
     WithMask(String),
+    /// Those that a recording has under this pattern: their [`glob`] is exactly this. Of a rename, only the source counts.
+    RecordedAs(String),
 }
 
 impl Countdown {
@@ -44,6 +47,14 @@ impl Countdown {
         Countdown { calls: vec![call], files: Files::WithMask(pattern), nth, counted: 0 }
     }
 
+    /// If `is_exact`, its glob only selects the calls that a recording has under that pattern.
+    pub(crate) fn exact(self, is_exact: bool) -> Self {
+        match self.files {
+            Files::Matching(pattern) if is_exact => Countdown { files: Files::RecordedAs(pattern), ..self },
+            _ => self,
+        }
+    }
+
     /// The same countdown for other kinds of calls.
     pub(crate) fn with_calls(self, calls: &[Call]) -> Self {
         Countdown { calls: calls.to_vec(), ..self }
@@ -63,6 +74,7 @@ impl Countdown {
             Files::All => true,
             Files::Matching(glob) => matches(glob.as_bytes(), path.as_os_str().as_encoded_bytes()),
             Files::WithMask(mask) => masked(&path.to_string_lossy()) == *mask,
+            Files::RecordedAs(pattern) => *path == paths[0] && glob(path) == *pattern,
         };
         self.selects_kind(call) && paths.iter().any(is_selected)
     }
@@ -94,5 +106,14 @@ mod tests {
         assert_eq!(positions(glob), [Some(Less), None, Some(Equal), Some(Greater)]);
         let point = CallPoint { call: Call::Write, pattern: "*.log".to_owned(), nth: 2 };
         assert_eq!(positions(Countdown::to_listed(point)), [Some(Less), None, None, Some(Equal)]);
+    }
+
+    #[test]
+    fn an_exact_glob_counts_only_what_a_recording_has_under_it() {
+        let writes = Countdown::to_nth(2, &[Call::Write], Some("*.log")).exact(true);
+        assert_eq!(positions(writes), [Some(Less), None, None, Some(Equal)]);
+        let renames = Countdown::to_first(&[Call::Rename], Some("db.tmp*")).exact(true);
+        assert!(renames.selects(Call::Rename, &["db.tmp.41".into(), "db".into()]));
+        assert!(!renames.selects(Call::Rename, &["db".into(), "db.tmp.41".into()]));
     }
 }

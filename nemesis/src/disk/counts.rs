@@ -63,7 +63,7 @@ impl CallCounts {
 }
 
 /// The glob that matches the path, whatever its counters and random parts.
-fn glob(path: &Path) -> String {
+pub(super) fn glob(path: &Path) -> String {
     // Masking drops the rest of a temporary name.
     masked(&path.to_string_lossy()).replace("tmp", "tmp*")
 }

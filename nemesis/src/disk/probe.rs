@@ -14,11 +14,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use ordeal_core::internal::{DiskModel, FileCalls};
+use ordeal_core::internal::{CallSequence, DiskModel, FileCalls};
 use ordeal_os::mutex::lock;
 
 use super::countdown::Countdown;
-use super::counts::CallCounts;
+use super::counts::{CallCounts, glob};
 use super::doom::await_doom;
 use super::durability::PAGE;
 use super::pattern::{Call, masked};
@@ -42,6 +42,8 @@ pub struct Probe {
 enum Task {
     /// It counts the calls of these kinds.
     Count(&'static [Call]),
+    /// It notes the order of the calls that change or sync a file.
+    Sequence,
     /// It lists every call.
     List,
     /// It injects a fault at the call at which the countdown ends.
@@ -60,6 +62,7 @@ struct State {
     /// By the number of the disk.
     counts: BTreeMap<usize, CallCounts>,
     points: Vec<Point>,
+    sequence: CallSequence,
     /// The kernel splits some writes. This is the last one, with its bytes so far.
     write: Option<(SystemCall, u64)>,
     hit: Option<(Hit, Instant)>,
@@ -126,6 +129,11 @@ impl Probe {
         Probe::with(Task::Count(calls), || 0)
     }
 
+    /// A probe that notes the order of the calls that change or sync a file.
+    pub(super) fn sequencing() -> Arc<Self> {
+        Probe::with(Task::Sequence, || 0)
+    }
+
     /// A probe that calls `kill` when the countdown ends, before that call takes effect.
     pub(crate) fn killing(countdown: Countdown, kill: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
         Probe::with(Task::Inject(Mutex::new(countdown), Fault::Kill(Box::new(kill))), || 0)
@@ -138,6 +146,11 @@ impl Probe {
     /// The calls so far.
     pub fn points(&self) -> Vec<Point> {
         lock(&self.state).points.clone()
+    }
+
+    /// The order of the calls so far.
+    pub(super) fn sequence(&self) -> CallSequence {
+        lock(&self.state).sequence.clone()
     }
 
     /// Adds the counts of the calls so far to these.
@@ -192,6 +205,7 @@ impl Probe {
     pub(super) fn watches(&self, call: Call) -> bool {
         match &self.task {
             Task::Count(calls) => calls.contains(&call),
+            Task::Sequence => Call::CHANGING.contains(&call),
             Task::Inject(countdown, Fault::Kill(_)) => lock(countdown).selects_kind(call),
             Task::List | Task::Inject(_, Fault::Listed(_)) => true,
         }
@@ -203,6 +217,11 @@ impl Probe {
         match &self.task {
             Task::Count(_) => {
                 state.counts.entry(arrival.disk).or_default().add_under_glob(arrival.call, arrival.names);
+                None
+            }
+            Task::Sequence => {
+                let target = arrival.names.get(1).map(PathBuf::as_path).map(glob);
+                state.sequence.push(arrival.call.to_string(), glob(&arrival.names[0]), target);
                 None
             }
             // A program does not see the result of a write-back, so a crash test has no point there.
@@ -404,10 +423,10 @@ mod tests {
         };
         let rare = Probe::counting(Call::RARE);
         calls(&[&rare]);
-        let recording = Probe::counting(Call::CHANGING);
+        let recording = Probe::sequencing();
         calls(&[&rare, &recording]);
-        let once = json!({ "*.log": 1 });
-        assert_eq!(counts(&recording), json!({ "rename": once, "write": once, "fsync": once }));
+        let shapes = ["rename", "write", "fsync"].map(|call| [call, "*.log"]);
+        assert_eq!(json!(recording.sequence()), json!({ "shapes": shapes, "order": [0, 1, 2] }));
         assert_eq!(counts(&rare), json!({ "rename": { "*.log": 2 } }));
     }
 }

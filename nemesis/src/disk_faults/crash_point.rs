@@ -53,6 +53,9 @@ pub(crate) struct Args {
     nodes: Selection,
     call: Call,
     path: Option<String>,
+    /// Whether `path` only selects the files that a recording has under this pattern.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    exact: bool,
     nth: u64,
     /// Whether unsynced data is lost.
     power: bool,
@@ -84,7 +87,7 @@ impl Trapped {
         let mut probes = Vec::new();
         for trigger in triggers {
             let Some((node, disk)) = disks.iter().find(|(node, _)| *node == trigger.node()) else { continue };
-            let countdown = Countdown::to_nth(args.nth, &[args.call], args.path.as_deref());
+            let countdown = Countdown::to_nth(args.nth, &[args.call], args.path.as_deref()).exact(args.exact);
             probes.push((*node, disk.attach(disk::Probe::killing(countdown, move || trigger.pull()))));
         }
         let disarm = |first: Option<usize>| probes.retain(|(node, _)| Some(*node) == first);
@@ -119,7 +122,16 @@ impl TypedFault for CrashPoint {
         let nth = log_between(rng, 1, NTH_MAX);
         let power = rng.chance(0.5);
         let torn = if power && rng.chance(0.5) { rng.between(10, 90) as f64 / 100.0 } else { 0.0 };
-        Args { call, path: None, nth, power, torn, seed: draw_seed(rng), nodes: draw.selection() }
+        Args {
+            call,
+            path: None,
+            exact: false,
+            nth,
+            power,
+            torn,
+            seed: draw_seed(rng),
+            nodes: draw.selection(),
+        }
     }
 
     fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
@@ -145,6 +157,7 @@ impl TypedFault for CrashPoint {
             Change::Point(point) => {
                 args.call = point.call;
                 args.path = Some(point.pattern.clone());
+                args.exact = true;
                 args.nth = point.nth;
             }
             Change::LosePower(power) => args.power = power,

@@ -106,6 +106,7 @@ impl Which {
     pub(crate) fn change(&mut self, change: Change<'_>) {
         match change {
             Change::Isolate(node) => *self = Which::of_nodes(vec![node.unwrap_or(0)], Direction::Both),
+            Change::DelayPrimary(_) => *self = Which::Primary(Primary { primary: Direction::Both }),
             Change::Relist(nodes) => self.listed().into_iter().for_each(|listed| *listed = nodes.to_vec()),
             _ => {}
         }

@@ -103,6 +103,27 @@ fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
 
 #[test]
 #[ignore = "long"]
+fn clients_that_wait_for_their_turn_send_nothing_when_a_burst_has_ended() {
+    need_sandbox();
+    let mut plan = plan("iot --nodes 3 --rate 20 --concurrency 18 --warmup 0s --for 1s --faults none");
+    plan["promise"] = json!({ "extra-ms": "600000", "bursts": "true" });
+    let mark = json!({
+        "number": 1, "armed": true, "writes_before": 3, "rest_ms": 200, "part": "recording", "linger_ms": 1_000
+    });
+    let args = json!({ "nodes": [0], "after": "ready", "scenario": mark });
+    plan["faults"] = json!([{ "at_ms": 10, "for_ms": 10, "fault": "kill", "args": args }]);
+    let dir = Folder::with(&[("plan.json", &plan.to_string())]);
+    dir.call("run --plan plan.json --out run");
+    let history = dir.json_lines("run/history.jsonl");
+    let recorded = history.iter().find(|event| event["f"] == "recorded").unwrap();
+    let during_ns = recorded["value"]["from_ns"].as_u64().unwrap()..recorded["time"].as_u64().unwrap();
+    let invocations = history.iter().filter(|event| event["type"] == "invoke" && event["process"].is_u64());
+    let times_ns = Vec::from_iter(invocations.filter_map(|event| event["time"].as_u64()));
+    assert!(times_ns[2] < during_ns.start && !times_ns.iter().any(|time| during_ns.contains(time)));
+}
+
+#[test]
+#[ignore = "long"]
 fn a_search_fails_only_for_violations_that_are_not_known() {
     let dir = Folder::new();
     let search = |known: &str| {

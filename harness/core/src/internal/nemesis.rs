@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::arming::Arming;
-use super::scenario::FileCalls;
+use super::scenario::CallSequence;
 use super::step::Step;
 use crate::{BoxFuture, Cluster, Effect, Lock, Probe};
 
@@ -41,9 +41,9 @@ pub trait Nemesis: Send + Sync {
     /// An instance with the same setup, for an overlapping injection; `None` if injections cannot overlap.
     fn another(&self) -> Option<Arc<dyn Nemesis>>;
 
-    /// Counts the calls that a node makes on the files that faults can reach, until the result is called.
-    fn count_calls(&self, _node: usize) -> Box<dyn FnOnce() -> FileCalls + Send> {
-        Box::new(FileCalls::new)
+    /// Records the calls that a node makes on the files that faults can reach, until the result is called.
+    fn record_calls(&self, _node: usize) -> Box<dyn FnOnce() -> CallSequence + Send> {
+        Box::new(CallSequence::default)
     }
 }
 

@@ -74,10 +74,10 @@ impl Held {
     ) -> Result<(), RecorderError> {
         let node = nodes.first().copied().unwrap_or_default();
         let from_ns = journal.now();
-        let calls = fault.count_calls(node);
+        let calls = fault.record_calls(node);
         self.report(Stage::Begun(nodes.to_vec()));
         let _ = released.wait_for(|released| *released).await;
-        let recorded = RunEvent::Recorded { scenario, node: names::node(node), from_ns, calls: calls() };
+        let recorded = RunEvent::Recorded { scenario, node: names::node(node), from_ns, sequence: calls() };
         if *self.load_ended.borrow() {
             return Ok(());
         }

@@ -35,7 +35,11 @@ pub(super) fn choose(proposal: &mut Proposal, experience: &Experience, rng: &mut
 
     let options = match tactic {
         // The points of a sweep only recur under the same settings.
-        Tactic::Sweep => chooser.favoured_among(&space.options),
+        Tactic::Sweep => {
+            let mut options = chooser.favoured_among(&space.options);
+            options.extend(proposal.batch.large_data().map(|it| (it.option.clone(), it.value.clone())));
+            options
+        }
         // A short search has one calm run. An option such as large values would cost it the rate that it is for.
         Tactic::Calm if !experience.has_used(tactic) => chooser.favoured_among(&space.options),
         // The few runs at the highest rate are too costly for defaults, such as a threshold that no run reaches.

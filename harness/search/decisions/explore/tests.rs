@@ -7,7 +7,9 @@ use ordeal_core::FaultStep;
 use ordeal_core::internal::{Marks, Settings};
 use serde_json::json;
 
-use self::simulated::{Run, explorer, label, mark, plan, search, search_failing, space, step, steps};
+use self::simulated::{
+    Run, explorer, label, mark, plan, search, search_failing, search_one, space, step, steps,
+};
 use super::{Explorer, FaultKind, Lesson, Tactic};
 
 fn of_tactic(runs: Vec<Run>, tactic: Tactic) -> Vec<Run> {
@@ -184,7 +186,11 @@ fn a_search_with_scenarios_is_continued_by_a_sweep() {
 #[ignore = "long"]
 fn failures_do_not_change_the_independent_runs() {
     let random = |fatal: &'static str| {
-        of_tactic(search_failing(&mut explorer(), 200, &|step| step.fault == fatal), Tactic::Random)
+        // The end of the sweep would move with the failures, and with it the seeds of the random runs.
+        let mut explorer = explorer();
+        search(&mut explorer, 140);
+        let later = (141..220).map(|seed| search_one(&mut explorer, seed, &|step| step.fault == fatal));
+        of_tactic(later.collect(), Tactic::Random)
     };
     let baseline = random("");
     let with_failures = random("clock-step");

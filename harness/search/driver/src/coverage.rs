@@ -49,22 +49,32 @@ impl ManifestGaps {
 
 /// How far the sweep has got; `None` if the search has no sweep.
 pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
-    let SweepProgress { recipes, recorded, phases, trials, hits } = sweep;
+    let SweepProgress { recipes, recorded, phases, trials, hits, overlaps, counts_classes } = sweep;
     if *recipes == 0 {
         return None;
     }
     let sum = |part: fn(&PhaseProgress) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
+    let counted = |points: usize| match points {
+        _ if !counts_classes => count(points as u64, "moment"),
+        1 => "1 class".to_owned(),
+        _ => format!("{points} classes"),
+    };
     let mut text = format!("Recorded {recorded} of {} of a node's life.", count(*recipes as u64, "phase"));
     if !phases.is_empty() {
+        text +=
+            &format!(" Of {} aimed at their file calls and log lines, {hits} hit", count(*trials, "fault"));
+        if *overlaps > 0 {
+            text += &format!(", and {overlaps} of these held one phase while another ran");
+        }
         text += &format!(
-            " Of {} aimed at their file calls and log lines, {hits} hit. That covers {} of {}:",
-            count(*trials, "fault"),
+            ". That covers {} of {}{}:",
             sum(|phase| phase.hit),
-            count(sum(|phase| phase.points) as u64, "such moment"),
+            counted(sum(|phase| phase.points)),
+            if *counts_classes { " of such moments" } else { "" },
         );
     }
     for PhaseProgress { name, points, hit, missed } in phases {
-        text += &format!("\n   {name}: {hit} of {}", count(*points as u64, "moment"));
+        text += &format!("\n   {name}: {hit} of {}", counted(*points));
         if *missed > 0 {
             text += &format!(", {missed} more not reached");
         }

@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::{Event, log_template};
-use ordeal_campaign::internal::{Impact, RunFeedback, TrialOutcome};
-use ordeal_core::internal::{FileCalls, Marks, Reach, TrialPart};
+use ordeal_campaign::explore::log_template;
+use ordeal_campaign::internal::{Impact, RunFeedback, Trace, TrialOutcome};
+use ordeal_core::internal::{CallSequence, Marks, Reach, TrialPart};
 use ordeal_core::{EventKind, HarnessEvent, Injection, InjectionId, Phase, RunEvent, Timeline};
 use ordeal_engine::stored::saved;
 use ordeal_runner::{RunDir, log_lines};
@@ -45,7 +45,7 @@ struct Recording {
     scenario: u32,
     node: String,
     during_ns: Range<u64>,
-    calls: FileCalls,
+    sequence: CallSequence,
     lines: BTreeSet<String>,
 }
 
@@ -129,11 +129,11 @@ impl Observed {
 
     fn add_recordings(&mut self, history: &[ordeal_core::Event], run: &RunDir) {
         let recording = |event: &ordeal_core::Event| match RunEvent::of(event)? {
-            RunEvent::Recorded { scenario, node, from_ns, calls } => Some(Recording {
+            RunEvent::Recorded { scenario, node, from_ns, sequence } => Some(Recording {
                 scenario,
                 node,
                 during_ns: from_ns..event.time,
-                calls,
+                sequence,
                 lines: BTreeSet::new(),
             }),
             _ => None,
@@ -149,13 +149,8 @@ impl Observed {
                 lines.extend(log_template(line).map(str::to_owned));
             }
         });
-        for Recording { scenario, during_ns, calls, lines, .. } in recordings {
-            let mut events = Vec::from_iter(lines.into_iter().map(|line| (Event::Log(line), 1)));
-            for (call, paths) in calls {
-                events
-                    .extend(paths.into_iter().map(|(path, count)| (Event::File(call.clone(), path), count)));
-            }
-            self.feedback.trials.insert(scenario, TrialOutcome::Recorded(events));
+        for Recording { scenario, during_ns, sequence, lines, .. } in recordings {
+            self.feedback.trials.insert(scenario, TrialOutcome::Traced(Trace::new(sequence, lines)));
             self.beginnings.insert(during_ns.start, scenario);
         }
     }

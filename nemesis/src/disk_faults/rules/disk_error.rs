@@ -42,6 +42,9 @@ pub(crate) struct Args {
     nodes: Selection,
     calls: Vec<Call>,
     path: Option<String>,
+    /// Whether `path` only selects the files that a recording has under this pattern.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    exact: bool,
     /// The first of the matching calls that may fail, from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     nth: Option<NonZero<u64>>,
@@ -74,6 +77,7 @@ impl TypedFault for DiskError {
         Args {
             calls,
             path: None,
+            exact: false,
             nth: None,
             errno,
             chance,
@@ -108,6 +112,7 @@ impl TypedFault for DiskError {
         if let Change::Point(point) = change {
             args.calls = vec![point.call];
             args.path = Some(point.pattern.clone());
+            args.exact = true;
             args.nth = NonZero::new(point.nth);
             args.chance = 1.0;
             let needs_space = matches!(point.call, Call::Create | Call::Mkdir | Call::Write);
@@ -118,8 +123,8 @@ impl TypedFault for DiskError {
     async fn apply(&self, site: &Site<'_>, request: Request<Args>, rules: &mut SetRules) -> Installed {
         let args = &request.args;
         let action = Action::Error(errno(&args.errno).unwrap_or(Errno::EIO));
-        let countdown =
-            Countdown::to_nth(args.nth.map_or(1, NonZero::get), &args.calls, args.path.as_deref());
+        let nth = args.nth.map_or(1, NonZero::get);
+        let countdown = Countdown::to_nth(nth, &args.calls, args.path.as_deref()).exact(args.exact);
         let rule = Rule { countdown, chance: args.chance, action };
         rules.begin(site, self.spec(), &request, rule, args.seed).await
     }

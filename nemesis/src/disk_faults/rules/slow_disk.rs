@@ -28,6 +28,9 @@ pub(crate) struct Args {
     nodes: Selection,
     calls: Vec<Call>,
     path: Option<String>,
+    /// Whether `path` only selects the files that a recording has under this pattern.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    exact: bool,
     delay_us: u64,
     chance: f64,
     seed: u64,
@@ -53,7 +56,15 @@ impl TypedFault for SlowDisk {
         let calls = draw.rng.pick(&CALLS).to_vec();
         let delay_us = log_between(draw.rng, 1_000, 1_000_000);
         let chance = if draw.rng.chance(0.7) { 1.0 } else { draw.rng.between(10, 60) as f64 / 100.0 };
-        Args { calls, path: None, delay_us, chance, seed: draw_seed(draw.rng), nodes: draw.selection() }
+        Args {
+            calls,
+            path: None,
+            exact: false,
+            delay_us,
+            chance,
+            seed: draw_seed(draw.rng),
+            nodes: draw.selection(),
+        }
     }
 
     fn read(&self, mut words: Words, draw: &mut Draw<'_>) -> Result<Args, ArgsError> {
@@ -75,10 +86,18 @@ impl TypedFault for SlowDisk {
     }
 
     fn change(&self, args: &mut Args, change: Change<'_>) {
-        if let Change::StallSyncs(delay_us) = change {
-            args.calls = vec![Call::Fsync];
-            args.delay_us = delay_us;
-            args.chance = 1.0;
+        match change {
+            Change::StallSyncs(delay_us) => {
+                args.calls = vec![Call::Fsync];
+                args.delay_us = delay_us;
+                args.chance = 1.0;
+            }
+            Change::Point(point) => {
+                args.calls = vec![point.call];
+                args.path = Some(point.pattern.clone());
+                args.exact = true;
+            }
+            _ => {}
         }
     }
 
@@ -86,7 +105,7 @@ impl TypedFault for SlowDisk {
         let args = &request.args;
         let action = Action::Delay { us: args.delay_us };
         let rule = Rule {
-            countdown: Countdown::to_first(&args.calls, args.path.as_deref()),
+            countdown: Countdown::to_first(&args.calls, args.path.as_deref()).exact(args.exact),
             chance: args.chance,
             action,
         };

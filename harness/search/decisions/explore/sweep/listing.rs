@@ -1,56 +1,99 @@
 //! Lists the points of the recorded phases.
 //!
-//! A phase is kept if it has a file call or a log line that no earlier phase has. Its points are the first occurrences of
-//! each of its calls, and its new log lines.
+//! A phase is kept if it has a [class](Class) that no earlier phase has. Its points are one of each such class, and the
+//! last occurrence of each of its calls: that one completes the work, whatever its neighbours are.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::large_data::LargeData;
 use super::phase::{Phase, Recipe};
 use super::point::Point;
-use super::state::{Recording, Sweep};
+use super::recording::{Class, Recording};
+use super::state::Sweep;
 use super::trial::Injection;
 use crate::explore::events::Event;
 use crate::explore::system::Space;
-
-/// The most occurrences of a call that are points. Later ones repeat the same steps.
-const OCCURRENCES_MAX: u64 = 8;
 
 /// A phase that is worth trials.
 pub(super) struct ListedPhase<'a> {
     pub(super) phase: &'a Phase,
     pub(super) recording: &'a Recording,
-    /// The events that no earlier phase has.
+    /// The events that no earlier phase of their scope has.
     pub(super) new_events: BTreeSet<&'a Event>,
-    pub(super) points: Vec<Point>,
+    /// The classes that are tried in this phase, each with the point that stands for it.
+    pub(super) classes: Vec<(&'a Class, Point)>,
+}
+
+/// The phases in which a class counts as the same.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Scope<'a> {
+    Ordinary,
+    /// With more data, the same calls can do other things.
+    Large(&'a LargeData),
+    /// After a relay, the system depends on what this one node has stored.
+    Relay,
+}
+
+impl<'a> Scope<'a> {
+    fn of(phase: &'a Phase, event: &Event) -> Self {
+        match &phase.large_data {
+            _ if !event.is_file_call() => Scope::Ordinary,
+            Some(large_data) => Scope::Large(large_data),
+            None if phase.recipe == Recipe::Relay => Scope::Relay,
+            None => Scope::Ordinary,
+        }
+    }
+}
+
+impl ListedPhase<'_> {
+    /// The last occurrences of its calls that do not stand for a class already, in ascending order for each call.
+    pub(super) fn last_points(&self) -> Vec<Point> {
+        let mut points = Vec::new();
+        for (event, lasts) in self.recording.lasts.iter().filter(|(event, _)| event.is_file_call()) {
+            points.extend(lasts.iter().filter_map(|nth| Point::at(event, *nth)));
+        }
+        points.retain(|point| self.classes.iter().all(|(_, of_class)| of_class != point));
+        points
+    }
 }
 
 pub(super) fn list_phases<'a>(sweep: &'a Sweep, space: &Space) -> Vec<ListedPhase<'a>> {
-    let mut seen: BTreeSet<&Event> = BTreeSet::new();
+    let mut classes_by_phase: BTreeMap<&Phase, Vec<(&Class, Point)>> = BTreeMap::new();
+    for ((_, class), (phase, point)) in choose_points(sweep) {
+        if !Injection::possible_at(&point, space).is_empty() {
+            classes_by_phase.entry(phase).or_default().push((class, point));
+        }
+    }
+    let mut seen = BTreeSet::new();
     let mut listed = Vec::new();
     for (phase, recording) in sweep.recorded_phases() {
-        let new_events: BTreeSet<&Event> = recording.keys().filter(|event| !seen.contains(event)).collect();
-        seen.extend(&new_events);
-        // A relay tests known calls too, because the system then depends on what this one node has stored.
-        if new_events.is_empty() && phase.recipe != Recipe::Relay {
-            continue;
-        }
-        let points = list_points(recording, &new_events, space);
-        if !points.is_empty() {
-            listed.push(ListedPhase { phase, recording, new_events, points });
+        let new_events =
+            recording.events().filter(|event| seen.insert((Scope::of(phase, event), *event))).collect();
+        if let Some(classes) = classes_by_phase.remove(phase) {
+            listed.push(ListedPhase { phase, recording, new_events, classes });
         }
     }
     listed
 }
 
-fn list_points(recording: &Recording, new_events: &BTreeSet<&Event>, space: &Space) -> Vec<Point> {
-    let mut points = Vec::new();
-    for (event, &count) in recording {
-        if event.is_file_call() {
-            points.extend((1..=count.min(OCCURRENCES_MAX)).filter_map(|nth| Point::at(event, nth)));
-        } else if new_events.contains(event) {
-            points.extend(Point::at(event, 1));
+/// Gives each class its first point in the first phase that has it. A point that a fault has hit takes precedence, so
+/// that a later recording does not make the class due again. That is left to the shard that has the class.
+fn choose_points(sweep: &Sweep) -> BTreeMap<(Scope<'_>, &Class), (&Phase, Point)> {
+    let hits = sweep.hits_at_tried_points();
+    let is_hit = |phase: &Phase, point: &Point| hits.get(&(phase, point)).is_some_and(|hits| *hits > 0);
+    let mut chosen: BTreeMap<(Scope<'_>, &Class), (&Phase, Point)> = BTreeMap::new();
+    for (phase, recording) in sweep.recorded_phases() {
+        for (class, firsts) in &recording.classes {
+            let key = (Scope::of(phase, &class.event), class);
+            for point in firsts.iter().filter_map(|nth| Point::at(&class.event, *nth)) {
+                let is_better = chosen.get(&key).is_none_or(|(earlier_phase, earlier_point)| {
+                    is_hit(phase, &point) && !is_hit(earlier_phase, earlier_point) && sweep.is_of_shard(class)
+                });
+                if is_better {
+                    chosen.insert(key, (phase, point));
+                }
+            }
         }
     }
-    points.retain(|point| !Injection::possible_at(point, space).is_empty());
-    points
+    chosen
 }

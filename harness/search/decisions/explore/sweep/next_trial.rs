@@ -4,52 +4,55 @@
 //! order matters:
 //!
 //! 1. The trial during which a new violation appeared is a suspect. It is repeated alone, which gives a short plan.
-//! 2. Otherwise each trial that is still due gets a rank, and the lowest comes next. The first recording of a phase
-//!    ranks below everything else. The rank of a fault is the sum of the [penalties](penalty) that apply to it, plus up to
-//!    1 by a hash. So the first occurrences of rare calls come first, and writes, syncs and log lines come later.
-//! 3. The trials that follow in this order fill the run, as far as they can share its cluster.
+//! 2. Every other run records phases: at first those that have no recording. When every class of calls has been tried,
+//!    it records phases again, until that shows no new class any more.
+//! 3. For the other runs, each trial that is still due gets a rank, and the lowest comes next. The rank is the sum of the
+//!    [penalties](penalty) that apply to it, plus up to 1 by a hash. So rare calls come first, and writes, syncs and log
+//!    lines come later.
+//! 4. The trials that follow in this order fill the run, as far as they can share its cluster.
 //!
 //! A trial is due until it is done, has missed its point twice, or was omitted from five runs. The choice depends only on
 //! the results so far and on the runs in progress, so a continued search makes the same one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::Rng;
-use ordeal_core::sorting::sort_by;
+use ordeal_core::sorting::{sort_by, sort_by_key};
 use ordeal_nemesis::internal::disk::{CallKind, CallPoint};
 use serde::Serialize;
 
+use super::batch::{Batch, fill_run};
 use super::listing::{ListedPhase, list_phases};
+use super::overlaps::{Overlap, list_overlaps};
 use super::phase::{Phase, Recipe, damaging_kinds};
 use super::point::Point;
-use super::state::{Attempts, Recording, Sweep};
-use super::steps::Batch;
+use super::recording::Recording;
+use super::state::{Attempts, Sweep, digest};
 use super::trial::{Injection, Trial};
 use crate::explore::events::Event;
 use crate::explore::system::Space;
 
-/// The most trials on one cluster.
-const BATCH_MAX: usize = 5;
-/// How often a phase is recorded.
+/// How often a phase is recorded while classes are still untried.
 const RECORDINGS: u32 = 2;
-/// How often a phase is recorded if it can fail without an injection.
+/// The same if it can fail without an injection.
 const RISKY_RECORDINGS: u32 = 4;
+/// A phase is not recorded again when so many recordings in a row had no new class.
+const FRUITLESS_RECORDINGS_MAX: u32 = 3;
 /// A trial is given up when its fault has missed its point so often.
 const MISSES_MAX: u32 = 2;
 /// A trial is given up when so many runs have ended before its turn.
 const OMISSIONS_MAX: u32 = 5;
-/// The rank of a first recording, which is below every sum of penalties.
-const FIRST_RECORDING_RANK: f64 = -1.0;
 
 /// What puts a trial further back in the order.
 mod penalty {
     pub(super) const SECOND_RECORDING: f64 = 2.5;
     /// For each earlier recording of a phase that can fail without an injection.
     pub(super) const RISKY_RECORDING: f64 = 0.6;
-    /// An earlier phase has this call too, but this phase also has new calls.
+    /// An earlier phase has this call too, between other neighbours.
     pub(super) const KNOWN_CALL: f64 = 0.7;
-    /// Earlier phases have all calls of this phase.
+    /// Instead of that: earlier phases have all calls of this phase, and the load alone may cause this one.
     pub(super) const ORDINARY_PHASE: f64 = 2.5;
+    /// The phase is another one with more data.
+    pub(super) const LARGE_DATA: f64 = 0.5;
     /// The call is a write or a sync.
     pub(super) const FREQUENT_CALL: f64 = 1.0;
     /// The file is created and removed but never written, such as a lock or a test of permissions.
@@ -58,7 +61,7 @@ mod penalty {
     pub(super) const LOG_LINE: f64 = 3.0;
     /// The point is a log line in a phase without file calls.
     pub(super) const LOG_LINE_WITHOUT_CALLS: f64 = 1.0;
-    /// For each earlier occurrence of the same call.
+    /// For each earlier point of the same call. The last occurrences count as if they followed the first class.
     pub(super) const LATER_OCCURRENCE: f64 = 0.6;
     /// For each injection that is tried at the same point before this one.
     pub(super) const LATER_INJECTION: f64 = 1.0;
@@ -66,6 +69,12 @@ mod penalty {
     pub(super) const MISS: f64 = 1.5;
     /// For each earlier trial of the same phase, so that a phase with many points does not hold up the others.
     pub(super) const EARLIER_TRIAL: f64 = 0.1;
+    /// In an overlap, the other phase only writes the file.
+    pub(super) const OVERLAP_WITH_WRITES: f64 = 2.0;
+    /// An overlap holds the call itself, which may also hold up the other phase.
+    pub(super) const LOCKING_CALL: f64 = 1.0;
+    /// For each earlier overlap, because a system can have hundreds.
+    pub(super) const EARLIER_OVERLAP: f64 = 0.3;
 }
 
 struct RankedTrial {
@@ -87,42 +96,31 @@ pub(in crate::search::explore) fn next_batch(
     if let Some(suspect) = sweep.suspects.first() {
         return Some(Batch { trials: vec![suspect.clone()], epilogue_actions });
     }
-    let mut due = due_recordings(sweep);
+    let is_possible = |trial: &Trial| {
+        let mut actions = trial.recipes().into_iter().filter_map(Recipe::action);
+        actions.all(|action| !dropped.contains(action))
+    };
+    let mut due = repeated_recordings(sweep);
+    let mut has_untried_class = false;
     for listed in list_phases(sweep, space) {
-        due.extend(due_injections(sweep, &listed, space));
+        let mut injections = rank_injections(sweep, &listed, space);
+        injections.retain(|ranked| is_possible(&ranked.trial));
+        has_untried_class |= has_untried_class_of_calls(sweep, &listed, &injections);
+        due.extend(spread(sweep, injections, penalty::EARLIER_TRIAL));
     }
-    due.retain(|ranked| ranked.trial.phase.action().is_none_or(|action| !dropped.contains(action)));
+    due.extend(spread(sweep, rank_overlaps(sweep, space), penalty::EARLIER_OVERLAP));
+    due.retain(|ranked| is_possible(&ranked.trial));
     sort_by_rank(&mut due);
-    let trials = fill_run(due.into_iter().map(|ranked| ranked.trial))?;
+
+    let mut recordings = next_recordings(sweep, has_untried_class);
+    recordings.retain(is_possible);
+    let is_turn_to_record = !recordings.is_empty() && (!sweep.has_just_recorded || due.is_empty());
+    let trials = if is_turn_to_record {
+        fill_run(recordings.into_iter())?
+    } else {
+        fill_run(due.into_iter().map(|ranked| ranked.trial))?
+    };
     Some(Batch { trials, epilogue_actions })
-}
-
-/// Takes the first trial, and the next ones that can share its cluster.
-fn fill_run(mut in_order: impl Iterator<Item = Trial>) -> Option<Vec<Trial>> {
-    let first = in_order.next()?;
-    let trials_max = if first.phase.recipe == Recipe::Join { 1 } else { BATCH_MAX };
-    let mut trials = vec![first];
-    for trial in in_order {
-        if trials.len() == trials_max {
-            break;
-        }
-        if trials.iter().all(|chosen| can_share_cluster(chosen, &trial)) {
-            trials.push(trial);
-        }
-    }
-    Some(trials)
-}
-
-fn can_share_cluster(a: &Trial, b: &Trial) -> bool {
-    let needs_own_cluster = a.phase.needs_own_cluster() || b.phase.needs_own_cluster();
-    if needs_own_cluster && a.phase != b.phase {
-        return false;
-    }
-    // With one kind of injection on each cluster, the causes of violations stay apart.
-    match (a.injection(), b.injection()) {
-        (Some(a), Some(b)) => a == b,
-        _ => true,
-    }
 }
 
 fn is_due(attempts: Attempts, wanted: u32) -> bool {
@@ -132,7 +130,20 @@ fn is_due(attempts: Attempts, wanted: u32) -> bool {
         && attempts.omitted < OMISSIONS_MAX
 }
 
-fn due_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
+/// The phases to record when it is their turn, beginning with those that have the fewest recordings.
+fn next_recordings(sweep: &Sweep, has_untried_class: bool) -> Vec<Trial> {
+    let wanted = if has_untried_class { 1 } else { u32::MAX };
+    let may_show_more = |phase: &&Phase| {
+        sweep.recordings.get(*phase).is_none_or(|recording| recording.fruitless < FRUITLESS_RECORDINGS_MAX)
+    };
+    let mut trials = Vec::from_iter(sweep.phases.iter().filter(may_show_more).map(Trial::recording));
+    trials.retain(|trial| is_due(sweep.attempts_of(trial), wanted));
+    sort_by_key(&mut trials, |trial| sweep.attempts_of(trial).done);
+    trials
+}
+
+/// The recordings that compete with the injections, because a phase can differ from time to time, or fail by itself.
+fn repeated_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
     let recordings: Vec<Trial> = sweep.phases.iter().map(Trial::recording).collect();
     let awaits_first_recording = recordings
         .iter()
@@ -147,7 +158,7 @@ fn due_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
             continue;
         }
         let rank = match attempts.done {
-            0 => FIRST_RECORDING_RANK,
+            0 => continue,
             done if is_risky => penalty::RISKY_RECORDING * f64::from(done),
             // The recording in progress may bring trials that are worth more than a second recording.
             _ if awaits_first_recording => continue,
@@ -158,15 +169,29 @@ fn due_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
     due
 }
 
-fn due_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Vec<RankedTrial> {
-    let mut all = rank_injections(sweep, listed, space);
+/// Those of these trials that are due, each with this penalty for every one that comes before it.
+fn spread(sweep: &Sweep, mut all: Vec<RankedTrial>, penalty: f64) -> Vec<RankedTrial> {
     sort_by_rank(&mut all);
     let (mut due, begun): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|ranked| is_due(sweep.attempts_of(&ranked.trial), 1));
     for (place, ranked) in due.iter_mut().enumerate() {
-        ranked.rank += penalty::EARLIER_TRIAL * (begun.len() + place) as f64;
+        ranked.rank += penalty * (begun.len() + place) as f64;
     }
     due
+}
+
+/// Whether one of these trials is at a class of calls of the phase whose trials are all still due.
+fn has_untried_class_of_calls(sweep: &Sweep, listed: &ListedPhase<'_>, trials: &[RankedTrial]) -> bool {
+    let mut is_untried: BTreeMap<&Point, bool> = BTreeMap::new();
+    for RankedTrial { trial, .. } in trials {
+        if let Some((point, _)) = &trial.fault
+            && trial.strikes_its_point()
+        {
+            *is_untried.entry(point).or_insert(true) &= is_due(sweep.attempts_of(trial), 1);
+        }
+    }
+    let mut of_calls = listed.classes.iter().filter(|(class, _)| class.event.is_file_call());
+    of_calls.any(|(_, point)| is_untried.get(point) == Some(&true))
 }
 
 /// All trials that this shard has at the points of a phase.
@@ -175,23 +200,19 @@ fn rank_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Ve
     let allows_damage = phase.allows_damage(space);
     let mut misses_by_event: BTreeMap<Event, u32> = BTreeMap::new();
     let mut ranked = Vec::new();
-    for point in &listed.points {
-        let is_of_this_shard = sweep.shard.is_none_or(|shard| shard.has(digest(&(phase, point))));
-        if !is_of_this_shard {
-            continue;
-        }
+    for (point, earlier_points) in points_of_shard(sweep, listed) {
         let trial_with = |injection| Trial { phase: phase.clone(), fault: Some((point.clone(), injection)) };
-        if allows_damage && is_first_write(listed, point) {
+        if allows_damage && is_first_write(listed, &point) {
             // Each file is damaged only once in each way, so these trials have no penalty for their point.
             for kind in damaging_kinds(space) {
                 let trial = trial_with(Injection::Damage(kind.name.clone()));
                 ranked.push(RankedTrial { rank: jitter(&trial), trial });
             }
         }
-        let trials: Vec<Trial> = Injection::possible_at(point, space).into_iter().map(trial_with).collect();
+        let trials: Vec<Trial> = Injection::possible_at(&point, space).into_iter().map(trial_with).collect();
         let misses = misses_by_event.entry(point.event()).or_default();
         *misses += trials.iter().map(|trial| sweep.attempts_of(trial).missed).sum::<u32>();
-        let of_point = point_penalty(listed, point);
+        let of_point = point_penalty(listed, &point) + penalty::LATER_OCCURRENCE * f64::from(earlier_points);
         for (place, trial) in trials.into_iter().enumerate() {
             let of_injection = penalty::LATER_INJECTION * place as f64 + penalty::MISS * f64::from(*misses);
             ranked.push(RankedTrial { rank: of_point + of_injection + jitter(&trial), trial });
@@ -200,29 +221,71 @@ fn rank_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Ve
     ranked
 }
 
+/// The points that this shard has in a phase, each with the number of points of the same call that are tried earlier.
+fn points_of_shard(sweep: &Sweep, listed: &ListedPhase<'_>) -> BTreeMap<Point, u32> {
+    // The number of an occurrence differs between the recordings of two shards, so it must not decide between them.
+    let of_classes = listed.classes.iter().filter(|(class, _)| sweep.is_of_shard(class));
+    let of_classes: BTreeSet<Point> = of_classes.map(|(_, point)| point.clone()).collect();
+    let mut lasts = listed.last_points();
+    lasts.retain(|point| sweep.is_of_shard(&(listed.phase, point.event())));
+
+    let mut points = BTreeMap::new();
+    for (group, first_place) in [(Vec::from_iter(of_classes), 0), (lasts, 1)] {
+        for of_one_call in group.chunk_by(|a, b| a.event() == b.event()) {
+            points.extend(of_one_call.iter().cloned().zip(first_place..));
+        }
+    }
+    points
+}
+
+/// The overlaps of this shard, if the search can hold a call.
+fn rank_overlaps(sweep: &Sweep, space: &Space) -> Vec<RankedTrial> {
+    let mut ranked = BTreeMap::new();
+    for Overlap { trial, both_replace } in list_overlaps(sweep) {
+        if trial.main_kind(space).is_none() || !sweep.is_of_shard(&trial) {
+            continue;
+        }
+        let mut rank = jitter(&trial) + penalty::MISS * f64::from(sweep.attempts_of(&trial).missed);
+        if !both_replace {
+            rank += penalty::OVERLAP_WITH_WRITES;
+        }
+        if !matches!(trial.fault, Some((Point::Call(CallPoint { call: CallKind::Fsync, .. }), _))) {
+            rank += penalty::LOCKING_CALL;
+        }
+        // One sync can come before several calls.
+        let lowest = ranked.entry(trial).or_insert(rank);
+        *lowest = rank.min(*lowest);
+    }
+    ranked.into_iter().map(|(trial, rank)| RankedTrial { rank, trial }).collect()
+}
+
 fn point_penalty(listed: &ListedPhase<'_>, point: &Point) -> f64 {
     let event = point.event();
-    let Point::Call(CallPoint { call, pattern, nth }) = point else {
-        return if has_file_calls(listed.recording) {
+    let Point::Call(CallPoint { call, pattern, .. }) = point else {
+        return if listed.recording.has_file_calls() {
             penalty::LOG_LINE * (1.0 + jitter(&event))
         } else {
             penalty::LOG_LINE_WITHOUT_CALLS
         };
     };
+    let is_frequent = matches!(call, CallKind::Write | CallKind::Fsync);
     let mut sum = 0.0;
-    // In a relay, a node rejoins just as the primary is lost. The system then depends on what this one node has stored,
-    // so a known call is as good as a new one.
-    if !listed.new_events.contains(&event) && listed.phase.recipe != Recipe::Relay {
+    if !listed.new_events.contains(&event) {
         let has_new_calls = listed.new_events.iter().any(|event| event.is_file_call());
-        sum += if has_new_calls { penalty::KNOWN_CALL } else { penalty::ORDINARY_PHASE };
+        let is_quiet = matches!(listed.phase.recipe, Recipe::Action(_));
+        let is_ordinary = is_frequent && !has_new_calls && !is_quiet;
+        sum += if is_ordinary { penalty::ORDINARY_PHASE } else { penalty::KNOWN_CALL };
+    }
+    if listed.phase.large_data.is_some() {
+        sum += penalty::LARGE_DATA;
     }
     if is_empty_file(listed.recording, pattern) {
         sum += penalty::EMPTY_FILE;
     }
-    if matches!(call, CallKind::Write | CallKind::Fsync) {
+    if is_frequent {
         sum += penalty::FREQUENT_CALL;
     }
-    sum + penalty::LATER_OCCURRENCE * (nth - 1) as f64
+    sum
 }
 
 /// Whether no earlier phase, and no earlier point of this one, writes the file.
@@ -232,12 +295,8 @@ fn is_first_write(listed: &ListedPhase<'_>, point: &Point) -> bool {
 }
 
 fn is_empty_file(recording: &Recording, pattern: &str) -> bool {
-    let has = |call: CallKind| recording.contains_key(&Event::File(call.to_string(), pattern.to_owned()));
+    let has = |call: CallKind| recording.has_call(call, pattern);
     has(CallKind::Create) && has(CallKind::Unlink) && !has(CallKind::Write)
-}
-
-fn has_file_calls(recording: &Recording) -> bool {
-    recording.keys().any(Event::is_file_call)
 }
 
 fn can_fail_without_injection(sweep: &Sweep, phase: &Phase) -> bool {
@@ -253,14 +312,14 @@ fn has_rare_calls(sweep: &Sweep, phase: &Phase) -> bool {
     let under_load = Phase { recipe: Recipe::Load, ..phase.clone() };
     let Some(recording) = sweep.recordings.get(phase) else { return false };
     let Some(baseline) = sweep.recordings.get(&under_load) else { return false };
-    recording.keys().any(|event| event.is_file_call() && !baseline.contains_key(event))
+    recording.events().any(|event| event.is_file_call() && !baseline.lasts.contains_key(event))
 }
 
 fn actions_that_change_files(sweep: &Sweep) -> BTreeSet<String> {
     sweep
         .recorded_phases()
         .filter_map(|(phase, recording)| match &phase.recipe {
-            Recipe::Action(action) if has_file_calls(recording) => Some(action.clone()),
+            Recipe::Action(action) if recording.has_file_calls() => Some(action.clone()),
             _ => None,
         })
         .collect()
@@ -270,12 +329,7 @@ fn sort_by_rank(trials: &mut [RankedTrial]) {
     sort_by(trials, |a, b| a.rank.total_cmp(&b.rank));
 }
 
-/// A hash that is the same for this value in every process.
-fn digest(value: &impl Serialize) -> u64 {
-    Rng::fork(0, &serde_json::json!(value).to_string()).next_u64()
-}
-
-/// That hash as a number from 0 to 1.
+/// A hash of this value, as a number from 0 to 1.
 fn jitter(value: &impl Serialize) -> f64 {
     (digest(value) >> 32) as f64 / (1_u64 << 32) as f64
 }

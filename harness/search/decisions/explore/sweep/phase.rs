@@ -6,6 +6,7 @@ use ordeal_core::Effect;
 use ordeal_nemesis::internal::Feature;
 use serde::{Deserialize, Serialize};
 
+use super::large_data::{self, LargeData};
 use crate::explore::kinds::FaultKind;
 use crate::explore::system::{Role, Space};
 
@@ -14,6 +15,9 @@ use crate::explore::system::{Role, Space};
 pub(super) struct Phase {
     pub(super) subject: Subject,
     pub(super) recipe: Recipe,
+    /// The option that its cluster has, if it is one with more data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) large_data: Option<LargeData>,
 }
 
 /// The node that is recorded, and that gets the fault.
@@ -31,12 +35,16 @@ pub(super) enum Subject {
 pub(super) enum Recipe {
     /// It only serves the load.
     Load,
-    /// This action of an operator runs on it.
+    /// This action of an operator runs on it, while the load rests.
     Action(String),
+    /// The same under load.
+    BusyAction(String),
     /// It returns after an absence.
     Return(Absence, Meanwhile),
     /// The primary is lost.
     Failover,
+    /// It is the primary, is cut off in one direction, and returns when another has taken over.
+    OneWay { cut: Cut, is_delayed: bool },
     /// It returns just as the primary is lost. After the injection, the third node is lost, and the primary returns.
     Relay,
     /// A new member joins.
@@ -56,6 +64,14 @@ pub(super) enum Absence {
     Wiped,
 }
 
+/// The packets that a one-way partition drops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Cut {
+    Inward,
+    Outward,
+}
+
 /// What the others do while a node is away. All but the first include writes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -64,6 +80,8 @@ pub(super) enum Meanwhile {
     Writes,
     Restart,
     Action(String),
+    /// They lose the primary that has taken over from it.
+    Failover,
 }
 
 impl Absence {
@@ -106,6 +124,16 @@ impl Subject {
 }
 
 impl Recipe {
+    /// The action of an operator that it runs, on its node or on the others.
+    pub(super) fn action(&self) -> Option<&str> {
+        match self {
+            Recipe::Action(action)
+            | Recipe::BusyAction(action)
+            | Recipe::Return(_, Meanwhile::Action(action)) => Some(action),
+            _ => None,
+        }
+    }
+
     /// Whether the primary goes through it too, and not only another node.
     fn suits_the_primary(&self) -> bool {
         matches!(
@@ -119,6 +147,10 @@ impl Recipe {
 }
 
 impl Phase {
+    fn new(subject: Subject, recipe: Recipe) -> Self {
+        Phase { subject, recipe, large_data: None }
+    }
+
     /// All phases that the faults of a search can bring about, the ordinary ones first.
     pub(super) fn all(space: &Space) -> Vec<Phase> {
         if space.is_fixed || recording_kind(space).is_none() {
@@ -128,19 +160,24 @@ impl Phase {
         let mut phases = Vec::new();
         for role in &roles {
             for recipe in recipes(space, role) {
-                phases.push(Phase { subject: Subject::member_of(role), recipe });
+                phases.push(Phase::new(Subject::member_of(role), recipe));
             }
         }
+        let mut failovers = Vec::new();
         if space.has_primary
             && let Some(role) = roles.iter().find(|role| role.can_spare(1))
         {
+            failovers = failover_recipes(space, role);
             for recipe in recipes(space, role).into_iter().filter(Recipe::suits_the_primary) {
-                phases.push(Phase { subject: Subject::Primary, recipe });
+                phases.push(Phase::new(Subject::Primary, recipe));
             }
         }
         if space.nodes > 1 && Absence::Stopped.is_possible(space) {
-            phases.push(Phase { subject: Subject::member_of(&roles[0]), recipe: Recipe::Outage });
+            phases.push(Phase::new(Subject::member_of(&roles[0]), Recipe::Outage));
         }
+        let variants = variants(&phases, space);
+        phases.extend(failovers.into_iter().map(|recipe| Phase::new(Subject::Primary, recipe)));
+        phases.extend(variants);
         phases
     }
 
@@ -161,20 +198,13 @@ impl Phase {
     /// Whether the files that it writes can be damaged afterwards, on a node that the others can repair.
     pub(super) fn allows_damage(&self, space: &Space) -> bool {
         matches!(self.recipe, Recipe::Load | Recipe::Action(_))
+            && self.large_data.is_none()
             && self.role(space).is_some_and(|role| role.nodes.len() > 2)
     }
 
     /// Whether its node returns without having stopped.
     pub(super) fn is_rejoin(&self) -> bool {
-        matches!(self.recipe, Recipe::Return(Absence::Isolated, _))
-    }
-
-    /// The action of an operator that it runs, on its node or on the others.
-    pub(super) fn action(&self) -> Option<&str> {
-        match &self.recipe {
-            Recipe::Action(action) | Recipe::Return(_, Meanwhile::Action(action)) => Some(action),
-            _ => None,
-        }
+        matches!(self.recipe, Recipe::Return(Absence::Isolated, _) | Recipe::OneWay { .. })
     }
 }
 
@@ -222,6 +252,44 @@ fn recipes(space: &Space, role: &Role) -> Vec<Recipe> {
     recipes
 }
 
+/// The load and the actions among these phases with each option that enlarges the data, and the actions under load.
+fn variants(phases: &[Phase], space: &Space) -> Vec<Phase> {
+    let mut variants = Vec::new();
+    for large_data in large_data::all(space) {
+        for phase in phases.iter().filter(|phase| matches!(phase.recipe, Recipe::Load | Recipe::Action(_))) {
+            variants.push(Phase { large_data: Some(large_data.clone()), ..phase.clone() });
+        }
+    }
+    for phase in phases {
+        if let Recipe::Action(action) = &phase.recipe {
+            variants.push(Phase::new(phase.subject.clone(), Recipe::BusyAction(action.clone())));
+        }
+    }
+    variants
+}
+
+/// The further ways to lose the primary, in a system that promises to replace it.
+fn failover_recipes(space: &Space, role: &Role) -> Vec<Recipe> {
+    let mut recipes = Vec::new();
+    if space.failover_ms.is_none() || role.nodes.len() < 3 {
+        return recipes;
+    }
+    if Absence::Isolated.is_possible(space) {
+        for cut in [Cut::Inward, Cut::Outward] {
+            recipes.push(Recipe::OneWay { cut, is_delayed: false });
+            if space.free_kind(Feature::DelaysPackets).is_some() {
+                recipes.push(Recipe::OneWay { cut, is_delayed: true });
+            }
+        }
+    }
+    for absence in [Absence::Stopped, Absence::Isolated] {
+        if absence.is_possible(space) && Absence::Stopped.is_possible(space) {
+            recipes.push(Recipe::Return(absence, Meanwhile::Failover));
+        }
+    }
+    recipes
+}
+
 impl fmt::Display for Phase {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.subject {
@@ -229,9 +297,26 @@ impl fmt::Display for Phase {
             Subject::Member(None) => write!(out, "a node")?,
             Subject::Member(Some(role)) => write!(out, "a node of `{role}`")?,
         }
-        let (absence, meanwhile) = match &self.recipe {
+        write!(out, "{}", self.recipe)?;
+        match &self.large_data {
+            Some(LargeData { option, value }) => write!(out, ", with `{option}={value}`"),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The words that follow those for the node.
+impl fmt::Display for Recipe {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (absence, meanwhile) = match self {
             Recipe::Load => return write!(out, " under load"),
             Recipe::Action(action) => return write!(out, " during `{action}`"),
+            Recipe::BusyAction(action) => return write!(out, " during `{action}` under load"),
+            Recipe::OneWay { cut, is_delayed } => {
+                let verb = if *cut == Cut::Inward { "receive" } else { "send" };
+                let delay = if *is_delayed { ", over slow links" } else { "" };
+                return write!(out, " rejoins after it could not {verb}{delay}");
+            }
             Recipe::Failover => return write!(out, " while the primary changes"),
             Recipe::Relay => return write!(out, " rejoins as the primary is lost"),
             Recipe::Join => return write!(out, " while another joins"),
@@ -248,6 +333,7 @@ impl fmt::Display for Phase {
             Meanwhile::Nothing => Ok(()),
             Meanwhile::Writes => write!(out, " after the others wrote"),
             Meanwhile::Restart => write!(out, " after the others restarted"),
+            Meanwhile::Failover => write!(out, " after a second failover"),
             Meanwhile::Action(action) => write!(out, " after `{action}` on the others"),
         }
     }

@@ -35,7 +35,7 @@ impl Point {
     }
 }
 
-/// A point in a journal. This form also decides the order of the trials and their shard, so it must not change.
+/// A point in a journal. Stored searches have this form, so it must not change.
 #[derive(Serialize, Deserialize)]
 struct StoredPoint {
     event: Event,

@@ -1,13 +1,10 @@
 //! How far a sweep has got, for the results of a search.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::listing::list_phases;
-use super::phase::Phase;
-use super::point::Point;
 use super::state::Sweep;
+use super::trial::Injection;
 use crate::explore::system::Space;
 
 /// How far a sweep has got.
@@ -18,12 +15,16 @@ pub struct SweepProgress {
     pub recipes: usize,
     /// The number of phases that it has recorded.
     pub recorded: usize,
-    /// The recorded phases that have points of their own.
+    /// The recorded phases that have classes of points of their own.
     pub phases: Vec<PhaseProgress>,
     /// The number of trials with a fault.
     pub trials: u64,
     /// The number of those in which the fault has hit its point.
     pub hits: u64,
+    /// The number of hits that have held one phase while another ran.
+    pub overlaps: u64,
+    /// Whether the phases count classes of points. In the results of earlier versions, they count single points.
+    pub counts_classes: bool,
 }
 
 /// How far the sweep of one phase has got.
@@ -31,12 +32,12 @@ pub struct SweepProgress {
 pub struct PhaseProgress {
     /// The phase in words.
     pub name: String,
-    /// The number of its points.
+    /// The number of its classes of points.
     pub points: usize,
-    /// The number of points that a fault has hit.
+    /// The number of those whose point a fault has hit.
     #[serde(rename = "struck")]
     pub hit: usize,
-    /// The number of points that were tried, but never reached.
+    /// The number of those whose point was tried, but never reached.
     pub missed: usize,
 }
 
@@ -45,27 +46,26 @@ impl SweepProgress {
         let mut progress = SweepProgress {
             recipes: sweep.phases.len(),
             recorded: sweep.recordings.len(),
+            counts_classes: true,
             ..SweepProgress::default()
         };
-        let mut hits_at_tried_points: BTreeMap<(&Phase, &Point), u32> = BTreeMap::new();
         for (trial, attempts) in &sweep.attempts {
-            let tries = attempts.done + attempts.missed;
-            if let Some((point, _)) = &trial.fault
-                && tries > 0
-            {
-                *hits_at_tried_points.entry((&trial.phase, point)).or_default() += attempts.done;
-                progress.trials += u64::from(tries);
-                progress.hits += u64::from(attempts.done);
+            let Some(injection) = trial.injection() else { continue };
+            progress.trials += u64::from(attempts.done + attempts.missed);
+            progress.hits += u64::from(attempts.done);
+            if matches!(injection, Injection::Hold(_)) {
+                progress.overlaps += u64::from(attempts.done);
             }
         }
+        let hits_at_tried_points = sweep.hits_at_tried_points();
         for listed in list_phases(sweep, space) {
             let mut phase = PhaseProgress {
                 name: listed.phase.to_string(),
-                points: listed.points.len(),
+                points: listed.classes.len(),
                 hit: 0,
                 missed: 0,
             };
-            for point in &listed.points {
+            for (_, point) in &listed.classes {
                 match hits_at_tried_points.get(&(listed.phase, point)) {
                     Some(0) => phase.missed += 1,
                     Some(_) => phase.hit += 1,
@@ -83,6 +83,8 @@ impl SweepProgress {
         self.recorded = self.recorded.max(other.recorded);
         self.trials = self.trials.saturating_add(other.trials);
         self.hits = self.hits.saturating_add(other.hits);
+        self.overlaps = self.overlaps.saturating_add(other.overlaps);
+        self.counts_classes |= other.counts_classes;
         for theirs in other.phases {
             let Some(ours) = self.phases.iter_mut().find(|ours| ours.name == theirs.name) else {
                 self.phases.push(theirs);

@@ -2,14 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::Rng;
+use serde::Serialize;
+
+use super::batch::share_an_epilogue;
 use super::phase::Phase;
+use super::point::Point;
+use super::recording::{Recording, Trace};
 use super::trial::{Trial, TrialOutcome};
 use crate::Shard;
 use crate::explore::events::Event;
 use crate::explore::system::Space;
-
-/// For each event, the most occurrences that one recording of a phase has had.
-pub(super) type Recording = BTreeMap<Event, u64>;
 
 /// How often a trial was put into a run, by outcome.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,11 +32,13 @@ pub(super) struct Attempts {
 pub(in crate::search::explore) struct Sweep {
     /// All phases, the ordinary ones first.
     pub(super) phases: Vec<Phase>,
-    pub(super) shard: Option<Shard>,
+    shard: Option<Shard>,
     pub(super) recordings: BTreeMap<Phase, Recording>,
     pub(super) attempts: BTreeMap<Trial, Attempts>,
     /// The trials that may have caused a new violation, and have not been repeated alone yet.
     pub(super) suspects: Vec<Trial>,
+    /// Whether the latest run only records.
+    pub(super) has_just_recorded: bool,
 }
 
 impl Sweep {
@@ -44,6 +49,7 @@ impl Sweep {
             recordings: BTreeMap::new(),
             attempts: BTreeMap::new(),
             suspects: Vec::new(),
+            has_just_recorded: false,
         }
     }
 
@@ -51,6 +57,9 @@ impl Sweep {
     pub(in crate::search::explore) fn begin_run(&mut self, trials: &[(Trial, TrialOutcome)]) {
         for (trial, _) in trials {
             self.attempts.entry(trial.clone()).or_default().pending += 1;
+        }
+        if !trials.is_empty() {
+            self.has_just_recorded = trials.iter().all(|(trial, _)| trial.fault.is_none());
         }
         if let [(alone, _)] = trials {
             self.suspects.retain(|suspect| suspect != alone);
@@ -72,21 +81,44 @@ impl Sweep {
                 TrialOutcome::Hit => attempts.done += 1,
                 TrialOutcome::Recorded(events) => {
                     attempts.done += 1;
-                    self.add_recording(&trial.phase, events);
+                    self.add_recording(&trial.phase, &Trace::unordered(events));
+                }
+                TrialOutcome::Traced(trace) => {
+                    attempts.done += 1;
+                    self.add_recording(&trial.phase, trace);
                 }
             }
         }
         if let Some(suspect) = suspect {
-            self.suspects.push(suspect.clone());
+            // If it has missed its point, the epilogue after it has shown what an earlier trial did.
+            let until_it = trials.iter().rev().skip_while(|(trial, _)| trial != suspect);
+            let mut series = until_it.take_while(|(trial, _)| share_an_epilogue(trial, suspect));
+            let last_hit = series.find(|(_, outcome)| *outcome == TrialOutcome::Hit);
+            self.suspects.push(last_hit.map_or(suspect, |(trial, _)| trial).clone());
         }
     }
 
-    fn add_recording(&mut self, phase: &Phase, events: &[(Event, u64)]) {
-        let recording = self.recordings.entry(phase.clone()).or_default();
-        for (event, count) in events {
-            let most = recording.entry(event.clone()).or_default();
-            *most = (*count).max(*most);
+    fn add_recording(&mut self, phase: &Phase, trace: &Trace) {
+        self.recordings.entry(phase.clone()).or_default().add(trace);
+    }
+
+    /// The points at which a kill, an error or a power loss was tried, each with the number of hits.
+    pub(super) fn hits_at_tried_points(&self) -> BTreeMap<(&Phase, &Point), u32> {
+        let mut hits = BTreeMap::new();
+        for (trial, attempts) in &self.attempts {
+            if let Some((point, _)) = &trial.fault
+                && trial.strikes_its_point()
+                && attempts.done + attempts.missed > 0
+            {
+                *hits.entry((&trial.phase, point)).or_default() += attempts.done;
+            }
         }
+        hits
+    }
+
+    /// Whether the trials for this class, call or overlap belong to this part of the search.
+    pub(super) fn is_of_shard(&self, value: &impl Serialize) -> bool {
+        self.shard.is_none_or(|shard| shard.has(digest(value)))
     }
 
     pub(super) fn attempts_of(&self, trial: &Trial) -> Attempts {
@@ -100,7 +132,7 @@ impl Sweep {
 
     /// The events of all recordings.
     pub(in crate::search::explore) fn events(&self) -> impl Iterator<Item = &Event> {
-        self.recordings.values().flat_map(Recording::keys)
+        self.recordings.values().flat_map(Recording::events)
     }
 
     /// The number of events at which a fault was aimed.
@@ -108,4 +140,9 @@ impl Sweep {
         let faults = self.attempts.keys().filter_map(|trial| trial.fault.as_ref());
         faults.map(|(point, _)| point.event()).collect::<BTreeSet<Event>>().len()
     }
+}
+
+/// A hash that is the same for this value in every process.
+pub(super) fn digest(value: &impl Serialize) -> u64 {
+    Rng::fork(0, &serde_json::json!(value).to_string()).next_u64()
 }

@@ -3,6 +3,9 @@
 //! The step that injects or records is called the main step. A function here returns `None` if it needs a kind of fault
 //! of which no step was drawn.
 
+mod failovers;
+mod overlap;
+
 use ordeal_core::internal::TrialPart;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Condition, Trigger};
@@ -23,54 +26,12 @@ const OUTAGES: usize = 4;
 const LOCAL_MS: u64 = 1_500;
 /// The same for a phase in which nodes must find each other.
 const REJOIN_MS: u64 = 6_000;
+/// For how long a node may still work on the last writes of a burst.
+const REST_MS: u64 = 200;
 /// The name by which steps refer to the node of the trial.
 const SUBJECT: &str = "a";
 /// The name by which they refer to a primary that is lost.
 const PRIMARY: &str = "b";
-
-/// The trials of one run.
-#[derive(Clone, Debug, Default)]
-pub(in crate::search::explore) struct Batch {
-    pub(in crate::search::explore) trials: Vec<Trial>,
-    /// The actions that run after each injection.
-    pub(super) epilogue_actions: Vec<String>,
-}
-
-impl Batch {
-    /// The kinds of fault that its trials use.
-    pub(in crate::search::explore) fn kinds(&self, space: &Space) -> Vec<FaultKind> {
-        let mut used = vec![Absence::Stopped.kind(space)];
-        for trial in &self.trials {
-            used.push(trial.main_kind(space));
-            used.push(trial.last_restart(space));
-            used.push(match &trial.phase.recipe {
-                Recipe::Return(absence, _) => absence.kind(space),
-                Recipe::Relay => Absence::Isolated.kind(space),
-                Recipe::Join => joining_kind(space),
-                Recipe::StaleQuorum(name) => space.kind_named(name),
-                Recipe::Load | Recipe::Action(_) | Recipe::Failover | Recipe::Outage => None,
-            });
-            used.push(trial.phase.action().and_then(|name| space.action(name)));
-            used.extend(self.epilogue_actions.iter().map(|name| space.action(name)));
-        }
-        space.kinds.iter().filter(|kind| used.contains(&Some(kind))).cloned().collect()
-    }
-
-    /// Gives each trial a scenario.
-    pub(in crate::search::explore) fn lay_out(&self, layout: &mut Layout<'_>, space: &Space) -> Option<()> {
-        for trial in &self.trials {
-            let mut scenario = Scenario::begin(layout, space, trial);
-            scenario.phase()?;
-            if trial.fault.is_some() {
-                scenario.epilogue(&self.epilogue_actions)?;
-            } else if trial.phase.is_rejoin() {
-                // Most injections end the node's connections. Only here do its clients see how it has caught up.
-                scenario.epilogue(&[])?;
-            }
-        }
-        Some(())
-    }
-}
 
 /// How the next step finds the node of the trial.
 #[derive(Clone, Copy)]
@@ -93,17 +54,24 @@ enum EndOfPhase {
 }
 
 /// Writes the steps of one trial.
-struct Scenario<'a, 'b> {
+pub(super) struct Scenario<'a, 'b> {
     layout: &'a mut Layout<'b>,
     space: &'a Space,
     trial: &'a Trial,
     subject: SubjectNode,
     /// The nodes with the role of the subject. There are none if that is the primary.
     role_nodes: Vec<usize>,
+    /// Whether earlier trials have hit its node, and have left their epilogue to this one or a later one.
+    continues_series: bool,
 }
 
 impl<'a, 'b> Scenario<'a, 'b> {
-    fn begin(layout: &'a mut Layout<'b>, space: &'a Space, trial: &'a Trial) -> Self {
+    pub(super) fn begin(
+        layout: &'a mut Layout<'b>,
+        space: &'a Space,
+        trial: &'a Trial,
+        continues_series: bool,
+    ) -> Self {
         let role_nodes = trial.phase.role(space).map(|role| role.nodes).unwrap_or_default();
         // Damage must stay on one node.
         let needs_same_node = trial.phase.needs_own_cluster() || trial.damages_a_file();
@@ -115,17 +83,25 @@ impl<'a, 'b> Scenario<'a, 'b> {
             _ => SubjectNode::Exactly(*layout.rng.pick(&role_nodes)),
         };
         layout.next_scenario();
-        Scenario { layout, space, trial, subject, role_nodes }
+        Scenario { layout, space, trial, subject, role_nodes, continues_series }
     }
 
-    fn phase(&mut self) -> Option<()> {
-        if self.trial.damages_a_file() {
-            return self.damage();
+    pub(super) fn phase(&mut self) -> Option<()> {
+        let trial = self.trial;
+        match trial.injection() {
+            Some(Injection::Damage(_)) => return self.damage(),
+            Some(Injection::Hold(other)) => return self.overlap(other),
+            _ => {}
         }
-        match &self.trial.phase.recipe {
+        match &trial.phase.recipe {
             Recipe::Load => self.load(),
             Recipe::Action(name) => self.action(name),
-            Recipe::Return(absence, meanwhile) => self.returning(*absence, meanwhile),
+            Recipe::BusyAction(name) => self.busy_action(name),
+            Recipe::Return(absence, meanwhile) => {
+                let away = self.go_away(*absence, meanwhile)?;
+                self.come_back(away, *absence)
+            }
+            Recipe::OneWay { cut, is_delayed } => self.one_way_failover(*cut, *is_delayed),
             Recipe::Failover => self.failover(),
             Recipe::Relay => self.relay(),
             Recipe::Join => self.join(),
@@ -145,6 +121,7 @@ impl<'a, 'b> Scenario<'a, 'b> {
 
     fn action(&mut self, name: &str) -> Option<()> {
         let main = self.begin_main_step()?;
+        self.layout.mark(main, |_, mark| mark.rest_ms = Some(REST_MS));
         let action = self.on_subject(self.space.action(name)?)?;
         self.layout.end(action);
         self.set_end_of_phase(main, EndOfPhase::Now, LOCAL_MS);
@@ -152,13 +129,25 @@ impl<'a, 'b> Scenario<'a, 'b> {
         Some(())
     }
 
-    fn failover(&mut self) -> Option<()> {
+    fn busy_action(&mut self, name: &str) -> Option<()> {
         let main = self.begin_main_step()?;
-        let primary = self.lose_primary()?;
-        self.set_end_of_phase(main, EndOfPhase::Writes(1), LOCAL_MS);
+        let action = self.begin_busy_action(name)?;
+        self.layout.end(action);
+        // The system may go on with its work after it has answered.
+        self.set_end_of_phase(main, EndOfPhase::Writes(BURST), LOCAL_MS);
         self.layout.end(main);
-        self.layout.end(primary);
         Some(())
+    }
+
+    /// Begins an action under load. The next step does not wait for its answer.
+    fn begin_busy_action(&mut self, name: &str) -> Option<StepId> {
+        let action = self.on_subject(self.space.action(name)?)?;
+        self.keep_load_running(action);
+        Some(action)
+    }
+
+    fn keep_load_running(&mut self, during: StepId) {
+        self.layout.mark(during, |_, mark| mark.armed = false);
     }
 
     fn join(&mut self) -> Option<()> {
@@ -170,7 +159,8 @@ impl<'a, 'b> Scenario<'a, 'b> {
         Some(())
     }
 
-    fn returning(&mut self, absence: Absence, meanwhile: &Meanwhile) -> Option<()> {
+    /// Begins the node's absence, and lets the others do what they do meanwhile.
+    fn go_away(&mut self, absence: Absence, meanwhile: &Meanwhile) -> Option<StepId> {
         let away = self.on_subject(absence.kind(self.space)?)?;
         if *meanwhile != Meanwhile::Nothing {
             let condition = match self.subject {
@@ -182,6 +172,7 @@ impl<'a, 'b> Scenario<'a, 'b> {
         let of_others = match meanwhile {
             Meanwhile::Restart => Absence::Stopped.kind(self.space),
             Meanwhile::Action(name) => self.space.action(name),
+            Meanwhile::Failover => return self.second_failover().map(|()| away),
             Meanwhile::Nothing | Meanwhile::Writes => None,
         };
         if let Some(kind) = of_others {
@@ -189,7 +180,7 @@ impl<'a, 'b> Scenario<'a, 'b> {
             self.layout.end(others);
             self.layout.wait_for(Condition::Writes, 1);
         }
-        self.come_back(away, absence)
+        Some(away)
     }
 
     /// Ends the node's absence, while the main step lasts.
@@ -206,30 +197,6 @@ impl<'a, 'b> Scenario<'a, 'b> {
         };
         self.set_end_of_phase(main, EndOfPhase::Ready, REJOIN_MS);
         self.layout.end(main);
-        Some(())
-    }
-
-    /// What the node has accepted before the injection must survive, since only it and the former primary are left.
-    fn relay(&mut self) -> Option<()> {
-        let away = self.on_subject(Absence::Isolated.kind(self.space)?)?;
-        self.layout.wait_for(Condition::Writes, LAG);
-        let primary = self.lose_primary()?;
-        let main = self.begin_main_step()?;
-        self.layout.end(away);
-        self.set_end_of_phase(main, EndOfPhase::Writes(1), LOCAL_MS);
-        let third = if self.trial.fault.is_some() {
-            let id = self.on_others(Absence::Stopped.kind(self.space)?, 1, &[SUBJECT, PRIMARY])?;
-            self.set_part(id, TrialPart::Epilogue);
-            Some(id)
-        } else {
-            None
-        };
-        self.layout.end(main);
-        self.layout.end(primary);
-        if let Some(third) = third {
-            self.layout.wait_for(Condition::Writes, 1);
-            self.layout.end(third);
-        }
         Some(())
     }
 
@@ -270,7 +237,7 @@ impl<'a, 'b> Scenario<'a, 'b> {
 
     /// Lets the node write the file, and damages that.
     fn damage(&mut self) -> Option<()> {
-        if let Some(name) = self.trial.phase.action() {
+        if let Some(name) = self.trial.phase.recipe.action() {
             let action = self.on_subject(self.space.action(name)?)?;
             self.layout.end(action);
         }
@@ -281,10 +248,10 @@ impl<'a, 'b> Scenario<'a, 'b> {
     }
 
     /// Damage may only show when the node has worked with it, and has started again.
-    fn epilogue(&mut self, actions: &[String]) -> Option<()> {
+    pub(super) fn epilogue(&mut self, actions: &[String]) -> Option<()> {
         let mut kinds: Vec<&FaultKind> = actions.iter().filter_map(|name| self.space.action(name)).collect();
         // The action of the phase comes last, because running it again could replace the files that it has left.
-        sort_by_key(&mut kinds, |kind| kind.action.as_deref() == self.trial.phase.action());
+        sort_by_key(&mut kinds, |kind| kind.action.as_deref() == self.trial.phase.recipe.action());
         self.layout.wait_for(Condition::Ready, BURST);
         for kind in kinds.into_iter().chain(self.trial.last_restart(self.space)) {
             // Only later writes show whether the files that the actions have left survive a power loss.
@@ -292,7 +259,10 @@ impl<'a, 'b> Scenario<'a, 'b> {
                 self.layout.wait_for(Condition::Ready, BURST);
             }
             let id = self.on_subject(kind)?;
-            self.set_part(id, TrialPart::Epilogue);
+            // The earlier trials of a series need it even if this one misses its point.
+            if !self.continues_series {
+                self.set_part(id, TrialPart::Epilogue);
+            }
             self.layout.end(id);
         }
         Some(())
@@ -341,7 +311,11 @@ impl<'a, 'b> Scenario<'a, 'b> {
     fn on_subject(&mut self, kind: &FaultKind) -> Option<StepId> {
         let on = self.subject_in_plan().map_or(On::Primary, |node| On::These(vec![node]));
         let id = self.layout.begin(kind, on)?;
-        self.layout.mark(id, |_, mark| mark.name = Some(SUBJECT.to_owned()));
+        let continues_series = self.continues_series;
+        self.layout.mark(id, |_, mark| {
+            mark.name = Some(SUBJECT.to_owned());
+            mark.keeps_nodes = continues_series && mark.step == 1;
+        });
         if let SubjectNode::Follower(node) = self.subject {
             let among = self.among();
             self.layout.mark(id, |marks, _| {
@@ -367,15 +341,6 @@ impl<'a, 'b> Scenario<'a, 'b> {
         let others = self.role_nodes.iter().copied().filter(|node| Some(*node) != subject).take(nodes_max);
         let id = self.layout.begin(kind, On::These(others.collect()))?;
         self.keep_apart(id, besides);
-        Some(id)
-    }
-
-    fn lose_primary(&mut self) -> Option<StepId> {
-        let id = self.layout.begin(Absence::Stopped.kind(self.space)?, On::Primary)?;
-        // Otherwise its kernel would still deliver what it has sent.
-        self.layout.change(id, Change::Silent);
-        self.layout.mark(id, |_, mark| mark.name = Some(PRIMARY.to_owned()));
-        self.keep_apart(id, &[SUBJECT]);
         Some(id)
     }
 

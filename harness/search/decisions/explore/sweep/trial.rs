@@ -4,8 +4,9 @@ use ordeal_nemesis::internal::Feature;
 use ordeal_nemesis::internal::disk::{CallKind, CallPoint};
 use serde::{Deserialize, Serialize};
 
-use super::phase::{Absence, Phase, recording_kind};
+use super::phase::{Absence, Phase, Recipe, recording_kind};
 use super::point::Point;
+use super::recording::Trace;
 use crate::explore::events::Event;
 use crate::explore::kinds::FaultKind;
 use crate::explore::system::Space;
@@ -27,6 +28,8 @@ pub(super) enum Injection {
     PowerLoss,
     /// After the phase, a fault of this kind damages the file that the call has written.
     Damage(String),
+    /// The call is held, while the node goes through a phase with this recipe.
+    Hold(Recipe),
 }
 
 /// What became of a trial.
@@ -35,8 +38,10 @@ pub(super) enum Injection {
 pub enum TrialOutcome {
     /// Its run did not get to it.
     Omitted,
-    /// Its phase was recorded, and each event occurred so often on its node.
+    /// Only in stored searches: its phase was recorded, and each event occurred so often on its node.
     Recorded(Vec<(Event, u64)>),
+    /// Its phase was recorded.
+    Traced(Trace),
     /// The node did not reach the point.
     Missed,
     /// The fault was injected at the point.
@@ -51,6 +56,19 @@ impl Trial {
 
     pub(super) fn injection(&self) -> Option<&Injection> {
         self.fault.as_ref().map(|(_, injection)| injection)
+    }
+
+    /// Whether it kills its node at its point, or makes the call there fail.
+    pub(super) fn strikes_its_point(&self) -> bool {
+        matches!(self.injection(), Some(Injection::Kill | Injection::Error | Injection::PowerLoss))
+    }
+
+    /// The recipe of its phase, and that of a phase that overlaps it.
+    pub(super) fn recipes(&self) -> Vec<&Recipe> {
+        match self.injection() {
+            Some(Injection::Hold(other)) => vec![&self.phase.recipe, other],
+            _ => vec![&self.phase.recipe],
+        }
     }
 
     pub(super) fn damages_a_file(&self) -> bool {
@@ -97,6 +115,7 @@ impl Injection {
             (Point::Call(_), Injection::Kill | Injection::PowerLoss) => space.free_kind(Feature::TrapsCalls),
             (Point::Call(_), Injection::Error) => space.free_kind(Feature::FailsCalls),
             (Point::Call(_), Injection::Damage(name)) => space.kind_named(name),
+            (Point::Call(_), Injection::Hold(_)) => space.free_kind(Feature::DelaysCalls),
             (Point::LogLine(_), Injection::Kill) => Absence::Stopped.kind(space),
             (Point::LogLine(_), _) => None,
         }

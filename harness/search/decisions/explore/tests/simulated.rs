@@ -1,12 +1,12 @@
 //! A simulated system for the explorer to search.
 
-use ordeal_core::internal::{Marks, ScenarioMark, TrialPart};
+use ordeal_core::internal::{CallSequence, Marks, ScenarioMark, TrialPart};
 use ordeal_core::{FaultStep, Plan};
 use serde_json::json;
 
 use crate::explore::lesson::RunFeedback;
-use crate::explore::sweep::TrialOutcome;
-use crate::explore::{Event, Explorer, FaultKind, Lesson, Proposal, Space};
+use crate::explore::sweep::{Trace, TrialOutcome};
+use crate::explore::{Explorer, FaultKind, Lesson, Proposal, Space};
 
 /// `failover` is an action that never works.
 const KINDS: [&str; 14] = [
@@ -30,7 +30,10 @@ pub(super) fn step(fault: &str, at_ms: u64) -> FaultStep {
     let args = match fault {
         "partition" => json!({ "shape": "halves", "left": [0] }),
         "action" => json!({ "nodes": [0], "action": "backup" }),
-        "slow-disk" => json!({ "nodes": [0], "calls": ["write"], "delay_us": 1_000 }),
+        "slow-disk" => {
+            json!({ "nodes": [0], "calls": ["write"], "delay_us": 1_000, "chance": 1.0, "seed": 1 })
+        }
+        "delay" => json!({ "links": "all", "delay_ms": 3 }),
         "loss" | "reorder" => json!({ "links": "all", "share": 0.1 }),
         "crash-point" => {
             json!({ "nodes": [0], "call": "fsync", "nth": 3, "power": false, "torn": 0, "seed": 1 })
@@ -88,45 +91,68 @@ pub(super) fn mark(step: &FaultStep) -> ScenarioMark {
     Marks::of(&step.args).scenario.unwrap_or_default()
 }
 
-/// What a node does in a scenario. It always writes and syncs its log. A compaction renames a file and logs a line. It installs a
-/// snapshot if it was cut off while the others restarted. Only recordings have the file `flaky`.
-fn events(scenario: &[&FaultStep], is_recording: bool) -> Vec<(Event, u64)> {
-    let file = |call: &str, path: &str, count| (Event::File(call.to_owned(), path.to_owned()), count);
-    let mut phase = scenario.iter().filter(|step| mark(step).part.is_none());
-    let mut events = vec![file("fsync", "log", 20), file("write", "log", 1)];
-    match (phase.next().map(|step| label(step)), phase.next()) {
-        (Some("compact"), _) => {
-            events.extend([file("rename", "*.tmp", 1), (Event::Log("compacting".to_owned()), 1)]);
-            if is_recording {
-                events.push(file("unlink", "flaky", 1));
-            }
-        }
-        (Some("partition"), Some(kill)) if kill.fault == "kill" && kill.args["nodes"].is_array() => {
-            events.push(file("create", "*.snap", 2));
-        }
-        _ => {}
+/// What a node does until a step of a scenario ends. Under load, it writes and syncs its log. A compaction replaces `db`,
+/// logs a line, and with large values truncates the log. The node installs a snapshot as `db` if it was cut off while
+/// the others restarted. Only recordings have the file `flaky`.
+fn calls_and_lines(plan: &Plan, main: &FaultStep, has_large_values: bool) -> (CallSequence, Vec<String>) {
+    let is_cause = |step: &&FaultStep| {
+        mark(step).number == mark(main).number && mark(step).part.is_none() && step.at_ms < main.end_ms()
+    };
+    let causes = Vec::from_iter(plan.faults.iter().filter(is_cause));
+    let mut calls = Vec::new();
+    let mut lines = Vec::new();
+    if mark(main).rest_ms.is_none() {
+        calls.extend([("write", "log"), ("fsync", "log")].repeat(3));
     }
-    events
+    if causes.iter().any(|step| label(step) == "compact" && mark(step).besides.is_empty()) {
+        calls.extend([("create", "*.tmp"), ("fsync", "*.tmp"), ("rename", "*.tmp")]);
+        lines.push("compacting".to_owned());
+        if has_large_values {
+            calls.push(("truncate", "log"));
+        }
+        if mark(main).part == Some(TrialPart::Recording) {
+            calls.push(("unlink", "flaky"));
+        }
+    }
+    if let [away, kill, ..] = causes[..]
+        && away.fault == "partition"
+        && kill.fault == "kill"
+        && kill.args["nodes"].is_array()
+    {
+        calls.extend([("create", "*.snap"), ("create", "*.snap"), ("rename", "*.snap")]);
+    }
+    let mut sequence = CallSequence::default();
+    for (call, path) in calls {
+        sequence.push(call.to_owned(), path.to_owned(), (call == "rename").then(|| "db".to_owned()));
+    }
+    (sequence, lines)
+}
+
+fn outcome(plan: &Plan, step: &FaultStep, has_large_values: bool) -> Option<TrialOutcome> {
+    let part = mark(step).part.filter(|part| *part != TrialPart::Epilogue)?;
+    let (calls, lines) = calls_and_lines(plan, step, has_large_values);
+    if part == TrialPart::Recording {
+        return Some(TrialOutcome::Traced(Trace::new(calls, lines.into_iter().collect())));
+    }
+    let is_selected = |(call, path): &&(String, String)| {
+        let kind = step.args["call"].as_str().or(step.args["calls"][0].as_str());
+        step.args["path"] == **path && kind.is_none_or(|kind| kind == call)
+    };
+    let selected = calls.order.iter().map(|shape| &calls.shapes[*shape]).filter(is_selected).count();
+    let is_reached = match step.trigger {
+        Some(_) => !lines.is_empty(),
+        None => selected as u64 >= step.args["nth"].as_u64().unwrap_or(1),
+    };
+    Some(if is_reached { TrialOutcome::Hit } else { TrialOutcome::Missed })
 }
 
 /// What a run shows. It fails at the first step that is `fatal`.
-fn feedback(plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> RunFeedback {
+fn feedback(proposal: &Proposal, plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool) -> RunFeedback {
     let mut feedback = RunFeedback { work: 10, ..RunFeedback::default() };
+    let has_large_values = proposal.options.contains_key("value-bytes");
     for step in &plan.faults {
-        let ScenarioMark { number, part, .. } = mark(step);
-        let scenario = Vec::from_iter(plan.faults.iter().filter(|other| mark(other).number == number));
-        let is_its_point = |(event, _): &(Event, u64)| match event {
-            Event::File(_, path) => step.args["path"] == **path,
-            _ => step.trigger.is_some(),
-        };
-        feedback.trials.extend(match part {
-            Some(TrialPart::Recording) => Some((number, TrialOutcome::Recorded(events(&scenario, true)))),
-            Some(TrialPart::Injection) if events(&scenario, false).iter().any(is_its_point) => {
-                Some((number, TrialOutcome::Hit))
-            }
-            Some(TrialPart::Injection) => Some((number, TrialOutcome::Missed)),
-            _ => None,
-        });
+        let number = mark(step).number;
+        feedback.trials.extend(outcome(plan, step, has_large_values).map(|outcome| (number, outcome)));
         feedback.effects.insert(label(step).to_owned(), label(step) != "failover");
         if fatal(step) {
             return RunFeedback { has_failed: true, new_failure_in: Some(number), ..feedback };
@@ -146,12 +172,13 @@ pub(super) fn search_failing(
     runs: u64,
     fatal: &dyn Fn(&FaultStep) -> bool,
 ) -> Vec<Run> {
-    let run = |seed| {
-        let proposal = explorer.propose(seed);
-        let plan = plan(&proposal);
-        Run { lesson: explorer.learn(&proposal, &feedback(&plan, fatal)), proposal, plan }
-    };
-    (1..=runs).map(run).collect()
+    (1..=runs).map(|seed| search_one(explorer, seed, fatal)).collect()
+}
+
+pub(super) fn search_one(explorer: &mut Explorer, seed: u64, fatal: &dyn Fn(&FaultStep) -> bool) -> Run {
+    let proposal = explorer.propose(seed);
+    let plan = plan(&proposal);
+    Run { lesson: explorer.learn(&proposal, &feedback(&proposal, &plan, fatal)), proposal, plan }
 }
 
 pub(super) fn search(explorer: &mut Explorer, runs: u64) -> Vec<Run> {

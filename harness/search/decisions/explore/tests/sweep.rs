@@ -4,71 +4,210 @@ use ordeal_core::FaultStep;
 use ordeal_core::internal::TrialPart;
 use serde_json::json;
 
-use super::simulated::{Run, explorer, label, mark, search, search_failing, space, steps};
+use super::simulated::{Run, explorer, label, mark, search, search_failing, search_one, space, step, steps};
 use crate::Shard;
 use crate::explore::sweep::PhaseProgress;
-use crate::explore::{Explorer, Tactic};
+use crate::explore::{Explorer, FaultKind, Tactic};
 
 fn injections(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
     steps(runs).filter(|step| mark(step).part == Some(TrialPart::Injection))
 }
 
+/// A whole sweep has three injections at each of 23 points, one at the line, the damage to the log, and three overlaps.
+const HITS: u64 = 3 * 23 + 1 + 1 + 3;
+
+fn sweeps(runs: &[Run]) -> impl Iterator<Item = &Run> {
+    runs.iter().filter(|run| run.proposal.tactic == Tactic::Sweep)
+}
+
+fn only_records(run: &Run) -> bool {
+    run.plan.faults.iter().all(|step| mark(step).part != Some(TrialPart::Injection))
+}
+
+/// The steps of the first scenario with such a step.
+fn scenario_with(runs: &[Run], is_it: impl Fn(&FaultStep) -> bool) -> Vec<&FaultStep> {
+    let run = sweeps(runs).find(|run| run.plan.faults.iter().any(&is_it)).unwrap();
+    let number = mark(run.plan.faults.iter().find(|step| is_it(step)).unwrap()).number;
+    run.plan.faults.iter().filter(|step| mark(step).number == number).collect()
+}
+
+fn labels<'a>(scenario: &[&'a FaultStep]) -> Vec<&'a str> {
+    scenario.iter().map(|step| label(step)).collect()
+}
+
 #[test]
-fn it_keeps_the_phases_with_something_new_tries_each_point_in_each_way_and_ends() {
+fn it_keeps_the_phases_with_a_new_class_tries_each_class_in_each_way_and_ends() {
     let mut explorer = explorer();
     let runs = search(&mut explorer, 160);
     let phase =
         |name: &str, points, hit| PhaseProgress { name: name.to_owned(), points, hit, missed: points - hit };
     let progress = explorer.sweep_progress();
     let expected = [
-        phase("a node under load", 9, 9),
-        phase("a node during `compact`", 12, 11),
-        phase("a node rejoins after the others restarted", 11, 11),
-        phase("a node rejoins as the primary is lost", 9, 9),
+        phase("a node under load", 4, 4),
+        phase("a node during `compact`", 5, 4),
+        phase("a node rejoins after the others restarted", 4, 4),
+        phase("a node rejoins as the primary is lost", 4, 4),
+        // Its calls are known, but two of them have new neighbours.
+        phase("a node during `compact` under load", 2, 2),
     ];
     assert_eq!(progress.phases, expected);
-    // Three injections at each call, one at the line, and the damage to the log.
-    assert_eq!(progress.hits, 3 * 39 + 2);
-    let at_snapshot = injections(&runs).filter(|step| step.args["path"] == "*.snap");
-    let ways = at_snapshot.map(|step| (&*step.fault, step.args["power"] == true, step.args["nth"].as_u64()));
-    assert_eq!(BTreeSet::from_iter(ways).len(), 3 * 2);
+    assert_eq!(progress.hits, HITS);
+    let at_calls = Vec::from_iter(injections(&runs).filter(|step| step.fault != "bit-rot"));
+    assert!(at_calls.iter().all(|step| step.trigger.is_some() || step.args["exact"] == true));
     assert!(runs[140..].iter().all(|run| run.proposal.tactic != Tactic::Sweep));
+}
+
+#[test]
+fn the_last_occurrence_of_a_call_is_tried_although_its_class_has_an_earlier_one() {
+    let runs = search(&mut explorer(), 160);
+    let writes = injections(&runs).filter(|step| step.args["call"] == "write");
+    assert_eq!(BTreeSet::from_iter(writes.filter_map(|step| step.args["nth"].as_u64())), [1, 2, 3].into());
+}
+
+#[test]
+fn recording_and_trying_take_turns_and_phases_are_recorded_again_when_every_class_is_tried() {
+    let mut explorer = explorer();
+    let mut turns = Vec::new();
+    let mut recordings_of_load = 0;
+    for seed in 1..=160 {
+        let progress = explorer.sweep_progress();
+        let run = search_one(&mut explorer, seed, &|_| false);
+        if run.proposal.tactic != Tactic::Sweep {
+            continue;
+        }
+        turns.push(only_records(&run));
+        let recording =
+            json!({ "phase": { "subject": { "member": null }, "recipe": "load" }, "fault": null });
+        if run.proposal.batch.trials.iter().any(|trial| json!(trial) == recording) {
+            recordings_of_load += 1;
+            let untried: usize = progress.phases.iter().map(|it| it.points - it.hit - it.missed).sum();
+            // One class is a log line.
+            assert!(recordings_of_load <= 2 || untried <= 1, "{progress:?}");
+        }
+    }
+    assert_eq!(turns[..6], [true, false, true, false, true, false]);
+    // The first has new classes, and three in a row have none.
+    assert_eq!(recordings_of_load, 4);
+}
+
+#[test]
+fn an_action_runs_quiet_under_load_and_with_large_data() {
+    let mut space = space(true, 3);
+    space.options.insert("value-bytes".to_owned(), vec!["65536".to_owned()]);
+    let runs = search(&mut Explorer::new(space, None), 120);
+    let mut ways = BTreeSet::new();
+    for run in sweeps(&runs) {
+        for pair in run.plan.faults.windows(2) {
+            let is_recorded = mark(&pair[0]).part == Some(TrialPart::Recording);
+            if is_recorded && label(&pair[1]) == "compact" && mark(&pair[1]).step == 2 {
+                let is_quiet = mark(&pair[0]).rest_ms.is_some();
+                assert_eq!(mark(&pair[1]).armed, is_quiet);
+                ways.insert((is_quiet, run.proposal.options.contains_key("value-bytes")));
+            }
+        }
+    }
+    assert_eq!(ways, [(false, false), (true, false), (true, true)].into());
+    let truncates = |run: &&Run| run.plan.faults.iter().any(|step| step.args["call"] == "truncate");
+    let at_truncation = Vec::from_iter(sweeps(&runs).filter(truncates));
+    assert!(!at_truncation.is_empty());
+    assert!(at_truncation.iter().all(|run| run.proposal.options["value-bytes"] == "65536"));
 }
 
 #[test]
 fn rare_calls_are_tried_first() {
     let runs = search(&mut explorer(), 30);
-    let first =
-        BTreeSet::from_iter(injections(&runs).take(5).map(|step| step.args["path"].as_str().unwrap()));
-    assert!(first.contains("*.snap") && first.contains("*.tmp"), "{first:?}");
+    let first = injections(&runs).find(|step| step.fault != "bit-rot").unwrap();
+    assert_ne!(first.args["path"], "log");
 }
 
 #[test]
-fn an_injection_is_armed_before_its_cause_and_followed_by_an_epilogue() {
+fn injections_on_one_node_share_an_epilogue() {
     let runs = search(&mut explorer(), 30);
-    let is_it = |step: &&FaultStep| step.args["path"] == "*.tmp";
-    let plan = &runs.iter().find(|run| run.plan.faults.iter().any(|step| is_it(&step))).unwrap().plan;
-    let trial = Vec::from_iter(plan.faults.iter().skip_while(|step| !is_it(step)).take(4));
-    assert_eq!(
-        Vec::from_iter(trial.iter().map(|step| label(step))),
-        ["crash-point", "compact", "compact", "kill"]
-    );
-    assert!(trial[1].end_ms() < trial[0].end_ms() && trial[0].end_ms() < trial[2].at_ms);
-    assert!(trial.iter().all(|step| mark(step).name == mark(trial[0]).name));
-    assert!(trial[2..].iter().all(|step| mark(step).part == Some(TrialPart::Epilogue)));
+    let steps = &sweeps(&runs)
+        .find(|run| run.plan.faults.iter().any(|step| mark(step).keeps_nodes))
+        .unwrap()
+        .plan
+        .faults;
+    let second = steps.iter().position(|step| mark(step).keeps_nodes).unwrap();
+    assert_ne!(mark(&steps[second - 1]).part, Some(TrialPart::Epilogue));
+    let last = steps.iter().rfind(|step| mark(step).keeps_nodes).map(|step| mark(step).number);
+    let scenario = Vec::from_iter(steps.iter().filter(|step| Some(mark(step).number) == last));
+    let [.., action, restart] = scenario[..] else { panic!("{scenario:?}") };
+    assert_eq!([label(action), label(restart)], ["compact", "kill"]);
+    // It must run even if the last injection misses its point.
+    assert!([action, restart].iter().all(|step| mark(step).part.is_none()));
+    assert!(injections(&runs).all(|step| mark(step).armed));
+}
+
+#[test]
+fn an_action_is_held_before_it_replaces_a_file_while_its_node_installs_a_snapshot() {
+    let runs = search(&mut explorer(), 160);
+    let scenario = scenario_with(&runs, |step| step.fault == "slow-disk" && step.args["calls"][0] == "fsync");
+    assert_eq!(labels(&scenario), ["partition", "kill", "slow-disk", "compact", "kill"]);
+    let [away, _, hold, action, restart] = scenario[..] else { unreachable!() };
+    assert_eq!(hold.args["path"], "*.tmp");
+    assert!(action.at_ms < away.end_ms() && away.end_ms() < hold.end_ms() && hold.end_ms() < action.end_ms());
+    assert!(!mark(action).armed && action.end_ms() < restart.at_ms);
+
+    let scenario = scenario_with(&runs, |step| step.fault == "slow-disk" && step.args["path"] == "*.snap");
+    let [away, _, hold, action, _] = scenario[..] else { panic!("{scenario:?}") };
+    assert!(away.end_ms() < action.at_ms && action.at_ms < hold.end_ms());
+    assert_eq!(mark(action).part, Some(TrialPart::Epilogue));
+    // The load only uses the log, which no phase replaces.
+    assert_eq!(injections(&runs).filter(|step| step.fault == "slow-disk").count(), 3);
+}
+
+#[test]
+fn the_primary_is_cut_off_one_way_with_and_without_a_delay_and_its_successor_is_lost_too() {
+    let mut space = space(true, 3);
+    let mut delay = FaultKind::of(&step("delay", 0));
+    delay.is_free = true;
+    space.kinds.push(delay);
+    let runs = search(&mut Explorer::new(space, None), 60);
+    let mut ways = BTreeSet::new();
+    for steps in sweeps(&runs).map(|run| &run.plan.faults) {
+        for cut in steps.iter().filter(|step| step.args["one_way"].is_string()) {
+            assert_eq!(cut.args["shape"], "primary");
+            let delay = steps.iter().find(|it| it.fault == "delay" && mark(it).number == mark(cut).number);
+            if let Some(delay) = delay {
+                assert_eq!(
+                    (&delay.args["links"], &delay.args["delay_ms"]),
+                    (&json!({ "primary": "both" }), &json!(100))
+                );
+                assert!(delay.at_ms < cut.at_ms && cut.end_ms() < delay.end_ms());
+            }
+            ways.insert((cut.args["one_way"].as_str(), delay.is_some()));
+        }
+    }
+    assert_eq!(ways.len(), 4);
+
+    let is_second = |step: &FaultStep| step.args["after"] == "new-primary" && step.fault == "kill";
+    let [first, second, recording] = scenario_with(&runs, is_second)[..] else { panic!("other steps") };
+    assert_eq!([&first.args["nodes"], &second.args["nodes"]], ["primary"; 2]);
+    assert!(second.end_ms() < first.end_ms() && first.end_ms() < recording.at_ms);
 }
 
 #[test]
 fn the_trial_before_a_new_violation_is_repeated_alone_and_the_later_ones_are_not_lost() {
     let mut explorer = explorer();
     let is_fatal = |step: &FaultStep| {
-        step.args["path"] == "*.snap" && step.args["nth"] == 1 && step.args["power"] == false
+        step.args["path"] == "*.snap" && step.args["call"] == "rename" && step.args["power"] == false
     };
     let runs = search_failing(&mut explorer, 160, &is_fatal);
     let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
     let trials = Vec::from_iter(failing.iter().map(|run| run.proposal.batch.trials.len()));
     assert!(matches!(trials[..], [first, 1] if first > 1), "{trials:?}");
-    assert_eq!(explorer.sweep_progress().hits, 3 * 39 + 3);
+    assert_eq!(explorer.sweep_progress().hits, HITS + 1);
+}
+
+#[test]
+fn a_stored_recording_without_an_order_has_one_class_for_each_call() {
+    let trial = json!({ "phase": { "subject": { "member": null }, "recipe": "load" }, "fault": null });
+    let outcome = json!({ "recorded": [[{ "file": ["fsync", "log"] }, 20], [{ "log": "elected" }, 1]] });
+    let lesson = json!({ "tactic": "sweep", "kinds": [], "events": [], "trials": [[trial, outcome]] });
+    let mut explorer = explorer();
+    explorer.recall(&serde_json::from_value(lesson).unwrap());
+    assert_eq!(explorer.sweep_progress().phases[0].points, 2);
 }
 
 #[test]
@@ -124,8 +263,8 @@ fn a_damaged_node_is_left_alone_with_one_that_lags() {
 fn outages_have_clusters_without_other_faults() {
     let runs = search(&mut explorer(), 160);
     let is_outage = |step: &FaultStep| step.fault == "kill" && step.args["nodes"] == json!([0, 1, 2]);
-    let sweeps = runs.iter().filter(|run| run.proposal.tactic == Tactic::Sweep);
-    let plans = Vec::from_iter(sweeps.map(|run| &run.plan).filter(|plan| plan.faults.iter().any(is_outage)));
+    let plans =
+        Vec::from_iter(sweeps(&runs).map(|run| &run.plan).filter(|plan| plan.faults.iter().any(is_outage)));
     assert_eq!(plans.len(), 4);
     for step in plans.iter().flat_map(|plan| &plan.faults) {
         assert!(is_outage(step) && step.trigger.is_some() || mark(step).part == Some(TrialPart::Recording));
