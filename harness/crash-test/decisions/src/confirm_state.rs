@@ -14,6 +14,9 @@
 //! | a target | 1 of 3 fails or hangs | confirmed | 1 |
 //! | a target that has only hung | none of 3 does | flaky, or undecided if the last one is | 3 |
 //! | a target with another symptom | none of 3 does | untraced: the first history is evidence by itself | 1 |
+//!
+//! A state that no cause accounts for is repeated in the same way by `stages/untraced.rs`, unless its first failure
+//! [is a violation](StateConfirmation::is_needed_for) already.
 
 use std::collections::BTreeSet;
 
@@ -58,6 +61,12 @@ impl StateConfirmation {
             SubjectKind::Target => OF_TARGETS,
         };
         StateConfirmation { subject, symptoms, repetitions: Confirmation::new(threshold) }
+    }
+
+    /// Whether a state with this symptom is no violation until it has failed again. A history is evidence by itself, and
+    /// a hang is only counted once it has recurred with no other trial running.
+    pub fn is_needed_for(subject: SubjectKind, symptom: &str) -> bool {
+        subject == SubjectKind::Commands && symptom != HANG
     }
 
     /// Whether the repetitions may run beside other trials.

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use ordeal_campaign::Shard;
 use ordeal_campaign::internal::{KnownCause, general_line};
 use ordeal_core::internal::DiskModel;
-use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, TrialResult};
+use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, SubjectKind, TrialResult};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
 use ordeal_engine::campaign::rules::RuleTally;
@@ -180,6 +180,16 @@ impl Format for CrashResults {
 }
 
 impl CrashResults {
+    pub(crate) fn subject_kind(&self) -> SubjectKind {
+        // Format 1 tells it only by the arguments.
+        let begins_with_command = ["--setup ", "--load "].iter().any(|flag| self.what.starts_with(flag));
+        if self.loads_again.is_some() || begins_with_command {
+            SubjectKind::Commands
+        } else {
+            SubjectKind::Target
+        }
+    }
+
     /// How many distinct states have a result.
     pub fn states(&self) -> u64 {
         self.passed.saturating_add(self.failed).saturating_add(self.undecided)
@@ -219,7 +229,8 @@ impl CrashResults {
     /// Whether a state has failed that is not reported as a violation.
     pub(crate) fn has_unconfirmed_state(&self) -> bool {
         let has_unreported_failure = self.failed > 0 && !self.has_failing_state();
-        has_unreported_failure || self.has(TrialStatus::Flaky) || self.has(TrialStatus::Mapped)
+        let doubtful = [TrialStatus::Unconfirmed, TrialStatus::Flaky, TrialStatus::Mapped];
+        has_unreported_failure || doubtful.into_iter().any(|status| self.has(status))
     }
 
     /// Whether a state is reported as a violation.
@@ -334,7 +345,7 @@ impl CrashResults {
     /// Removes the failing states whose symptom the state of a cause now shows.
     fn take_obsolete_examples(&mut self) -> Vec<UnexplainedTrial> {
         let is_obsolete = |example: &mut UnexplainedTrial| {
-            example.status == TrialStatus::Failed
+            example.status.is_failure()
                 && self.failures.iter().any(|failure| failure.symptom == example.symptom)
         };
         self.unexplained.extract_if(.., is_obsolete).collect()

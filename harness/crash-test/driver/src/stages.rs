@@ -1,5 +1,5 @@
-//! The course of a crash test: each recording, then its crash states and failing calls in turns, and last the control
-//! of the check.
+//! The course of a crash test: each recording, then its crash states and failing calls in turns, then the failing states
+//! without a cause, and last the control of the check.
 
 mod attempt;
 mod calls;
@@ -10,6 +10,7 @@ mod record;
 mod recoveries;
 mod states;
 mod turn;
+mod untraced;
 
 use std::mem;
 use std::time::Duration;
@@ -138,6 +139,9 @@ fn run_trials(
         return Ok(Completion::Interrupted);
     }
     if take_turns(engine, states, queue)?.is_interrupted() {
+        return Ok(Completion::Interrupted);
+    }
+    if untraced::confirm(engine, &mut states.context)?.is_interrupted() {
         return Ok(Completion::Interrupted);
     }
     controls::try_damaged_files(engine, states)

@@ -135,6 +135,27 @@ fn a_failure_that_does_not_recur_is_undecided() {
 }
 
 #[test]
+fn a_state_whose_tracing_runs_out_of_time_is_repeated_itself() {
+    for (flaw, exit, status) in [
+        (Flaw::RenamesWithoutSync, Exit::Violation, TrialStatus::Failed),
+        (Flaw::FailsOnce, Exit::Undecided, TrialStatus::Flaky),
+    ] {
+        // Stop just after the first failure, and continue with controls that use up the overtime.
+        let has_failed_once = |seconds| {
+            let bench = Bench::new(flaw);
+            let interrupted = bench.run_until(seconds);
+            interrupted.found.has(TrialStatus::Unconfirmed).then_some((bench, interrupted))
+        };
+        let (bench, interrupted) = (0..20).find_map(has_failed_once).unwrap();
+        assert_eq!(interrupted.conclusion.exit, Exit::Undecided);
+        bench.program.slow_down();
+        let continued = bench.run(SPENT_BUDGET);
+        assert_eq!(continued.conclusion.exit, exit, "{flaw:?}");
+        assert!(continued.found.failures.is_empty() && continued.found.has(status), "{flaw:?}");
+    }
+}
+
+#[test]
 fn a_hang_is_repeated_alone_and_then_reported() {
     let bench = Bench::new(Flaw::Hangs);
     let tested = bench.run(AMPLE_BUDGET);
@@ -203,6 +224,13 @@ fn expect_same_end_after_interruptions(flaw: Flaw, every_seconds: usize) {
         let bench = Bench::new(flaw);
         let interrupted = bench.run_until(seconds);
         assert!(!interrupted.found.is_finished && interrupted.conclusion.exit != Exit::Valid, "{at}");
+        if flaw != Flaw::Hangs {
+            assert_eq!(
+                interrupted.conclusion.exit == Exit::Violation,
+                confirmed(&interrupted.found) > 0,
+                "{at}"
+            );
+        }
         let has_failed = bench.program.failures() > 0;
         let continued = bench.run(AMPLE_BUDGET);
         assert_eq!(continued.conclusion.exit, whole.conclusion.exit, "{at}");

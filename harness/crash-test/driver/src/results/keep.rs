@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_crash_test_decisions::{Cause, TrialResult};
+use ordeal_crash_test_decisions::{Cause, StateConfirmation, TrialResult};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::folder;
@@ -83,7 +83,8 @@ pub(crate) fn add_unexplained(
         return Ok(());
     }
     let has_failed = status == TrialStatus::Failed;
-    let kept = campaign.results.unexplained.iter().filter(|example| example.status == status).count();
+    let is_alike = |other: TrialStatus| if has_failed { other.is_failure() } else { other == status };
+    let kept = campaign.results.unexplained.iter().filter(|example| is_alike(example.status)).count();
     let kept_max = if has_failed { SYMPTOMS_MAX } else { UNDECIDED_MAX };
     if kept >= kept_max {
         campaign.results.has_overflowed |= has_failed;
@@ -94,6 +95,9 @@ pub(crate) fn add_unexplained(
     if has_failed {
         campaign.announce(&format!("a state has failed ({symptom}); tracing its cause"));
     }
+    let must_recur =
+        has_failed && StateConfirmation::is_needed_for(campaign.results.subject_kind(), &symptom);
+    let status = if must_recur { TrialStatus::Unconfirmed } else { status };
     campaign.results.unexplained.push(UnexplainedTrial { status, after_s, symptom, detail, saved });
     checkpoint(campaign)
 }

@@ -9,6 +9,8 @@ pub(crate) const TRIALS_PER_UNDECIDED_MIN: u64 = 10;
 #[serde(rename_all = "kebab-case")]
 pub enum TrialStatus {
     Failed,
+    /// The check has failed once on this state, which has not been repeated yet.
+    Unconfirmed,
     /// It is the recorded run, which has a violation without any crash.
     Recorded,
     /// It has failed or hung, but that has not recurred.
@@ -16,6 +18,13 @@ pub enum TrialStatus {
     /// Only in format 1: it has failed, but only kills are tested, and it may lack stores to a mapped file.
     Mapped,
     Undecided,
+}
+
+impl TrialStatus {
+    /// Whether it has failed, and no repetition has contradicted that.
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self, TrialStatus::Failed | TrialStatus::Unconfirmed)
+    }
 }
 
 /// What a trial has done to the program. A real kill is a crash.

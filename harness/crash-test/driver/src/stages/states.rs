@@ -4,7 +4,7 @@
 //! and traces each failure to its cause. A start that is too slow is repeated alone. The state of a new cause is
 //! repeated until [`StateConfirmation`] has a verdict: see the table in `decisions/src/confirm_state.rs`.
 
-mod judge;
+pub(super) mod judge;
 
 use std::collections::VecDeque;
 use std::time::Duration;

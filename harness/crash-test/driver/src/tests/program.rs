@@ -22,6 +22,8 @@ use crate::protocol::reply::{CallInjection, Reaction, Reply};
 /// The recording takes longer than the overtime, so a continuation with a small budget has used up both.
 pub(super) const RECORDING_TIME: Duration = Duration::from_secs(100);
 const TRIAL_TIME: Duration = Duration::from_secs(1);
+/// Two trials of this length take longer than the overtime.
+const SLOW_TRIAL_TIME: Duration = Duration::from_secs(40);
 const DATA: &[u8] = b"the new contents";
 const FILE: FileId = FileId(100);
 
@@ -48,6 +50,7 @@ pub(super) enum Flaw {
 
 pub(super) struct Program {
     pub(super) flaw: Flaw,
+    trial_time: Mutex<Duration>,
     /// The trials in progress, by their folders.
     running: Mutex<BTreeMap<PathBuf, TrialLog>>,
     /// The trials that have run to their end.
@@ -65,7 +68,16 @@ pub(super) struct TrialLog {
 
 impl Program {
     pub(super) fn new(flaw: Flaw) -> Self {
-        Program { flaw, running: Mutex::default(), ended: Mutex::default() }
+        Program {
+            flaw,
+            trial_time: Mutex::new(TRIAL_TIME),
+            running: Mutex::default(),
+            ended: Mutex::default(),
+        }
+    }
+
+    pub(super) fn slow_down(&self) {
+        *lock(&self.trial_time) = SLOW_TRIAL_TIME;
     }
 
     pub(super) fn trials(&self) -> Vec<TrialLog> {
@@ -163,7 +175,7 @@ impl SimulatedBackend for Program {
             Some(call) => self.load(call),
             None => self.check(&files, &order),
         };
-        let duration = if result == hung() { order.timeout } else { TRIAL_TIME };
+        let duration = if result == hung() { order.timeout } else { *lock(&self.trial_time) };
 
         let mut running = lock(&self.running);
         for other in running.values_mut() {

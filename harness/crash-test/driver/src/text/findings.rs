@@ -93,6 +93,7 @@ impl CrashResults {
                 "a state has failed in another way, which may have a cause of its own"
             }
             TrialStatus::Failed => "a state has failed, but was not traced to a cause",
+            TrialStatus::Unconfirmed => "a state has failed once, and was not tried again",
             TrialStatus::Flaky => {
                 "one state both passes and fails, so something other than its files has decided"
             }

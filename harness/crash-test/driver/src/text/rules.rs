@@ -58,16 +58,6 @@ impl RuleTopic {
 }
 
 impl CrashResults {
-    fn subject_kind(&self) -> SubjectKind {
-        // Format 1 tells it only by the arguments.
-        let begins_with_command = ["--setup ", "--load "].iter().any(|flag| self.what.starts_with(flag));
-        if self.loads_again.is_some() || begins_with_command {
-            SubjectKind::Commands
-        } else {
-            SubjectKind::Target
-        }
-    }
-
     fn rule(&self, topic: RuleTopic) -> &'static Rule {
         match (self.subject_kind(), topic) {
             (SubjectKind::Commands, RuleTopic::Crashes) => &CHECK_AFTER_CRASH,

@@ -158,7 +158,7 @@ impl StateTrials<'_, '_> {
 }
 
 /// What a trial that had enough time shows about its state.
-fn state_result(result: &TrialResult) -> StateResult {
+pub(in crate::stages) fn state_result(result: &TrialResult) -> StateResult {
     match (result, result.symptom()) {
         (_, None) => StateResult::Passed,
         (TrialResult::Undecided { .. }, _) => StateResult::Undecided,
