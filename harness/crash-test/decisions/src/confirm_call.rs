@@ -11,7 +11,11 @@
 //! | fails like a confirmed failure, hangs alone, or fails on a target, whose history is evidence | confirmed |
 //! | is the second failure in at most 4 attempts | confirmed |
 //! | leaves enough attempts for that | repeat |
+//! | leaves too few, but the check has failed in 3 of 3 repetitions on the files that an earlier one left | rare |
 //! | leaves too few | flaky |
+//!
+//! A rare failure is a violation too. The loads that have passed since then show that the check has not begun to fail
+//! for another reason than those files.
 
 use ordeal_campaign::internal::{Confirmation, Recurrence, Threshold};
 use serde::{Deserialize, Serialize};
@@ -34,6 +38,8 @@ pub enum CallVerdict {
     Repeat,
     /// The failure is a violation.
     Confirmed,
+    /// The load has not repeated the damage, but its files fail each time, so that is a violation.
+    Rare,
     /// The failure has not recurred.
     Flaky,
     /// The attempt has neither passed nor failed.
@@ -55,11 +61,18 @@ pub struct CallConfirmation {
     attempts: Confirmation,
     /// That of the next attempt.
     company: Company,
+    /// Whether an attempt has left files on which the check fails each time.
+    #[serde(default)]
+    has_left_damage: bool,
 }
 
 impl Default for CallConfirmation {
     fn default() -> Self {
-        CallConfirmation { attempts: Confirmation::new(THRESHOLD), company: Company::AmongOthers }
+        CallConfirmation {
+            attempts: Confirmation::new(THRESHOLD),
+            company: Company::AmongOthers,
+            has_left_damage: false,
+        }
     }
 }
 
@@ -77,6 +90,11 @@ impl CallConfirmation {
     /// Whether an attempt has failed, and not just by being slow.
     pub fn has_failed(self) -> bool {
         self.attempts.share().hits > 0
+    }
+
+    /// Notes that the check fails each time on the files that an attempt has left.
+    pub fn add_damage(&mut self) {
+        self.has_left_damage = true;
     }
 
     /// Counts an attempt that has passed, and applies the table.
@@ -123,6 +141,7 @@ impl CallConfirmation {
         match self.attempts.recurrence() {
             Recurrence::Confirmed => CallVerdict::Confirmed,
             Recurrence::Open => CallVerdict::Repeat,
+            Recurrence::TooRare if self.has_left_damage => CallVerdict::Rare,
             Recurrence::TooRare => CallVerdict::Flaky,
         }
     }

@@ -36,6 +36,8 @@ pub(crate) const REPLY: &str = "reply.json";
 pub(crate) const RECOVERY: &str = "recovery.json";
 /// The end of the check's output, in [`RUN`].
 pub(crate) const CHECK_LOG: &str = "check.log";
+/// The damaged files that a load with a failing call has left, as they were before the check, in [`RUN`].
+pub(crate) const DAMAGED: &str = "damaged";
 
 /// The folder of a trial in progress.
 pub(crate) fn of_trial(test: &Path, name: &str) -> PathBuf {

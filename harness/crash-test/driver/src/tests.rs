@@ -79,7 +79,10 @@ impl Bench {
             crashes_recovery: true,
             io_errors: matches!(
                 self.program.flaw,
-                Flaw::IgnoresFailedSync | Flaw::IgnoresFailedSyncOnce | Flaw::HangsAfterFailedSync
+                Flaw::IgnoresFailedSync
+                    | Flaw::IgnoresFailedSyncOnce
+                    | Flaw::FailsOnceAfterFailedSync
+                    | Flaw::HangsAfterFailedSync
             ),
             deadline: None,
             seed: 1,
@@ -195,8 +198,22 @@ fn a_failing_call_is_confirmed_by_its_second_failure() {
 }
 
 #[test]
-fn a_failing_call_whose_failure_does_not_recur_is_undecided() {
+fn damage_that_only_one_load_leaves_is_confirmed_by_its_files() {
     let bench = Bench::new(Flaw::IgnoresFailedSyncOnce);
+    let tested = bench.run(AMPLE_BUDGET);
+    assert_eq!(tested.conclusion.exit, Exit::Violation);
+    assert_eq!(bench.reported().len(), 1);
+    let calls = &tested.found.failing_calls;
+    let [group] = &calls.groups[..] else { panic!("{calls:#?}") };
+    assert!(
+        group.is_rare && group.saved.starts_with(layout::FAILURES) && tested.dir.join(&group.saved).is_dir()
+    );
+    assert_eq!([calls.failed, calls.undecided], [1, 0]);
+}
+
+#[test]
+fn a_failing_call_whose_failure_does_not_recur_is_undecided() {
+    let bench = Bench::new(Flaw::FailsOnceAfterFailedSync);
     let tested = bench.run(AMPLE_BUDGET);
     assert_eq!(tested.conclusion.exit, Exit::Undecided);
     assert!(tested.found.failing_calls.has(TrialStatus::Flaky));
@@ -279,6 +296,11 @@ fn a_suspected_hang_is_confirmed_after_any_interruption() {
 #[test]
 fn a_failed_load_is_confirmed_after_any_interruption() {
     expect_same_end_after_interruptions(Flaw::IgnoresFailedSync, 1);
+}
+
+#[test]
+fn rare_damage_is_confirmed_after_any_interruption() {
+    expect_same_end_after_interruptions(Flaw::IgnoresFailedSyncOnce, 2);
 }
 
 #[test]

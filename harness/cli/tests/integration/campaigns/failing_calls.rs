@@ -98,3 +98,29 @@ fn of_several_failing_calls_the_harmful_one_is_named() {
     let printed = printed.exits(1).prints("`write(log)` failed");
     assert!(!printed.stdout.contains("cache"), "{printed}");
 }
+
+#[test]
+#[ignore = "long"]
+fn damage_counts_if_its_files_fail_again_even_if_no_load_repeats_it() {
+    let dir = folder();
+    let with = |out: &str, load: &str, check: &str| {
+        dir.call(&format!(
+            "crash-test {ERRORS} --setup 'echo old > list' --load '{load}' --check '{check}' --out {out}"
+        ))
+    };
+    // A folder outside the data stands for a rare order of threads. The check destroys the evidence.
+    let once = |name: &str| format!("mkdir {}", dir.path(name).display());
+    let check = "grep -qx -e old -e new list || { echo old > list; false; }";
+    let careful = "echo new > next && mv next list";
+    with(
+        "flaky",
+        &format!("{careful} || echo failed"),
+        &format!("{check} && {{ ! grep failed || ! {}; }}", once("unlucky")),
+    )
+    .exits(3)
+    .prints("has failed only once");
+    with("out", &format!("{{ echo new || {}; }} > next && mv next list", once("rare")), check)
+        .exits(1)
+        .prints("No repetition of the load");
+    assert_eq!(dir.read("out/failures/1/run/damaged/list"), "");
+}

@@ -1,5 +1,6 @@
 //! `order.json`: what a worker is to do. A saved trial keeps its order, so the format must stay readable.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::Tear;
@@ -48,6 +49,8 @@ pub(crate) struct TrialOrder {
     pub(crate) outside: Option<Paths>,
     /// With this, the load runs first, and the start is on what that leaves.
     pub(crate) failing_call: Option<FailingCall>,
+    /// With this, a check that fails after that load is repeated on the same files, unless it has one of these symptoms.
+    pub(crate) confirmed_symptoms: Option<BTreeSet<String>>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]

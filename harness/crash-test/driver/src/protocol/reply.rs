@@ -42,6 +42,9 @@ pub(crate) struct Observations {
     /// `None` if the load has not reached the call that was to fail.
     #[serde(rename = "disruption")]
     pub(crate) injection: Option<CallInjection>,
+    /// Whether the check has also failed in each repetition on the files that the load with a failing call has left.
+    #[serde(default)]
+    pub(crate) has_left_damage: bool,
     /// The rules of a target's checkers that held.
     #[serde(default)]
     pub(crate) held: Vec<RuleResult>,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use ordeal_campaign::internal::Symptom;
 use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
-use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point};
+use ordeal_nemesis::internal::disk::{CallFault, Point};
 use serde::{Deserialize, Serialize};
 
 use super::status::{InjectionKind, TRIALS_PER_UNDECIDED_MIN, TrialStatus};
@@ -46,6 +46,12 @@ pub(crate) struct CallGroup {
     pub(crate) detail: String,
     pub(crate) saved: PathBuf,
     pub(crate) loads: u64,
+    /// Whether the check fails each time on the files that the kept load has left.
+    #[serde(default)]
+    pub(crate) has_left_damage: bool,
+    /// Whether only those files confirm it, because no repetition of that load has failed.
+    #[serde(default)]
+    pub(crate) is_rare: bool,
     /// The patterns of the paths at which their calls have failed.
     pub(crate) patterns: BTreeSet<String>,
     /// The first and the last of their calls, each with its place in the recording.
@@ -65,6 +71,8 @@ impl CallGroup {
             detail: reply.result.detail()?.to_owned(),
             saved: PathBuf::new(),
             loads: 1,
+            has_left_damage: reply.observed.has_left_damage && !is_undecided,
+            is_rare: false,
             patterns: BTreeSet::new(),
             span: [(listed.place, point.clone()), (listed.place, point.clone())],
         };
@@ -75,7 +83,7 @@ impl CallGroup {
     }
 
     pub(crate) fn injection_kind(&self) -> InjectionKind {
-        if self.fault.failure == CallFailure::Kill { InjectionKind::Crash } else { InjectionKind::FailedCall }
+        InjectionKind::of(&self.fault)
     }
 
     /// Whether several calls have failed, so that any of them may be to blame.
@@ -100,7 +108,12 @@ impl CallGroup {
     /// Whether it should replace the example of its group: that one is unconfirmed, or less clear about the call.
     pub(super) fn is_better_example_than(&self, kept: &CallGroup) -> bool {
         let is_clearer = kept.is_ambiguous() && !self.is_ambiguous();
-        self.status == TrialStatus::Failed && (kept.status == TrialStatus::Flaky || is_clearer)
+        let is_confirmed = self.status == TrialStatus::Failed;
+        if kept.status == TrialStatus::Flaky {
+            is_confirmed || self.has_left_damage
+        } else {
+            is_confirmed && is_clearer
+        }
     }
 
     /// Whether both have failed after an error of one kind of call on one file, and differ only in their messages.
@@ -156,6 +169,15 @@ impl CallResults {
     /// The groups that are violations.
     pub(crate) fn confirmed(&self) -> impl Iterator<Item = &CallGroup> {
         self.groups.iter().filter(|group| group.status == TrialStatus::Failed)
+    }
+
+    /// The symptoms with which a load with this fault would be like a confirmed one.
+    pub(crate) fn symptoms_confirmed_for(&self, fault: &CallFault) -> BTreeSet<String> {
+        let fits = |group: &&CallGroup| {
+            let calls_fit = group.fault.point.call == fault.point.call || group.fits_any_call();
+            calls_fit && group.injection_kind() == InjectionKind::of(fault)
+        };
+        self.confirmed().filter(fits).map(|group| group.symptom.clone()).collect()
     }
 
     pub(crate) fn novelty_of(&self, new: &CallGroup) -> Novelty {

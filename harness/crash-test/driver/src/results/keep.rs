@@ -6,7 +6,7 @@ use ordeal_crash_test_decisions::{Cause, StateConfirmation, TrialResult};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::folder;
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::internal::disk::{CallFault, Files};
 use ordeal_os::beneath;
 use ordeal_report::{count, thousands};
 
@@ -155,12 +155,35 @@ pub(crate) fn add_call(
     Ok(Some(new))
 }
 
+/// Makes a violation of the kept load with this fault, whose damage the later loads have not repeated. Returns its
+/// group, unless another load has become the example of that.
+pub(crate) fn confirm_rare_call(
+    campaign: &mut CrashCampaign,
+    fault: &CallFault,
+) -> Result<Option<CallGroup>> {
+    let groups = &campaign.results.failing_calls.groups;
+    let is_its = |group: &CallGroup| {
+        group.status == TrialStatus::Flaky && group.has_left_damage && group.fault == *fault
+    };
+    let Some(index) = groups.iter().position(is_its) else { return Ok(None) };
+    let saved = move_folder(campaign, &campaign.dir.join(&groups[index].saved), layout::FAILURES)?;
+    let group = CallGroup { status: TrialStatus::Failed, is_rare: true, saved, ..groups[index].clone() };
+    campaign.results.failing_calls.groups[index] = group.clone();
+    checkpoint(campaign)?;
+    Ok(Some(group))
+}
+
 /// Moves a trial into a folder of the crash test, and returns its path within the crash test.
 fn move_trial(campaign: &CrashCampaign, folder: &str, trial: TrialFolder<'_>) -> Result<PathBuf> {
     let TrialFolder { out, files, order } = trial;
     layout::write_state(out, files)?;
     let order = TrialOrder { outside: Some(campaign.results.outside.changed.clone()), ..order };
     layout::write(out, layout::ORDER, &WorkerOrder::Try(order))?;
+    move_folder(campaign, out, folder)
+}
+
+/// Gives a trial the next number in a folder of the crash test.
+fn move_folder(campaign: &CrashCampaign, out: &Path, folder: &str) -> Result<PathBuf> {
     let parent = campaign.dir.join(folder);
     let number = folder::numbers(&parent).max().unwrap_or(0).saturating_add(1).to_string();
     beneath::create_dir_all(&campaign.dir, &parent).at(&parent)?;

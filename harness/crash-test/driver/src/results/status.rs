@@ -1,5 +1,6 @@
 //! What a kept trial shows.
 
+use ordeal_nemesis::internal::disk::{CallFailure, CallFault};
 use serde::{Deserialize, Serialize};
 
 /// For a valid result, at most one of this many trials may be undecided.
@@ -32,4 +33,13 @@ impl TrialStatus {
 pub(crate) enum InjectionKind {
     Crash,
     FailedCall,
+}
+
+impl InjectionKind {
+    pub(crate) fn of(fault: &CallFault) -> InjectionKind {
+        match fault.failure {
+            CallFailure::Kill => InjectionKind::Crash,
+            CallFailure::NoSpace | CallFailure::ShortWrite | CallFailure::Io => InjectionKind::FailedCall,
+        }
+    }
 }

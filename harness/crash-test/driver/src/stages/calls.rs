@@ -156,12 +156,21 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
 
         let Some(mut group) = CallGroup::of(&attempt.listed, &reply) else {
             let verdict = attempt.confirmation.add_pass(injection.is_some());
+            let fault = attempt.listed.fault.clone();
             self.settle_or_repeat(attempt, verdict);
+            if verdict == CallVerdict::Rare
+                && let Some(kept) = keep::confirm_rare_call(self.context.campaign, &fault)?
+            {
+                self.announce(&kept);
+            }
             return Ok(());
         };
         if attempt.confirmation.has_failed() {
             // Its first failure has counted this load.
             group.loads = 0;
+        }
+        if group.has_left_damage {
+            attempt.confirmation.add_damage();
         }
         let novelty = calls.novelty_of(&group);
         let verdict = attempt.confirmation.add_failure(subject, &reply.result, reply.catch_up, novelty);
@@ -187,7 +196,7 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
             }
             CallVerdict::Passed => calls.passed += 1,
             CallVerdict::NotReached => calls.not_reached += 1,
-            CallVerdict::Confirmed => calls.failed += 1,
+            CallVerdict::Confirmed | CallVerdict::Rare => calls.failed += 1,
             CallVerdict::Flaky | CallVerdict::Undecided => calls.undecided += 1,
         }
         calls.left -= 1;
@@ -198,14 +207,18 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
     /// Adds a load that has not passed to the results, and announces it if it is a new violation.
     fn keep(&mut self, group: CallGroup, out: &Path) -> Result<()> {
         let trial = TrialFolder { out, files: self.queue.base, order: self.order(&group.fault, true) };
-        let campaign = &mut *self.context.campaign;
-        if let Some(kept) = keep::add_call(campaign, group, trial)?
+        if let Some(kept) = keep::add_call(self.context.campaign, group, trial)?
             && kept.status == TrialStatus::Failed
         {
-            let sentence = call::sentence(&kept.fault, kept.injection.as_ref());
-            campaign.announce(&format!("found, in {}: {sentence}", campaign.dir.join(kept.saved).display()));
+            self.announce(&kept);
         }
         Ok(())
+    }
+
+    fn announce(&self, kept: &CallGroup) {
+        let campaign = &*self.context.campaign;
+        let sentence = call::sentence(&kept.fault, kept.injection.as_ref());
+        campaign.announce(&format!("found, in {}: {sentence}", campaign.dir.join(&kept.saved).display()));
     }
 }
 
@@ -223,8 +236,13 @@ impl Stage for CallTrials<'_, '_, '_> {
         let Some(attempt) = self.queue.attempts.pop_front() else { return Ok(None) };
         self.context.turn.trial_began(attempt.confirmation.company());
         let out = layout::of_trial(&self.context.campaign.dir, &format!("call-{}", attempt.number));
-        let order = WorkerOrder::Try(self.order(&attempt.listed.fault, attempt.confirmation.has_begun()));
-        Ok(Some(worker_job(attempt, out, order, self.queue.base.to_vec())))
+        let fault = &attempt.listed.fault;
+        let mut order = self.order(fault, attempt.confirmation.has_begun());
+        if !attempt.confirmation.has_failed() {
+            let calls = &self.context.campaign.results.failing_calls;
+            order.confirmed_symptoms = Some(calls.symptoms_confirmed_for(fault));
+        }
+        Ok(Some(worker_job(attempt, out, WorkerOrder::Try(order), self.queue.base.to_vec())))
     }
 
     fn ended(&mut self, attempt: CallAttempt, job: Ended<'_>) -> Result<()> {

@@ -44,6 +44,8 @@ pub(super) enum Flaw {
     IgnoresFailedSync,
     /// Its load does so only the first time.
     IgnoresFailedSyncOnce,
+    /// Its check fails once after a failed `fsync`, and then passes on the same files.
+    FailsOnceAfterFailedSync,
     /// Its load does not end after a single `fsync` has failed.
     HangsAfterFailedSync,
 }
@@ -157,7 +159,9 @@ impl Program {
         match self.flaw {
             _ if !is_single_failed_sync => TrialResult::Passed,
             Flaw::IgnoresFailedSync => failed("lost"),
-            Flaw::IgnoresFailedSyncOnce if self.has_never_failed() => failed("lost"),
+            Flaw::IgnoresFailedSyncOnce | Flaw::FailsOnceAfterFailedSync if self.has_never_failed() => {
+                failed("lost")
+            }
             Flaw::HangsAfterFailedSync => hung(),
             _ => TrialResult::Passed,
         }
@@ -198,6 +202,8 @@ impl SimulatedBackend for Program {
         };
         let mut reply = Reply::of(trial.result.clone());
         reply.observed.injection = trial.order.failing_call.as_ref().map(injection);
+        let is_repeated = trial.order.confirmed_symptoms.is_some() && trial.result == failed("lost");
+        reply.observed.has_left_damage = is_repeated && self.flaw != Flaw::FailsOnceAfterFailedSync;
         lock(&self.ended).push(trial);
         Reply::write(&job.out, Ok(reply))
     }

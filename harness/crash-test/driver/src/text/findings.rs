@@ -188,6 +188,13 @@ fn call_finding(group: &CallGroup, dir: &Path) -> Finding {
         signatures.push(signature(&group.symptom, impact));
     }
     let mut facts = vec![call::facts(group)];
+    if group.is_rare {
+        facts.push(format!(
+            "No repetition of the load did this again, so `--again` may pass. But the check fails each time on the files \
+             that it has left, which are in {}.",
+            argument(dir.join(&group.saved).join(layout::RUN).join(layout::DAMAGED))
+        ));
+    }
     facts.extend(unrecorded_line_warning(group, dir));
     Finding {
         section: Section { facts, ..section(&title, &group.detail, &group.saved, dir) },

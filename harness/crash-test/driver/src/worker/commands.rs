@@ -1,5 +1,6 @@
 //! Tests any program through three shell commands. Each runs as a node does, in a data directory at one fixed path.
 
+mod damage;
 mod load;
 pub(crate) mod output;
 mod overdue;
@@ -126,7 +127,7 @@ impl Commands {
         };
         let mut finished = match load.result {
             Some(result) => FinishedTrial::of(result),
-            None => self.recover(shell, order, load.printed).await?,
+            None => self.check_after_load(shell, order, load.printed).await?,
         };
         finished.observed.injection = Some(injection);
         Ok(finished)
