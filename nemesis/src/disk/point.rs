@@ -2,6 +2,7 @@
 //!
 //! Source: the tests of I/O errors in SQLite (How SQLite Is Tested, section 3.2).
 
+use nix::sys::signal::Signal;
 use ordeal_core::internal::DiskModel;
 use serde::{Deserialize, Serialize};
 
@@ -76,6 +77,21 @@ pub enum CallFailure {
     Io,
     /// It waits until its process is killed, and has no effect.
     Kill,
+    /// It waits until SIGINT is sent, and then takes effect.
+    Interrupt,
+    /// It waits until SIGTERM is sent, and then takes effect.
+    Terminate,
+}
+
+impl CallFailure {
+    /// The signal that the program gets and may handle, if there is one.
+    pub fn signal(self) -> Option<Signal> {
+        match self {
+            CallFailure::Interrupt => Some(Signal::SIGINT),
+            CallFailure::Terminate => Some(Signal::SIGTERM),
+            CallFailure::NoSpace | CallFailure::ShortWrite | CallFailure::Io | CallFailure::Kill => None,
+        }
+    }
 }
 
 /// A fault at one call.

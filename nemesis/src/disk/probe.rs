@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
+use nix::sys::signal::Signal;
 use ordeal_core::internal::{CallSequence, DiskModel, FileCalls};
 use ordeal_os::mutex::lock;
 
@@ -27,10 +28,11 @@ use super::recording::{SystemCall, process_name};
 
 /// Later calls are not listed.
 pub const POINTS_MAX: usize = 100_000;
-/// The longest wait for the owner of the probe to notice the hit and kill the caller.
+/// The longest wait for the owner of the probe to notice the hit, and to kill the caller or send it a signal.
 const KILL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest wait for the signal after the probe itself has killed the caller.
 const SIGNAL_TIMEOUT: Duration = Duration::from_secs(1);
+const SIGNAL_POLL: Duration = Duration::from_millis(1);
 
 /// Sees the calls on the disks that it is given to.
 pub struct Probe {
@@ -51,7 +53,7 @@ enum Task {
 }
 
 enum Fault {
-    /// A fault of a crash test. If it is a kill, the owner of the probe does that.
+    /// A fault of a crash test. If it is a kill or a signal, the owner of the probe does that.
     Listed(CallFault),
     /// This function kills the node.
     Kill(Box<dyn Fn() + Send + Sync>),
@@ -176,6 +178,13 @@ impl Probe {
             && self.since_hit().is_some()
     }
 
+    /// The signal for which the calls wait. They go on once the probe is [healed](Probe::heal).
+    pub fn awaited_signal(&self) -> Option<Signal> {
+        let signal = self.listed_fault()?.failure.signal()?;
+        let is_waiting = lock(&self.state).hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed);
+        is_waiting.then_some(signal)
+    }
+
     /// Ends the errors.
     pub fn heal(&self) {
         if let Some((hit, _)) = &mut lock(&self.state).hit {
@@ -239,6 +248,9 @@ impl Probe {
                 if interference == Some(Interference::Killed) {
                     await_doom(arrival.thread, KILL_TIMEOUT);
                 }
+                while self.awaited_signal().is_some() && self.since_hit() < Some(KILL_TIMEOUT) {
+                    std::thread::sleep(SIGNAL_POLL);
+                }
                 interference
             }
             Task::Inject(countdown, Fault::Kill(kill)) => {
@@ -259,7 +271,7 @@ impl Probe {
 fn errno(fault: &CallFault) -> Errno {
     match fault.failure {
         CallFailure::NoSpace | CallFailure::ShortWrite => Errno::ENOSPC,
-        CallFailure::Io | CallFailure::Kill => Errno::EIO,
+        CallFailure::Io | CallFailure::Kill | CallFailure::Interrupt | CallFailure::Terminate => Errno::EIO,
     }
 }
 
@@ -300,6 +312,10 @@ impl State {
             return None;
         }
         let (interference, stored_bytes) = match fault.failure {
+            CallFailure::Interrupt | CallFailure::Terminate => {
+                self.record_hit(point, arrival, earlier_bytes, 0);
+                return None;
+            }
             CallFailure::Kill => (Interference::Killed, 0),
             CallFailure::NoSpace if !point.needs_space => return None,
             CallFailure::NoSpace | CallFailure::Io => (Interference::Error(errno(fault)), 0),

@@ -56,7 +56,7 @@ pub(crate) struct CrashTestArgs {
     /// Also make each file call fail, as on a full or broken disk; the load runs again for each
     #[arg(long)]
     pub(crate) io_errors: bool,
-    /// The worst crash to try
+    /// The crashes to try
     #[arg(long, value_enum, default_value = "power")]
     pub(crate) crash: Crash,
     /// What a power loss may leave: `ext4`, or `strict` for whatever POSIX allows [default: the manifest's, else ext4]
@@ -102,6 +102,8 @@ pub(crate) struct CrashTestArgs {
 pub(crate) enum Crash {
     /// The processes die, and all that they have written survives
     Kill,
+    /// As `kill`, and --load also gets SIGINT and SIGTERM at each file call
+    Signal,
     /// The machine may also lose what is not synced
     Power,
 }

@@ -26,10 +26,13 @@ fn run(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
         return Ok(ordeal_crash_test::again(&engine, saved, args.check.clone(), args.ends_within)?);
     }
     let crash = match args.crash {
-        Crash::Kill if !args.disk.is_empty() => {
+        Crash::Signal if args.load.is_none() => {
+            return usage("only --load can get signals: give --load and --check, or another --crash");
+        }
+        Crash::Kill | Crash::Signal if !args.disk.is_empty() => {
             return usage("a kill loses nothing on any disk: leave out --disk");
         }
-        Crash::Kill => CrashKind::Kill,
+        Crash::Kill | Crash::Signal => CrashKind::Kill,
         Crash::Power => CrashKind::Power,
     };
     let request = CrashTestRequest {
@@ -75,6 +78,7 @@ fn commands(args: &CrashTestArgs, load: &str, check: &str) -> Commands {
         data,
         loads_again: args.load_again,
         accepts_loss: args.accept_loss,
+        gets_signals: matches!(args.crash, Crash::Signal),
         ends_within: args.ends_within,
     }
 }

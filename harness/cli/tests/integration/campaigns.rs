@@ -2,6 +2,7 @@
 //! whose planted bugs show in every run.
 
 mod crash_commands;
+mod crash_signals;
 mod crash_states;
 mod evidence;
 mod failing_calls;

@@ -18,6 +18,8 @@ pub struct CallScope {
     pub errors: bool,
     /// A kill before each call that changes or syncs a file.
     pub kills: bool,
+    /// SIGINT and SIGTERM during each call.
+    pub signals: bool,
     /// The rules of a power loss after each failed sync.
     pub power_loss: Option<DiskModel>,
     /// Shards share out the positions of the calls, which random names do not change.
@@ -74,6 +76,9 @@ fn faults_at(point: &Point, scope: CallScope) -> Vec<CallFault> {
         faults.extend(of_full_disk.iter().copied().map(once));
         faults.push(lasting(CallFailure::Io));
     }
+    if scope.signals {
+        faults.extend([CallFailure::Interrupt, CallFailure::Terminate].map(once));
+    }
     if scope.kills && !point.call.only_reads() {
         faults.push(once(CallFailure::Kill));
     }
@@ -113,6 +118,15 @@ mod tests {
             all.iter().take(7).filter(|listed| listed.place == 100).map(|listed| listed.fault.failure);
         assert_eq!(Vec::from_iter(of_read), [CallFailure::Io; 2]);
         assert_eq!(all.len(), 100 * 5 + 2);
+    }
+
+    #[test]
+    fn each_call_gets_both_signals() {
+        let all = call_faults(&points(), CallScope { signals: true, ..CallScope::default() });
+        for failure in [CallFailure::Interrupt, CallFailure::Terminate] {
+            assert_eq!(all.iter().filter(|listed| listed.fault.failure == failure).count(), 101);
+        }
+        assert_eq!(all.len(), 2 * 101);
     }
 
     #[test]

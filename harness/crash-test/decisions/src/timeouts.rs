@@ -30,6 +30,8 @@ const ERROR_TIME_MIN: Duration = Duration::from_secs(20);
 const SHORT_ERROR_TIME_MIN: Duration = Duration::from_secs(1);
 /// Programs wait long between their retries.
 const LOAD_HANG_TIME_MIN: Duration = Duration::from_secs(30);
+/// A load has this long to end after a signal, as a container has after `docker stop`. Then it is killed.
+const SIGNAL_TIME_MIN: Duration = Duration::from_secs(10);
 
 /// The timeouts that the trials so far suggest.
 #[derive(Default)]
@@ -44,7 +46,7 @@ pub struct Timeouts {
 /// The times of a load with a failing call.
 #[derive(Clone, Copy, Debug)]
 pub struct LoadTimes {
-    /// How long errors persist.
+    /// How long errors persist, or how long after a signal the load is killed.
     pub error_time: Duration,
     /// How long the load may take after that.
     pub load_timeout: Duration,
@@ -84,6 +86,12 @@ impl Timeouts {
             error_time: (load_time * ERROR_TIME_FACTOR).max(error_time_min),
             load_timeout: (load_time * LOAD_HANG_FACTOR).max(hang_time_min),
         }
+    }
+
+    /// The times of a load command that gets a signal. It may finish its work first.
+    pub fn of_signalled_load(&self, load_time: Duration) -> LoadTimes {
+        let error_time = (load_time * ERROR_TIME_FACTOR).max(SIGNAL_TIME_MIN);
+        LoadTimes { error_time, ..self.of_load_command(load_time, false, false) }
     }
 
     /// The times of a target's load, which has a fixed length and should go on after the errors. A node that is stuck

@@ -93,12 +93,17 @@ fn empty_results(request: &CrashTestRequest, target: Option<&TargetPlan>) -> Cra
     }
     disks.sort();
     disks.dedup();
+    let failing_calls = CallResults {
+        has_errors: request.io_errors,
+        has_signals: request.has_signals(),
+        ..CallResults::default()
+    };
     CrashResults {
         what: shared_arguments(request, &disks).join(" "),
         crash: request.crash,
         disks,
         is_short: request.begins_short(),
-        failing_calls: CallResults { has_errors: request.io_errors, ..CallResults::default() },
+        failing_calls,
         loads_again: request.commands().map(|commands| commands.loads_again),
         ..CrashResults::default()
     }
@@ -117,6 +122,7 @@ fn shared_arguments(request: &CrashTestRequest, disks: &[DiskModel]) -> Vec<Stri
         }
     }
     match request.crash {
+        CrashKind::Kill if request.has_signals() => words.push("--crash signal".to_owned()),
         CrashKind::Kill => words.push("--crash kill".to_owned()),
         CrashKind::Power => {
             let names: Vec<_> = disks.iter().map(|disk| disk.name()).collect();

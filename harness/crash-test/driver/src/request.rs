@@ -51,6 +51,9 @@ pub struct Commands {
     /// Whether the check is meant to pass without the data.
     #[serde(default)]
     pub accepts_loss: bool,
+    /// Whether the load also gets SIGINT and SIGTERM at each call.
+    #[serde(default)]
+    pub gets_signals: bool,
     /// The promised time within which each command ends after a crash or an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_within: Option<Duration>,
@@ -63,6 +66,10 @@ impl CrashTestRequest {
             Subject::Commands(commands) => Some(commands),
             Subject::Target(_) => None,
         }
+    }
+
+    pub(crate) fn has_signals(&self) -> bool {
+        self.commands().is_some_and(|commands| commands.gets_signals)
     }
 
     pub(crate) fn subject_kind(&self) -> SubjectKind {

@@ -159,10 +159,11 @@ fn list_failing_calls(
     let mut scope = CallScope {
         errors: results.failing_calls.has_errors,
         kills: results.failing_calls.has_kills,
+        signals: results.failing_calls.has_signals,
         power_loss: None,
         shard: results.shard,
     };
-    if !scope.errors && !scope.kills {
+    if !scope.errors && !scope.kills && !scope.signals {
         return Ok(Completion::Finished);
     }
     states.context.begin_turn();

@@ -70,6 +70,7 @@ impl Bench {
             data: Vec::new(),
             loads_again: false,
             accepts_loss: false,
+            gets_signals: false,
             ends_within: None,
         };
         CrashTestRequest {

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use ordeal_core::PROXY_VARIABLES;
 use ordeal_core::internal::DATA_MOUNT;
 use ordeal_os::pids::EARLIER_STARTS;
+use ordeal_os::signals::restore_defaults;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 
@@ -38,7 +39,7 @@ pub async fn start_shell(
     let network = File::open("/proc/thread-self/ns/net")?;
     let (reporter, report) = pipe::pipe()?;
     let args = ["-c".to_owned(), format!("cd {DATA_MOUNT} || exit; {script}")];
-    let shim = wrap(
+    let mut shim = wrap(
         THIS_PROGRAM.as_ref(),
         "localhost",
         network.as_fd(),
@@ -46,6 +47,7 @@ pub async fn start_shell(
         "/bin/sh".as_ref(),
         &args,
     );
+    restore_defaults(&mut shim);
     let mut command = Command::from(shim);
     for name in PROXY_VARIABLES {
         command.env_remove(name);

@@ -56,7 +56,7 @@ pub(crate) struct TrialOrder {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct FailingCall {
     pub(crate) fault: CallFault,
-    /// How long errors persist.
+    /// How long errors persist, or how long after a signal the load is killed.
     pub(crate) error_time: Duration,
     /// How long the load may take after that.
     pub(crate) load_timeout: Duration,

@@ -1,4 +1,5 @@
-//! What has come of the loads in which a call failed, or at which they were killed, and which of them belong together.
+//! What has come of the loads in which a call failed, or at which they were killed or got a signal, and which of them
+//! belong together.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,6 +21,9 @@ pub(crate) struct CallResults {
     pub(crate) has_errors: bool,
     /// Whether the load is killed for real.
     pub(crate) has_kills: bool,
+    /// Whether the load gets SIGINT and SIGTERM.
+    #[serde(default)]
+    pub(crate) has_signals: bool,
     /// Whether the system passes a power loss after its whole load; `None` until that is needed.
     pub(crate) survives_power_loss: Option<bool>,
     /// How many are still to be tried.
@@ -33,7 +37,7 @@ pub(crate) struct CallResults {
     pub(crate) groups: Vec<CallGroup>,
 }
 
-/// The loads with one symptom after one kind of call has failed, or after kills. One of them is kept.
+/// The loads with one symptom after one kind of call has failed, or after kills and signals. One of them is kept.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CallGroup {
     /// A failure is flaky until it has recurred.

@@ -28,7 +28,7 @@ impl TrialStatus {
     }
 }
 
-/// What a trial has done to the program. A real kill is a crash.
+/// What a trial has done to the program. A real kill is a crash, and so is a signal.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InjectionKind {
     Crash,
@@ -38,7 +38,7 @@ pub(crate) enum InjectionKind {
 impl InjectionKind {
     pub(crate) fn of(fault: &CallFault) -> InjectionKind {
         match fault.failure {
-            CallFailure::Kill => InjectionKind::Crash,
+            CallFailure::Kill | CallFailure::Interrupt | CallFailure::Terminate => InjectionKind::Crash,
             CallFailure::NoSpace | CallFailure::ShortWrite | CallFailure::Io => InjectionKind::FailedCall,
         }
     }

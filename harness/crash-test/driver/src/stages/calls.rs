@@ -134,6 +134,9 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
         if self.context.request.subject_kind() == SubjectKind::Target {
             return timeouts.of_target_load(self.queue.load_time);
         }
+        if fault.failure.signal().is_some() {
+            return timeouts.of_signalled_load(self.queue.load_time);
+        }
         let calls = &self.context.campaign.results.failing_calls;
         let has_hung = calls.has_confirmed_hang();
         // Once a load has hung or has kept retrying, the first attempts do not wait for the same again.

@@ -20,6 +20,9 @@ pub(crate) fn sentence(fault: &CallFault, injection: Option<&CallInjection>) -> 
     if fault.failure == CallFailure::Kill {
         return format!("a kill came just before {call}");
     }
+    if let Some(signal) = fault.failure.signal() {
+        return format!("{signal} came during {call}; {}", reaction_text(reaction));
+    }
     let errno = if fault.failure == CallFailure::Io { "EIO" } else { "ENOSPC" };
     let mut failure = if hit.stored_bytes > 0 {
         format!("{call} stored {} of {}", thousands(hit.stored_bytes), count(hit.bytes, "byte"))
@@ -51,6 +54,9 @@ pub(super) fn facts(group: &CallGroup) -> String {
 fn other_loads(group: &CallGroup) -> String {
     if group.loads == 1 {
         String::new()
+    } else if group.fault.failure.signal().is_some() {
+        let [first, last] = group.span.each_ref().map(|(_, point)| numbered_call(point));
+        format!(" {} fail so, from {first} to {last}.", count(group.loads, "load"))
     } else if group.fault.failure == CallFailure::Kill {
         let [first, last] = group.span.each_ref().map(|(_, point)| numbered_call(point));
         format!(

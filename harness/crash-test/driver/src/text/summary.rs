@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_crash_test_decisions::CrashKind;
+use ordeal_crash_test_decisions::{CrashKind, SubjectKind};
 use ordeal_engine::campaign::report::Report;
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::error::Result;
@@ -66,7 +66,13 @@ impl CrashResults {
     }
 
     fn call_unit(&self) -> &'static str {
-        if self.failing_calls.has_errors { "failing call" } else { "real kill" }
+        if self.failing_calls.has_errors {
+            "failing call"
+        } else if self.failing_calls.has_signals {
+            "signal"
+        } else {
+            "real kill"
+        }
     }
 
     fn headline(&self) -> String {
@@ -170,9 +176,14 @@ impl CrashResults {
         if calls.tried() > 0 {
             let [passed, failed, undecided, not_reached] =
                 [calls.passed, calls.failed, calls.undecided, calls.not_reached].map(thousands);
-            let kills = if calls.has_errors && calls.has_kills { ", with real kills" } else { "" };
+            let others = match (calls.has_errors, calls.has_signals, calls.has_kills) {
+                (true, true, true) => ", with signals and real kills",
+                (true, true, false) => ", with signals",
+                (true, false, true) | (false, true, true) => ", with real kills",
+                _ => "",
+            };
             remarks.push(format!(
-                "{}s{kills}: {passed} passed, {failed} failed, {undecided} undecided, {not_reached} not reached.",
+                "{}s{others}: {passed} passed, {failed} failed, {undecided} undecided, {not_reached} not reached.",
                 capitalised(self.call_unit())
             ));
         }
@@ -216,6 +227,11 @@ impl CrashResults {
         if self.is_conclusive() && !has_failure {
             if !calls.has_errors {
                 left_out.push("a full or failing disk; --io-errors tests that".to_owned());
+            }
+            if !calls.has_signals {
+                let is_possible = self.subject_kind() == SubjectKind::Commands;
+                let advice = if is_possible { "; `--crash signal` tests that" } else { "" };
+                left_out.push(format!("SIGINT and SIGTERM at each call{advice}"));
             }
             if self.loads_again == Some(false) {
                 left_out.push("going on after a crash; --load-again tests that".to_owned());

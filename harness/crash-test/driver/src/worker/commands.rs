@@ -6,6 +6,7 @@ pub(crate) mod output;
 mod overdue;
 mod path_calls;
 mod shell;
+mod signal;
 mod watch;
 
 use std::fs::{self, File};

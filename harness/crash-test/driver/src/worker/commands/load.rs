@@ -1,4 +1,4 @@
-//! Runs the load command: to record it, with a call that fails, or once more after a crash.
+//! Runs the load command: to record it, with a call that fails or brings a signal, or once more after a crash.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,6 +17,7 @@ use ordeal_os::mutex::lock;
 
 use super::output::{self, LoadOutput};
 use super::shell::{FinishedCommand, Shell, ShellStep, Streams, data_dir, noting_background};
+use super::signal::outlasting_signals;
 use crate::protocol::order::FailingCall;
 use crate::protocol::recording::{Paths, RECORDING_BYTES_MAX, RecordedLoad};
 use crate::protocol::reply::{CallInjection, OutsideAccesses, Reaction};
@@ -193,19 +194,33 @@ pub(super) async fn with_failing_call(
     let disk = shell.mount(Observers { probe: Arc::clone(&probe), recorder: None })?;
     let began = Instant::now();
     let misses_call = || probe.since_hit().is_none() && began.elapsed() >= call.load_timeout;
-    let is_over = || probe.awaits_kill() || misses_call();
+    let signal = call.fault.failure.signal();
+    let outlives_signal = || signal.is_some() && probe.since_hit() >= Some(call.error_time);
+    let is_over = || probe.awaits_kill() || misses_call() || outlives_signal();
     let limit_after_errors = async {
         while heal_when_due(call, &probe).is_none() {
+            if let Some(signal) = probe.awaited_signal() {
+                shell.send(signal);
+                probe.heal();
+            }
             tokio::time::sleep(POLL).await;
         }
         limit
     };
-    let mut load = load.run(shell, ShellStep::Load, script, is_over, limit_after_errors).await?;
+    let script = if signal.is_some() { outlasting_signals(script) } else { script.to_owned() };
+    let mut load = load.run(shell, ShellStep::Load, &script, is_over, limit_after_errors).await?;
+    if probe.awaited_signal().is_some() {
+        probe.heal();
+    }
     if probe.power_loss().is_some() {
         disk.cut_power()?;
     }
     disk.unmount().map_err(Error::Aborted)?;
     let Some(hit) = probe.hit() else { return Ok(None) };
+    if load.command.signal != signal {
+        // The load has ended before the signal, so the call was one of a background process.
+        return Ok(None);
+    }
     load.report_if_overdue(" after the errors had ended");
     let printed_later = load.printed.get(hit.point.mark as usize..).unwrap_or_default();
     let reaction = Reaction::Load { printed: output::last_line(printed_later), code: load.command.code };

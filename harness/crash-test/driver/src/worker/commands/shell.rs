@@ -1,11 +1,13 @@
 //! Runs the commands of one trial, one after another. Only the data passes from each to the next.
 
+use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use ordeal_core::internal::{DATA_MOUNT, TimeLimit};
 use ordeal_engine::error::{Context, Error, Result};
 use ordeal_engine::run::signals;
@@ -20,6 +22,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
 use super::overdue::OverdueCommand;
+use super::signal;
 use super::watch::PathWatch;
 use crate::protocol::recording::Paths;
 use crate::protocol::reply::OutsideAccesses;
@@ -49,6 +52,9 @@ pub(super) struct Shell<'a> {
     /// The directories of `--data`.
     mirrored: &'a [PathBuf],
     watch: Option<PathWatch>,
+    /// The init process of the latest command, and the signal that it was sent.
+    init: Cell<Option<Pid>>,
+    sent: Cell<Option<Signal>>,
 }
 
 pub(super) struct Streams {
@@ -85,7 +91,7 @@ impl<'a> Shell<'a> {
         for folder in mirrored.iter().map(PathBuf::as_path).chain([working]) {
             fs::create_dir_all(copy_of(folder, dir)).at(dir)?;
         }
-        Ok(Shell { dir, mirrored, watch: None })
+        Ok(Shell { dir, mirrored, watch: None, init: Cell::new(None), sent: Cell::new(None) })
     }
 
     /// Watches what the later commands do outside the data. That makes them slower.
@@ -109,6 +115,13 @@ impl<'a> Shell<'a> {
         Ok(disk)
     }
 
+    /// Sends a signal to the command that is running. [`FinishedCommand::signal`] tells whether that has worked.
+    pub(super) fn send(&self, signal: Signal) {
+        if self.init.get().is_some_and(|init| signal::send(signal, init).is_ok()) {
+            self.sent.set(Some(signal));
+        }
+    }
+
     /// Runs a script until it ends, `stop` is ready, or it is out of time. Its time begins when `limit` is ready.
     pub(super) async fn run(
         &self,
@@ -123,6 +136,7 @@ impl<'a> Shell<'a> {
         let streams = [streams.stdin, streams.stdout.unwrap_or(writer.try_clone()?.into()), writer.into()];
         let started = sandbox::start_shell(script, self.dir, step as u64, self.mirrored, streams).await;
         let (mut child, init) = started.context("cannot start a shell")?;
+        self.init.set(Some(init));
         let deadline = OnceLock::new();
         let time_up = async {
             let limit = limit.await;
@@ -161,12 +175,14 @@ impl<'a> Shell<'a> {
         let background = folder::read(&tmp, BACKGROUND).ok().flatten().unwrap_or_default();
         discard(&tmp);
         let code = code?;
-        if code.is_some_and(signals::may_be_eviction) {
+        let signal = self.sent.take();
+        if signal.is_none() && code.is_some_and(signals::may_be_eviction) {
             // If the machine is evicting the job, this process ends too in this time, and accuses nobody.
             tokio::time::sleep(signals::EVICTION_TIME).await;
         }
         Ok(FinishedCommand {
             code,
+            signal,
             overdue,
             log: log.text(),
             background: background.lines().map(str::to_owned).collect(),
@@ -206,6 +222,8 @@ pub(crate) fn misplaced_file_hint(script: &str) -> String {
 pub(super) struct FinishedCommand {
     /// `None` if it was stopped.
     pub(super) code: Option<i32>,
+    /// The signal that it was sent.
+    pub(super) signal: Option<Signal>,
     /// This is set if it was stopped because its time was up.
     pub(super) overdue: Option<OverdueCommand>,
     pub(super) log: String,
