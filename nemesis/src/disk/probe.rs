@@ -24,7 +24,7 @@ use super::doom::await_doom;
 use super::durability::PAGE;
 use super::pattern::{Call, masked};
 use super::point::{CallFailure, CallFault, Hit, Point};
-use super::recording::{SystemCall, process_name};
+use super::recording::{SystemCall, is_io_uring_worker, process_name};
 
 /// Later calls are not listed.
 pub const POINTS_MAX: usize = 100_000;
@@ -65,6 +65,7 @@ struct State {
     counts: BTreeMap<usize, CallCounts>,
     points: Vec<Point>,
     sequence: CallSequence,
+    has_seen_io_uring: bool,
     /// The kernel splits some writes. This is the last one, with its bytes so far.
     write: Option<(SystemCall, u64)>,
     hit: Option<(Hit, Instant)>,
@@ -155,6 +156,11 @@ impl Probe {
         lock(&self.state).sequence.clone()
     }
 
+    /// Whether one of those that change or sync a file came through io_uring.
+    pub fn has_seen_io_uring(&self) -> bool {
+        lock(&self.state).has_seen_io_uring
+    }
+
     /// Adds the counts of the calls so far to these.
     pub(super) fn add_counts_to(&self, all: &mut FileCalls) {
         for counts in lock(&self.state).counts.values() {
@@ -237,6 +243,7 @@ impl Probe {
             Task::List | Task::Inject(_, Fault::Listed(_)) if arrival.is_mapped => None,
             Task::List => {
                 let point = state.count(arrival, (self.mark)());
+                state.has_seen_io_uring |= !arrival.call.only_reads() && is_io_uring_worker(arrival.thread);
                 if state.points.len() < POINTS_MAX {
                     state.points.push(point);
                 }

@@ -8,7 +8,7 @@ mod recorded;
 mod recorder;
 mod replay;
 
-pub(super) use caller::{SystemCall, note_caller, process_name};
+pub(super) use caller::{SystemCall, is_io_uring_worker, note_caller, process_name};
 pub use files::{Attributes, Files};
 pub(super) use folder::attributes_at;
 pub use recorded::{Recorded, Recording};

@@ -23,6 +23,11 @@ pub(in crate::disk) fn process_name(thread: u32) -> Option<String> {
     Some(String::from_utf8_lossy(name.trim_ascii_end()).into_owned())
 }
 
+/// Whether a thread is one of the kernel's workers for io_uring, which make all its writes and syncs on a FUSE disk.
+pub(in crate::disk) fn is_io_uring_worker(thread: u32) -> bool {
+    std::fs::read(format!("/proc/{thread}/comm")).is_ok_and(|name| name.starts_with(b"iou-wrk-"))
+}
+
 /// A thread, and how many writes it has completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::disk) struct SystemCall(u32, u64);

@@ -153,3 +153,34 @@ fn the_same_recovery_is_crashed_again_after_a_torn_write() {
     .exits(1)
     .prints("The first crash tore `write(log");
 }
+
+#[test]
+#[ignore = "long"]
+fn the_order_within_io_uring_is_named_as_not_tested() {
+    let dir = folder();
+    // It syncs a file through a ring with one entry. The offsets are those of `io_uring_params`.
+    dir.write(
+        "load.py",
+        "import ctypes, mmap, os, struct
+call = ctypes.CDLL(None).syscall
+parameters = ctypes.create_string_buffer(120)
+ring = call(425, 1, parameters)
+if ring < 0: raise SystemExit('io_uring is refused')
+tail, = struct.unpack_from('I', parameters, 44)
+queue, entries = mmap.mmap(ring, 128), mmap.mmap(ring, 64, offset=0x10000000)
+struct.pack_into('Bxxxi', entries, 0, 3, os.open('f', os.O_WRONLY))
+struct.pack_into('I', queue, tail, 1)
+assert call(426, ring, 1, 1, 1, None, None) == 1
+",
+    );
+    let with = |load: &str| {
+        dir.call(&format!("crash-test --setup 'echo 1 > f' --load '{load}' --check 'test -s f'"))
+    };
+    let printed = with("sync f").exits(0);
+    assert!(!printed.stdout.contains("io_uring"), "{printed}");
+    let printed = with(&format!("python3 -S {}", dir.path("load.py").display()));
+    // Many containers forbid it.
+    if !printed.stderr.contains("io_uring is refused") {
+        printed.exits(0).prints("other orders of the requests to io_uring");
+    }
+}

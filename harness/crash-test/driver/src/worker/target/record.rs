@@ -20,7 +20,7 @@ use super::recover::is_acknowledgement;
 use crate::protocol::order::FailingCall;
 use crate::protocol::recording::{LEFT_OUT, Paths, RecordedLoad};
 use crate::target_plan::action_of;
-use crate::worker::system::heal_when_due;
+use crate::worker::system::{heal_when_due, note_on_io_uring};
 
 /// Nodes that have not stopped after this time are killed.
 const STOP_TIMEOUT_MS: u64 = 5_000;
@@ -117,7 +117,8 @@ impl StoppedRun {
         if folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
             notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
         }
-        let notes = notes.iter().map(|what| format!("{LEFT_OUT}{what}.")).collect();
+        let mut notes = Vec::from_iter(notes.iter().map(|what| format!("{LEFT_OUT}{what}.")));
+        notes.extend(note_on_io_uring(&self.disks.probe));
         let recording = self.disks.finish(from_ns, u64::MAX)?;
         let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
         let context = self.into_context(events, from_ns);
