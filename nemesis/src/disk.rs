@@ -31,6 +31,7 @@ mod pattern;
 mod point;
 mod probe;
 mod recording;
+mod reserved;
 mod rules;
 mod store;
 #[cfg(test)]

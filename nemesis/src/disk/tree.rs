@@ -17,6 +17,7 @@ use nix::errno::Errno;
 use super::backlog::Backlog;
 use super::durability::FileId;
 use super::recording::Track;
+use super::reserved::ReservedSpace;
 
 /// The FUSE inode of the root.
 pub(super) const ROOT: u64 = FileId::ROOT.0;
@@ -30,6 +31,7 @@ pub(super) struct Tree {
     /// By handle, the number under which a file of `O_TMPFILE` is parked.
     pub(super) unnamed: HashMap<u64, u64>,
     pub(super) backlog: Backlog,
+    pub(super) reserved: ReservedSpace,
     pub(super) track: Option<Track>,
     pub(super) next_parked: u64,
 }
@@ -63,6 +65,7 @@ impl Tree {
             parked: HashMap::new(),
             unnamed: HashMap::new(),
             backlog,
+            reserved: ReservedSpace::default(),
             track,
             next_parked: 0,
         }

@@ -211,7 +211,12 @@ impl Core {
             let call = |old| {
                 if old == size { FileCall::Attributes { file } } else { FileCall::Resize { file, size } }
             };
-            self.change((opened, file), &[], |old| vec![call(old)], || opened.set_len(size))
+            let grows = size > opened.metadata()?.len();
+            self.change((opened, file), &[], |old| vec![call(old)], || opened.set_len(size))?;
+            if !grows {
+                self.tree().reserved.free(file, size..u64::MAX);
+            }
+            Ok(())
         })
     }
 
@@ -235,7 +240,15 @@ impl Core {
                 ];
                 calls.into_iter().flatten().collect()
             };
-            self.change((opened, file), &[], calls, || Ok(fallocate(opened, mode, at as i64, bytes as i64)?))
+            self.change((opened, file), &[], calls, || {
+                Ok(fallocate(opened, mode, at as i64, bytes as i64)?)
+            })?;
+            if mode.contains(FallocateFlags::FALLOC_FL_PUNCH_HOLE) {
+                self.tree().reserved.free(file, at..end);
+            } else {
+                self.tree().reserved.reserve(file, at..end);
+            }
+            Ok(())
         })
     }
 
@@ -279,18 +292,17 @@ impl Core {
 
     /// Whether writing to this range allocates space.
     pub(in super::super) fn needs_space(&self, handle: u64, at: u64, bytes: u64) -> bool {
-        let needs = self.file(handle, |file, _| {
-            let end = at + bytes;
+        let needs = self.file(handle, |file, id| {
             let metadata = file.metadata()?;
-            if end > metadata.len() {
-                return Ok(true);
-            }
-            // Fully allocated; the underlying file system may report reserved space as holes.
-            if metadata.blocks() * 512 >= metadata.len() {
-                return Ok(false);
-            }
-            let hole = lseek(file.as_fd(), at as i64, Whence::SeekHole).map_err(std::io::Error::from)?;
-            Ok((hole as u64) < end)
+            let gaps = self.tree().reserved.gaps(id, at..at + bytes);
+            let beyond = self.tree().reserved.bytes_beyond(id, metadata.len());
+            // Its space may have been reserved before the disk was mounted, and then looks like holes.
+            let is_allocated = metadata.blocks() * 512 >= metadata.len() + beyond;
+            let has_hole = |gap: &Range<u64>| {
+                let hole = lseek(file.as_fd(), gap.start as i64, Whence::SeekHole);
+                !hole.is_ok_and(|hole| hole as u64 >= gap.end)
+            };
+            Ok(gaps.iter().any(|gap| gap.end > metadata.len() || (!is_allocated && has_hole(gap))))
         });
         needs.unwrap_or(true)
     }

@@ -32,6 +32,9 @@ impl Core {
             track.record(self.describe(tree, call, &details));
             tree.track = Some(track);
         }
+        for file in call.created() {
+            tree.reserved.forget(file);
+        }
         tree.backlog.add(call, details.before, details.parked, Instant::now());
         for number in std::mem::take(&mut tree.backlog.released) {
             // That is not the node's problem, and unmounting tries again.

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
+use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 
 use super::super::{Action, Call, Countdown, Rule};
@@ -82,6 +83,30 @@ fn a_full_disk_refuses_calls_that_need_space() {
         home.disk.clear_rules("t");
         file.write_all_at(&[2; 4096], 8192).unwrap();
         assert!(statvfs(&home.path("")).unwrap().blocks_available() > 0);
+    });
+}
+
+#[test]
+fn a_full_disk_has_the_space_that_is_still_reserved() {
+    with_disk(|home| {
+        let page = |number: u64| number * 4096;
+        let file = File::create(home.path("file")).unwrap();
+        let allocate = |mode, first, pages| {
+            let mode = mode | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+            fallocate(&file, mode, page(first) as i64, page(pages) as i64).unwrap();
+        };
+        let write = |first, pages| errno(file.write_all_at(&vec![1; page(pages) as usize], page(first)));
+        file.write_all_at(&[1; 4096], 0).unwrap();
+        allocate(FallocateFlags::empty(), 1, 2);
+        allocate(FallocateFlags::empty(), 5, 5);
+        home.disk.set_rules("t", rule(&[], None, Action::Full), 1);
+        let full = Some(Errno::ENOSPC);
+        assert_eq!([write(0, 2), write(7, 1), write(2, 1), write(5, 1)], [None; 4]);
+        assert_eq!([write(3, 1), write(10, 1)], [full; 2]);
+        allocate(FallocateFlags::FALLOC_FL_PUNCH_HOLE, 6, 1);
+        assert_eq!([write(5, 1), write(6, 1), write(8, 1)], [None, full, None]);
+        file.set_len(page(8)).unwrap();
+        assert_eq!([write(7, 1), write(8, 1)], [None, full]);
     });
 }
 

@@ -124,3 +124,32 @@ fn damage_counts_if_its_files_fail_again_even_if_no_load_repeats_it() {
         .prints("No repetition of the load");
     assert_eq!(dir.read("out/failures/1/run/damaged/list"), "");
 }
+
+#[test]
+#[ignore = "long"]
+fn reserved_space_does_not_run_out() {
+    let dir = folder();
+    // It handles EIO, and relies on its space. The full disk begins at `mkdir`, or at the write itself.
+    dir.write(
+        "load.py",
+        "import errno, os
+try: os.mkdir('cache')
+except OSError: pass
+try: os.write(os.open('log', os.O_WRONLY), b'1\\n')
+except OSError as error:
+    if error.errno != errno.ENOSPC: raise
+print(1)
+",
+    );
+    let load = format!("python3 -S {}", dir.path("load.py").display());
+    for (setup, reserve, code) in [
+        (": > log", "fallocate --keep-size -l 64K log", 0),
+        ("fallocate -l 64K log", "true", 0),
+        ("truncate -s 64K log", "true", 1),
+    ] {
+        dir.call(&format!(
+            "crash-test {ERRORS} --setup '{setup}' --load '{reserve} && {load}' --check '! grep 1 || grep -aq 1 log'"
+        ))
+        .exits(code);
+    }
+}

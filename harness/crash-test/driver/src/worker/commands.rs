@@ -1,5 +1,6 @@
 //! Tests any program through three shell commands. Each runs as a node does, in a data directory at one fixed path.
 
+mod allocated;
 mod damage;
 mod load;
 pub(crate) mod output;
@@ -46,6 +47,7 @@ impl TestedSystem for Commands {
                 let setup = shell.run(ShellStep::Setup, script, streams, pending(), pending()).await?;
                 setup.expect_success("--setup", script)?;
             }
+            allocated::save(dir)?;
             load::record(shell, &self.load).await.map(RecordedRun::Valid)
         })
     }
@@ -58,6 +60,9 @@ impl TestedSystem for Commands {
             ));
         }
         trial.move_disk(0, &data_dir(trial.dir))?;
+        if trial.order.failing_call.is_some() {
+            allocated::restore(trial.recording, trial.dir);
+        }
         in_sandbox(async {
             let order = trial.order;
             let mut shell = Shell::new(trial.dir, &self.data)?;
