@@ -153,3 +153,19 @@ print(1)
         .exits(code);
     }
 }
+
+#[test]
+#[ignore = "long"]
+fn one_defect_is_one_finding_whatever_the_check_calls_its_states() {
+    // As a parser does, it has another message for each place at which the file ends.
+    let check = "--check 'test $(wc -l < f) = 3 || { echo ends after $(tail -1 f); exit 1; }'";
+    let lines = "{ echo one && echo two && echo three; }";
+    for (load, crash) in [
+        (format!("{lines} > f"), "--crash signal"),
+        (format!("exec 3> new && {{ {lines} >&3 || echo -n end >&3; mv new f; }}"), ERRORS),
+    ] {
+        let printed = crash_test(&format!("{crash} --setup 'seq 3 > f' --load '{load}' {check}")).exits(1);
+        assert_eq!(printed.stdout.matches("to accept:").count(), 1, "{printed}");
+        assert!(printed.stdout.matches("--known").count() > 1, "{printed}");
+    }
+}

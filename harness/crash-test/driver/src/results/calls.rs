@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use ordeal_campaign::internal::Symptom;
 use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
-use ordeal_nemesis::internal::disk::{CallFault, Point};
+use ordeal_nemesis::internal::disk::{CallFault, Point, masked};
 use serde::{Deserialize, Serialize};
 
 use super::status::{InjectionKind, TRIALS_PER_UNDECIDED_MIN, TrialStatus};
@@ -120,17 +119,24 @@ impl CallGroup {
         }
     }
 
-    /// Whether both have failed after an error of one kind of call on one file, and differ only in their messages.
+    /// Whether both are violations at one file, and after errors also at one kind of call.
     pub(crate) fn has_cause_of(&self, other: &CallGroup) -> bool {
-        let is_clear = |group: &CallGroup| {
-            group.status == TrialStatus::Failed
-                && group.injection_kind() == InjectionKind::FailedCall
-                && !group.is_ambiguous()
+        let are_confirmed = self.status == TrialStatus::Failed && other.status == TrialStatus::Failed;
+        let is_same_call = self.fault.point.call == other.fault.point.call;
+        let calls_fit = match (self.injection_kind(), other.injection_kind()) {
+            (InjectionKind::Crash, InjectionKind::Crash) => true,
+            (InjectionKind::FailedCall, InjectionKind::FailedCall) => {
+                is_same_call || self.is_ambiguous() || other.is_ambiguous()
+            }
+            _ => false,
         };
-        let cause = |CallGroup { fault, symptom, .. }: &CallGroup| {
-            (fault.point.call, fault.point.pattern(), Symptom::from_stored(symptom).anomaly)
-        };
-        is_clear(self) && is_clear(other) && cause(self) == cause(other)
+        are_confirmed && calls_fit && self.files().any(|file| other.files().any(|theirs| theirs == file))
+    }
+
+    /// The patterns of the files at which the first and the last fault of the kept load have come.
+    fn files(&self) -> impl Iterator<Item = String> {
+        let last = self.injection.as_ref().and_then(|injection| injection.hit.last_error.as_ref());
+        last.map(|(_, path)| masked(path)).into_iter().chain([self.fault.point.pattern()])
     }
 
     /// Counts the loads of another group as its own.

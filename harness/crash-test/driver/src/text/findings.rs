@@ -24,36 +24,44 @@ use crate::results::{CrashResults, TracedFailure, UnexplainedTrial};
 use crate::worker::commands::output;
 
 impl CrashResults {
+    /// One defect is one finding, even if the check has other words for each state that it leaves.
     pub(super) fn findings(&self, dir: &Path) -> Vec<Finding> {
-        let mut findings: Vec<_> =
-            self.failures.iter().map(|failure| self.cause_finding(failure, dir)).collect();
-        findings.extend(self.call_findings(dir));
-        findings.extend(self.unexplained.iter().map(|example| self.unexplained_finding(example, dir)));
-        findings
-    }
-
-    /// The failures at one call are one finding, even if the check has other words for each.
-    fn call_findings(&self, dir: &Path) -> Vec<Finding> {
-        let mut findings: Vec<(&CallGroup, Finding)> = Vec::new();
+        let mut of_causes =
+            Vec::from_iter(self.failures.iter().map(|failure| self.cause_finding(failure, dir)));
+        let mut of_calls: Vec<(&CallGroup, Finding)> = Vec::new();
         for group in &self.failing_calls.groups {
-            let mut finding = call_finding(group, dir);
-            if let Some((_, known)) = findings.iter_mut().find(|(first, _)| first.has_cause_of(group)) {
+            let rule = self.rule_broken_by(group.injection_kind(), &group.symptom, &dir.join(&group.saved));
+            let finding = Finding { rule: Some(rule), ..call_finding(group, dir) };
+            let is_same_defect = |first: &CallGroup| {
+                first.has_cause_of(group) && is_same_anomaly(&first.symptom, &group.symptom)
+            };
+            if let Some(index) = self.failures.iter().position(|failure| explains_load(failure, group)) {
+                let known = &mut of_causes[index];
+                let crash = group.fault.failure.signal().map_or("A real kill", |signal| signal.as_str());
+                let fact = format!("{crash} can leave such a state too.");
+                if !known.section.facts.contains(&fact) {
+                    known.section.facts.push(fact);
+                }
+                add_example(known, finding);
+            } else if let Some((_, known)) = of_calls.iter_mut().find(|(first, _)| is_same_defect(first)) {
                 known
                     .section
                     .facts
                     .push(format!("At such a call, it also fails with \"{}\".", group.symptom));
-                known.signatures.extend(finding.signatures);
-                known.cases = known.cases.saturating_add(finding.cases);
+                add_example(known, finding);
             } else {
-                finding.rule = Some(self.rule_broken_by(
-                    group.injection_kind(),
-                    &group.symptom,
-                    &dir.join(&group.saved),
-                ));
-                findings.push((group, finding));
+                of_calls.push((group, finding));
             }
         }
-        findings.into_iter().map(|(_, finding)| finding).collect()
+        let mut others = Vec::new();
+        for example in &self.unexplained {
+            let finding = self.unexplained_finding(example, dir);
+            match self.failures.iter().position(|failure| explains_state(failure, example)) {
+                Some(index) => add_example(&mut of_causes[index], finding),
+                None => others.push(finding),
+            }
+        }
+        of_causes.into_iter().chain(of_calls.into_iter().map(|(_, finding)| finding)).chain(others).collect()
     }
 
     fn cause_finding(&self, failure: &TracedFailure, dir: &Path) -> Finding {
@@ -141,6 +149,32 @@ impl CrashResults {
             DrawingRow::Crash => Line::Crash,
         }
     }
+}
+
+/// Whether two symptoms differ in nothing but their messages.
+fn is_same_anomaly(one: &str, other: &str) -> bool {
+    Symptom::from_stored(one).anomaly == Symptom::from_stored(other).anomaly
+}
+
+/// Whether a failing state was met on the way to this cause, and fails like its state.
+fn explains_state(failure: &TracedFailure, example: &UnexplainedTrial) -> bool {
+    example.status == TrialStatus::Failed
+        && failure.cause.symptoms.contains(&example.symptom)
+        && is_same_anomaly(&failure.symptom, &example.symptom)
+}
+
+/// Whether a real kill or a signal has only shown what the states of a kill with this cause show.
+fn explains_load(failure: &TracedFailure, group: &CallGroup) -> bool {
+    let is_confirmed_crash =
+        group.status == TrialStatus::Failed && group.injection_kind() == InjectionKind::Crash;
+    is_confirmed_crash && failure.cause.disk.is_none() && failure.cause.symptoms.contains(&group.symptom)
+}
+
+/// Makes a finding a further example of a known one. It can still be tried again, and `--known` must still name it.
+fn add_example(known: &mut Finding, example: Finding) {
+    known.section.commands.extend(example.section.commands);
+    known.signatures.extend(example.signatures);
+    known.cases = known.cases.saturating_add(example.cases);
 }
 
 /// The last line among the first bytes of the recorded output. Only a load command has such output.
