@@ -24,12 +24,11 @@ const SHORT_WAIT_FACTOR: u32 = 2;
 const ERROR_TIME_FACTOR: u32 = 2;
 /// After the errors, a load hangs if it takes this many times the recorded load.
 const LOAD_HANG_FACTOR: u32 = 10;
-/// A program that retries needs this long to give up.
-const ERROR_TIME_MIN: Duration = Duration::from_secs(20);
+/// A load gets at least this long for its retries: to give up while errors last, and to succeed after they have ended.
+/// It is the time that a cluster gets to recover.
+const RETRY_TIME_MIN: Duration = Duration::from_secs(30);
 /// This is enough once a load has hung or has outlasted the long time, because later ones would do the same.
 const SHORT_ERROR_TIME_MIN: Duration = Duration::from_secs(1);
-/// Programs wait long between their retries.
-const LOAD_HANG_TIME_MIN: Duration = Duration::from_secs(30);
 /// A load has this long to end after a signal, as a container has after `docker stop`. Then it is killed.
 const SIGNAL_TIME_MIN: Duration = Duration::from_secs(10);
 
@@ -79,9 +78,8 @@ impl Timeouts {
         waits_for_retries: bool,
         expects_hang: bool,
     ) -> LoadTimes {
-        let error_time_min = if waits_for_retries { ERROR_TIME_MIN } else { SHORT_ERROR_TIME_MIN };
-        let hang_time_min =
-            if expects_hang { self.of_start(Company::AmongOthers) } else { LOAD_HANG_TIME_MIN };
+        let error_time_min = if waits_for_retries { RETRY_TIME_MIN } else { SHORT_ERROR_TIME_MIN };
+        let hang_time_min = if expects_hang { self.of_start(Company::AmongOthers) } else { RETRY_TIME_MIN };
         LoadTimes {
             error_time: (load_time * ERROR_TIME_FACTOR).max(error_time_min),
             load_timeout: (load_time * LOAD_HANG_FACTOR).max(hang_time_min),
