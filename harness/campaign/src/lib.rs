@@ -37,6 +37,7 @@ pub mod internal {
     pub use crate::explore::lesson::RunFeedback;
     pub use crate::explore::sweep::{PhaseProgress, SweepProgress, Trace, TrialOutcome};
     pub use crate::explore::system::Role;
+    pub use crate::explore::walk::UNTRIED_MAX;
     pub use crate::fatal_line::general_line;
     pub use crate::known::{KnownCause, KnownCauseError};
     pub use crate::order::{FaultShare, Order};

@@ -4,8 +4,9 @@
 //! [`Tactic::Random`] are independent of what others have found. Walks prefer what has not been tried, and avoid what has
 //! led to failures.
 //!
-//! Each run gets the tactic that is furthest behind its share of the time (`explore/shares.rs`), then its faults, and
-//! then its settings (`explore/settings.rs`). The trials of the sweep are chosen in `explore/sweep/next_trial.rs`.
+//! After the opening, each run gets the tactic that is furthest behind its share of the time (`explore/shares.rs`), then
+//! its faults, and then its settings (`explore/settings.rs`). The trials of the sweep are chosen in
+//! `explore/sweep/next_trial.rs`.
 
 mod arrange;
 mod events;
@@ -21,13 +22,13 @@ pub(crate) mod system;
 mod tactic;
 #[cfg(test)]
 mod tests;
-mod walk;
+pub(crate) mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ordeal_core::{Effect, Rng};
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::internal::{Feature, Registry};
 
 pub use self::events::{Cause, Event, Sighting, log_template};
 use self::experience::Experience;
@@ -128,7 +129,9 @@ impl Explorer {
         }
         let rng = &mut Rng::fork(seed, "explorer");
         proposal.background = self.draw_background(&proposal, &kinds, rng);
-        settings::choose(&mut proposal, &self.experience, rng);
+        if proposal.tactic != Tactic::Opening {
+            settings::choose(&mut proposal, &self.experience, rng);
+        }
         if proposal.tactic == Tactic::Random {
             proposal.drawn_ms = Variation::new(seed).drawn_ms();
         }
@@ -160,6 +163,9 @@ impl Explorer {
 
     /// The tactics for a run, beginning with the one that is furthest behind its share of the time.
     fn tactics(&self, seed: u64, room_ms: u64) -> Vec<Tactic> {
+        if self.space.has_long_faults && !self.experience.has_used(Tactic::Opening) {
+            return vec![Tactic::Opening, Tactic::Random];
+        }
         if self.space.is_fixed {
             return vec![Tactic::Random];
         }
@@ -216,6 +222,9 @@ impl Explorer {
         };
         proposal.kinds = match tactic {
             Tactic::Random => draw_where(|_| true, *rng.pick(&variation::KINDS), rng),
+            Tactic::Opening => {
+                possible.iter().copied().filter(|kind| kind.is(Feature::FailsOver)).cloned().collect()
+            }
             Tactic::Absence => draw_where(FaultKind::forces_a_failover, 1, rng),
             Tactic::Change => {
                 let lasting = draw_where(|kind| !kind.can_repeat(), 1, rng);

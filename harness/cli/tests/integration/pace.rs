@@ -174,7 +174,7 @@ fn a_search_continues_in_its_directory() {
 
     // As after a crash in the middle of a line.
     dir.write("search/runs.jsonl", dir.read("search/runs.jsonl") + "{\"seed\":");
-    let continued = search(dir.json("search/search.json")["seconds"].as_u64().unwrap() + 3, "stale-read");
+    let continued = search(dir.json("search/search.json")["seconds"].as_u64().unwrap() + 4, "stale-read");
     let after = seeds();
     assert!(after.len() > before.len() && after == Vec::from_iter(1..=after.len() as u64), "{after:?}");
     continued.prints(&format!(" in {} runs; ", after.len()));

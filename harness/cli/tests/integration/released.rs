@@ -102,7 +102,8 @@ fn the_campaigns_of_b601317_keep_their_results() {
     need_sandbox();
     let folder = unpack("b601317");
     for (command, code) in [
-        ("merge sweep", 0),
+        // It passed then, although only 4 of its 30 kinds of fault had taken effect.
+        ("merge sweep", 3),
         ("merge repeat", 0),
         ("merge test", 1),
         ("check test", 1),

@@ -41,6 +41,9 @@ impl Proposal {
     /// Arranges the faults and the load of a plan. They stay as drawn if the result is not possible.
     #[must_use]
     pub fn apply(&self, mut drawn: Plan, is_possible: impl Fn(&Plan) -> bool) -> Plan {
+        if self.tactic == Tactic::Opening {
+            return drawn;
+        }
         if !self.space.is_fixed {
             damage_the_same_nodes(&mut drawn.faults, self.registry);
         }

@@ -20,11 +20,13 @@ pub(super) enum TimeShare {
 impl TimeShare {
     const ALL: [TimeShare; 3] = [TimeShare::Walk, TimeShare::Sweep, TimeShare::Others];
 
-    fn of(tactic: Tactic) -> Self {
+    fn of(tactic: Tactic) -> Option<Self> {
         match tactic {
-            Tactic::Sweep => TimeShare::Sweep,
-            Tactic::Walk | Tactic::Scenarios => TimeShare::Walk,
-            _ => TimeShare::Others,
+            // In a short search, it would use up the smallest share.
+            Tactic::Opening => None,
+            Tactic::Sweep => Some(TimeShare::Sweep),
+            Tactic::Walk | Tactic::Scenarios => Some(TimeShare::Walk),
+            _ => Some(TimeShare::Others),
         }
     }
 
@@ -62,11 +64,13 @@ pub(super) struct TimeShares([Account; TimeShare::ALL.len()]);
 
 impl TimeShares {
     pub(super) fn begin_run(&mut self, tactic: Tactic) {
-        self.0[TimeShare::of(tactic) as usize].begun += 1;
+        let Some(share) = TimeShare::of(tactic) else { return };
+        self.0[share as usize].begun += 1;
     }
 
     pub(super) fn end_run(&mut self, tactic: Tactic, work: u64) {
-        let account = &mut self.0[TimeShare::of(tactic) as usize];
+        let Some(share) = TimeShare::of(tactic) else { return };
+        let account = &mut self.0[share as usize];
         account.ended += 1;
         account.work = account.work.saturating_add(work);
     }
@@ -80,7 +84,7 @@ impl TimeShares {
 
     fn work_per_part(&self, share: TimeShare) -> f64 {
         let account = &self.0[share as usize];
-        // The first run is a walk, because that tries most kinds of fault.
+        // A walk comes first, because that tries most kinds of fault.
         if share == TimeShare::Walk && account.begun == 0 {
             return 0.0;
         }

@@ -49,6 +49,9 @@ pub struct Space {
     /// The roles of the initial nodes; none if all have the same job.
     #[doc(hidden)]
     pub roles: Vec<Role>,
+    /// Whether a run with its faults has failovers or long outages.
+    #[doc(hidden)]
+    pub has_long_faults: bool,
 }
 
 /// Initial nodes with the same job.

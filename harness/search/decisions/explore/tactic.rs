@@ -31,4 +31,7 @@ pub enum Tactic {
     /// A long sequence over a few moves.
     #[doc(hidden)]
     Walk,
+    /// The first run, which is planned like a default run: it has its failovers and long outages.
+    #[doc(hidden)]
+    Opening,
 }

@@ -18,7 +18,7 @@ const MOVES: usize = 20;
 /// The most kinds that are drawn to take nodes away.
 const AWAY_MAX: u64 = 2;
 /// The most kinds that a walk gets because they have not taken effect yet.
-const UNTRIED_MAX: usize = 3;
+pub const UNTRIED_MAX: usize = 3;
 /// The probability that a walk has restarts, each action, damage to files, and one further kind.
 const WITH_RESTARTS: f64 = 0.8;
 const WITH_ACTION: f64 = 0.7;

@@ -6,6 +6,7 @@
 #![doc(hidden)]
 
 pub mod bench;
+mod breadth;
 mod coverage;
 mod crash_claim;
 mod crashes;

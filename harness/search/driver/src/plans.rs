@@ -125,7 +125,10 @@ impl Plans {
         let proposal = self.explorer.propose_within(seed, room_ms);
         let mut request = self.request.clone();
         request.seed = Some(seed);
-        request.duration = Some(Duration::from_millis(proposal.drawn_ms));
+        // Without a duration, the planner adds the time for all failovers and outages.
+        if proposal.tactic != Tactic::Opening {
+            request.duration = Some(Duration::from_millis(proposal.drawn_ms));
+        }
         request.only_kinds = Some(proposal.kinds());
         // The settings of the user come last, so they win.
         request.options.splice(..0, assignments(&proposal.options));

@@ -144,6 +144,7 @@ impl Search<'_> {
     fn leave_out_dropped_kinds(&mut self) {
         for kind in self.plans.explorer.dropped() {
             self.leave_out(&format!("{kind} (it had no effect in {MISSES_MAX} tries)"));
+            self.campaign.results.explored.futile_kinds.insert(kind.clone());
             if self.plans.named.contains(&kind) {
                 self.campaign.results.explored.add_runs_of_kind(kind, RunsOfKind::NAMED);
             }

@@ -42,6 +42,9 @@ pub(crate) struct Exploration {
     pub(crate) schedule: String,
     /// In how many runs each kind of fault took effect.
     pub(crate) kinds: BTreeMap<String, u32>,
+    /// The kinds and actions that the search has given up, because they have no effect.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) futile_kinds: BTreeSet<String>,
     /// How the runs ended in which each kind of fault was planned.
     #[serde(rename = "attempts")]
     pub(crate) runs_of_kinds: BTreeMap<String, RunsOfKind>,
@@ -206,8 +209,9 @@ impl SearchResults {
 
     /// Whether the absence of new violations means something.
     pub(crate) fn is_conclusive(&self) -> bool {
-        let has_tested_all_kinds = self.untested().next().is_none() && !self.lacks_faults();
-        self.is_mostly_decided() && has_tested_all_kinds && self.explored.due.is_empty()
+        let has_tested_enough =
+            self.untested().next().is_none() && !self.lacks_faults() && !self.is_too_narrow();
+        self.is_mostly_decided() && has_tested_enough && self.explored.due.is_empty()
     }
 
     /// The directories of all runs that the results name.
@@ -276,6 +280,8 @@ impl Exploration {
         self.independent_runs = self.independent_runs.saturating_add(other.independent_runs);
         self.judged_runs = self.judged_runs.saturating_add(other.judged_runs);
         add_counts(&mut self.kinds, other.kinds);
+        self.futile_kinds.extend(other.futile_kinds);
+        self.used_up_ms = self.used_up_ms.max(other.used_up_ms);
         for (kind, runs) in other.runs_of_kinds {
             self.add_runs_of_kind(kind, runs);
         }

@@ -74,13 +74,48 @@ impl ActiveRun {
 struct RunStage<'s, 'a> {
     search: &'s mut Search<'a>,
     has_announced_overtime: bool,
+    /// Whether a plan was too long for the time that was left. That time only gets shorter.
+    is_out_of_room: bool,
+}
+
+impl RunStage<'_, '_> {
+    /// What the explorer proposes for the time that is left, if that fits.
+    fn new_run(&mut self) -> Result<Option<ActiveRun>> {
+        let search = &mut *self.search;
+        if self.is_out_of_room {
+            return Ok(None);
+        }
+        let Some(room_ms) = search.room_ms() else { return Ok(None) };
+        let seed = search.take_seed();
+        let planned = match search.plans.next(seed, room_ms) {
+            Ok(planned) => planned,
+            Err(error) => {
+                // A target that cannot be planned any more has probably changed, which is the better message.
+                search.campaign.watch.check()?;
+                return Err(error);
+            }
+        };
+        // A command ends its load itself, and may need much less than the plan allows.
+        let is_too_long = planned.plan.duration_ms > room_ms && planned.plan.load_command().is_none();
+        if is_too_long && search.campaign.has_run {
+            search.plans.release(&planned);
+            self.is_out_of_room = true;
+            return Ok(None);
+        }
+        search.uncounted.insert(seed, planned.clone());
+        Ok(Some(ActiveRun { planned, repetition: None }))
+    }
 }
 
 impl Stage for RunStage<'_, '_> {
     type Id = ActiveRun;
 
     fn next(&mut self) -> Result<Option<Job<ActiveRun>>> {
-        let Some(run) = self.search.next_run()? else { return Ok(None) };
+        let run = match self.search.next_repetition() {
+            Some(run) => Some(run),
+            None => self.new_run()?,
+        };
+        let Some(run) = run else { return Ok(None) };
         let out = self.search.campaign.place(run.planned.plan.seed.to_string());
         let backend = run.backend();
         Ok(Some(Job::new(run, backend, out)))
@@ -107,7 +142,8 @@ impl Stage for RunStage<'_, '_> {
     fn directive(&self, run: &ActiveRun) -> Directive {
         let budget = &self.search.campaign.budget;
         let reserve = self.search.reserve();
-        let keeps_whole_load = run.repetition.is_some() || !self.search.has_run_ended;
+        let is_first = run.planned.tactic == Tactic::Opening || !self.search.has_run_ended;
+        let keeps_whole_load = run.repetition.is_some() || is_first;
         let is_overdue = reserve.are_runs_overdue(budget) && !keeps_whole_load;
         if is_overdue || reserve.is_shrinking_due(budget) { Directive::EndLoad } else { Directive::Continue }
     }
@@ -117,31 +153,17 @@ impl Search<'_> {
     /// Makes runs until the time for them is used up and no repetition is due.
     pub(crate) fn make_runs(&mut self) -> Result<Completion> {
         let engine = self.engine;
-        engine.execute(&mut RunStage { search: self, has_announced_overtime: false })
+        engine.execute(&mut RunStage { search: self, has_announced_overtime: false, is_out_of_room: false })
     }
 
-    /// A repetition that is due, or else what the explorer proposes for the time that is left.
-    fn next_run(&mut self) -> Result<Option<ActiveRun>> {
-        if let Some((id, mut planned)) = self.repetitions.begin_attempt() {
-            if id.reason == Reason::StuckMember {
-                let seed = self.take_seed();
-                planned = self.plans.repeat(planned, seed);
-            }
-            return Ok(Some(ActiveRun { planned, repetition: Some(id) }));
+    /// An attempt of a repetition that is due.
+    fn next_repetition(&mut self) -> Option<ActiveRun> {
+        let (id, mut planned) = self.repetitions.begin_attempt()?;
+        if id.reason == Reason::StuckMember {
+            let seed = self.take_seed();
+            planned = self.plans.repeat(planned, seed);
         }
-        let Some(room_ms) = self.room_ms() else { return Ok(None) };
-        let seed = self.take_seed();
-        match self.plans.next(seed, room_ms) {
-            Ok(planned) => {
-                self.uncounted.insert(seed, planned.clone());
-                Ok(Some(ActiveRun { planned, repetition: None }))
-            }
-            Err(error) => {
-                // A target that cannot be planned any more has probably changed, which is the better message.
-                self.campaign.watch.check()?;
-                Err(error)
-            }
-        }
+        Some(ActiveRun { planned, repetition: Some(id) })
     }
 
     /// Applies the table in the header of this file.

@@ -20,7 +20,7 @@ use crate::journal::JournalEntry;
 use crate::plans::{PlannedRun, Plans};
 use crate::repetitions::{Reason, Repetition, Repetitions};
 use crate::request::SearchRequest;
-use crate::reserve::{self, Reserve, overtime};
+use crate::reserve::{self, Reserve};
 use crate::results::{Exploration, RunsOfKind, SearchResults};
 
 /// Near the end of the budget, nothing is started that would have less time.
@@ -178,10 +178,10 @@ impl<'a> Search<'a> {
         let budget = &self.campaign.budget;
         let left = budget.left().saturating_sub(self.reserve().total());
         let room = self.plans.room(left);
-        // Without these two exceptions, a short search would run nothing, or end much too early.
-        let is_first_run = !self.campaign.has_run && !left.is_zero();
-        let is_much_left = left > overtime(budget);
-        if room >= ROOM_MIN || is_first_run || is_much_left {
+        // However short a search is, it makes one run. So does a command that continues it with time left.
+        let lacks_run = self.campaign.results.violations.runs == 0;
+        let is_first_run = !self.campaign.has_run && (lacks_run || !left.is_zero());
+        if room >= ROOM_MIN || is_first_run {
             Some(u64::try_from(room.max(ROOM_MIN).as_millis()).unwrap_or(u64::MAX))
         } else {
             None

@@ -2,6 +2,7 @@
 
 mod continuation;
 mod fixture;
+mod short;
 
 use ordeal_campaign::Shard;
 use ordeal_campaign::internal::Order;

@@ -72,6 +72,8 @@ impl SearchResults {
                 "No fault was tested: a violation ended each run before its first one. Fix that first."
                     .to_owned(),
             );
+        } else {
+            lines.extend(self.narrowness());
         }
         lines.extend(self.untested().map(|(kind, runs)| self.explored.not_tested(kind, runs)));
         lines.extend(self.explored.due.iter().map(Repetition::describe));

@@ -84,7 +84,7 @@ fn a_run_that_outlasts_the_budget_is_judged_once_another_has_ended() {
         let load =
             format!("mkdir {} || {{ touch $ORDEAL_RUN/late; sleep 1000; }}", dir.path("first").display());
         let printed =
-            dir.call(&search("--budget 4s --out s", &load).replace("--jobs 1", "--jobs 2")).exits(exit);
+            dir.call(&search("--budget 10s --out s", &load).replace("--jobs 1", "--jobs 2")).exits(exit);
         printed.prints(if exit == 0 { "the budget ended its load" } else { "1 distinct violation" });
     }
 }

@@ -147,11 +147,16 @@ impl Fixture {
 
     /// Replaces the target by a manifest that claims to survive kills, so that the search has a crash test.
     pub(super) fn claim_crashes(&mut self) {
+        self.use_manifest("survives = 'kill'\n");
+    }
+
+    /// Replaces the target by a manifest with these further lines.
+    pub(super) fn use_manifest(&mut self, lines: &str) {
         let target = self.dir.path().join("target");
         fs::create_dir(&target).unwrap();
         fs::write(target.join("node.sh"), "").unwrap();
         let manifest =
-            "name = 'mine'\nworkload = 'register'\nprogram = './node.sh'\nport = 80\nsurvives = 'kill'\n";
+            format!("name = 'mine'\nworkload = 'register'\nprogram = './node.sh'\nport = 80\n{lines}");
         fs::write(target.join("target.toml"), manifest).unwrap();
         let executable = fs::Permissions::from_mode(0o755);
         fs::set_permissions(target.join("node.sh"), executable).unwrap();
