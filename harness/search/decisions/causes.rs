@@ -11,7 +11,6 @@ use ordeal_core::internal::DiskModel;
 use ordeal_core::sorting::sort_by_key;
 use serde::{Deserialize, Serialize};
 
-use crate::known::KnownCause;
 use crate::symptom::{Impact, KEPT_RUNS, Symptom};
 use crate::{Example, Failures, Violations};
 
@@ -140,16 +139,6 @@ impl Cause<'_> {
     pub fn faults(&self) -> BTreeSet<String> {
         let each = self.variants.iter().map(|variant| variant.faults.clone());
         each.reduce(|common, faults| &common & &faults).unwrap_or_default()
-    }
-}
-
-impl KnownCause {
-    /// Whether these cover every run of a cause.
-    pub fn cover(known: &BTreeSet<KnownCause>, cause: &Cause<'_>) -> bool {
-        cause.variants.iter().all(|variant| {
-            let impacts = variant.certain_impacts();
-            known.iter().any(|known| known.covers(&variant.symptom, &impacts))
-        })
     }
 }
 

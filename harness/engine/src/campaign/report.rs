@@ -56,6 +56,11 @@ pub struct Signature {
 }
 
 impl Signature {
+    /// Whether one of these covers it, with or without its secrets.
+    pub fn is_known(&self, known: &BTreeSet<KnownCause>) -> bool {
+        known.iter().any(|cause| self.is_covered_by(cause))
+    }
+
     fn is_covered_by(&self, cause: &KnownCause) -> bool {
         // The flag that a report prints has its secrets masked.
         let masked = Symptom {
@@ -72,7 +77,7 @@ fn flag(cause: &KnownCause) -> String {
 
 impl Finding {
     pub fn is_new(&self, known: &BTreeSet<KnownCause>) -> bool {
-        self.signatures.iter().any(|it| !known.iter().any(|cause| it.is_covered_by(cause)))
+        self.signatures.iter().any(|it| !it.is_known(known))
     }
 
     /// The narrowest arguments that make it known.
@@ -150,11 +155,22 @@ impl Report {
         }
     }
 
-    /// A remark for each of these that covers nothing: it is mistyped, or its bug was not met.
-    fn unused(&self, known: &BTreeSet<KnownCause>) -> Vec<String> {
-        let signatures = || self.findings.iter().flat_map(|finding| &finding.signatures);
-        let unused = known.iter().filter(|cause| !signatures().any(|it| it.is_covered_by(cause)));
-        unused.map(|cause| format!("No violation matches {}.", flag(cause))).collect()
+    /// A remark unless it covers exactly one finding. It may be mistyped, or hide a new bug behind a known one.
+    fn remark_on(&self, cause: &KnownCause) -> Option<String> {
+        let is_covered = |finding: &&Finding| finding.signatures.iter().any(|it| it.is_covered_by(cause));
+        let covered = Vec::from_iter(self.findings.iter().filter(is_covered));
+        match covered.len() {
+            0 => Some(format!("No violation matches {}.", flag(cause))),
+            1 => None,
+            findings => {
+                let flags = BTreeSet::from_iter(covered.iter().map(|finding| finding.flags()));
+                Some(format!(
+                    "{} matches {findings} distinct violations, so it may hide a new one. Their own flags are: {}",
+                    flag(cause),
+                    Vec::from_iter(flags).join(" ")
+                ))
+            }
+        }
     }
 
     pub fn conclude(self, known: &BTreeSet<KnownCause>, is_finished: bool) -> Conclusion {
@@ -169,7 +185,8 @@ impl Report {
         save: impl FnOnce(&mut CampaignPage),
     ) -> Conclusion {
         let exit = self.exit(known, is_finished);
-        self.remarks.extend(self.unused(known));
+        let on_known = Vec::from_iter(known.iter().filter_map(|cause| self.remark_on(cause)));
+        self.remarks.extend(on_known);
         let violations = self.findings.iter().filter(|finding| !finding.signatures.is_empty()).count();
         let new = self.findings.iter().filter(|finding| finding.is_new(known)).count();
         let (headline, details) = self.summary.split_once('\n').unwrap_or((&self.summary, ""));

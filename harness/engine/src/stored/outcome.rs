@@ -7,6 +7,7 @@ use ordeal_campaign::Moment;
 use ordeal_campaign::internal::{Symptom, general_line};
 use ordeal_core::internal::KNOWN_AS;
 use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
+use ordeal_os::text::without_colours;
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;
 use ordeal_runner::RunDir;
@@ -149,7 +150,8 @@ pub fn fatal_line(anomaly: &Anomaly) -> Option<String> {
     if let Some(cause) = anomaly.details[KNOWN_AS].as_str() {
         return Some(cause.to_owned());
     }
-    anomaly.details["fatal_line"].as_str().map(general_line).filter(|line| line.contains(char::is_alphabetic))
+    let line = general_line(&without_colours(anomaly.details["fatal_line"].as_str()?));
+    line.contains(char::is_alphabetic).then_some(line)
 }
 
 /// When a violation was complete.
@@ -263,5 +265,22 @@ pub fn discard(out: &Path) {
     let parent = out.parent().unwrap_or(out);
     for path in [out, &log(out)] {
         let _ = beneath::remove(parent, path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_colours_of_a_fatal_line_are_no_part_of_it() {
+        let anomaly = Anomaly {
+            name: "crash".to_owned(),
+            message: String::new(),
+            key: None,
+            events: Vec::new(),
+            details: serde_json::json!({ "fatal_line": "\u{1b}[1;31mFATAL\u{1b}[0m entry 7 is \u{1b}[3mempty\u{1b}[m" }),
+        };
+        assert_eq!(fatal_line(&anomaly).as_deref(), Some("FATAL entry … is empty"));
     }
 }

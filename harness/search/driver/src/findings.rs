@@ -6,12 +6,12 @@ use std::path::Path;
 use ordeal_campaign::internal::{Cause, Variant};
 use ordeal_core::internal::DiskModel;
 use ordeal_engine::campaign::kept::broken_rule;
-use ordeal_engine::campaign::report::{Finding, Signature, link};
+use ordeal_engine::campaign::report::{Finding, link};
 use ordeal_engine::quote::argument;
 use ordeal_report::internal::campaign::Section;
 use ordeal_report::{count, shell_word};
 
-use crate::results::{Exploration, NormalSpeedResult, ShrinkResult, UndecidedRuns, of_cause};
+use crate::results::{Exploration, NormalSpeedResult, ShrinkResult, UndecidedRuns, of_cause, signature};
 
 /// At most so many kept runs of one cause are named.
 const NAMED_MAX: usize = 12;
@@ -118,10 +118,6 @@ pub(crate) fn of_undecided(undecided: &UndecidedRuns, dir: &Path) -> Finding {
 /// The value of `--faults` for a search like this one, but without these kinds.
 pub(crate) fn faults_without(schedule: &str, kinds: &[String]) -> String {
     shell_word(&format!("{schedule}; -{}", kinds.join(", -")))
-}
-
-fn signature(variant: &Variant) -> Signature {
-    Signature { symptom: variant.symptom.clone(), impacts: variant.certain_impacts() }
 }
 
 fn at_normal_speed(repeated: &NormalSpeedResult, dir: &Path) -> String {

@@ -36,10 +36,10 @@ impl Reason {
 pub(crate) enum AttemptResult {
     /// It has the failure.
     Failed,
-    /// It does not have the failure, or could not be run.
+    /// It does not have the failure.
     Passed,
-    /// It was interrupted before it could tell, and does not count.
-    Interrupted,
+    /// It has ended before it could tell, and does not count.
+    Void,
 }
 
 /// Identifies a repetition in its list.
@@ -147,10 +147,9 @@ impl Repetitions {
         self.due.iter().all(|repetition| repetition.reason != Reason::Suspicion)
     }
 
-    /// A stuck member is not examined while the repetitions of another one wait for their turn.
+    /// Each stuck member is examined until one is a violation. That another did not recur says nothing about it.
     pub(crate) fn accepts_stuck_member(&self) -> bool {
-        let is_waiting = |other: &Repetition| other.reason == Reason::StuckMember && other.needs_attempt();
-        !self.has_stuck_member_recurred && !self.due.iter().any(is_waiting)
+        !self.has_stuck_member_recurred
     }
 
     /// Adds a repetition of this run. It has normal speed, because a faster run gives no verdict about time.
@@ -177,7 +176,7 @@ impl Repetitions {
         match result {
             AttemptResult::Failed => repetition.confirmation.add_failure(),
             AttemptResult::Passed => repetition.confirmation.add_pass(),
-            AttemptResult::Interrupted => {}
+            AttemptResult::Void => {}
         }
         if id.reason == Reason::StuckMember && repetition.confirmation.recurrence() == Recurrence::Confirmed {
             self.has_stuck_member_recurred = true;

@@ -7,6 +7,7 @@ use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, SweepProgress, Var
 use ordeal_campaign::{Failures, Shard, Violations};
 use ordeal_core::internal::DiskModel;
 use ordeal_crash_test::CrashResults;
+use ordeal_engine::campaign::report::Signature;
 use ordeal_engine::campaign::rules::RuleTally;
 use serde::{Deserialize, Serialize};
 
@@ -159,6 +160,11 @@ pub(crate) struct ShrinkResult {
     pub(crate) is_confirmed: bool,
 }
 
+/// What `--known` can name of a variant.
+pub(crate) fn signature(variant: &Variant) -> Signature {
+    Signature { symptom: variant.symptom.clone(), impacts: variant.certain_impacts() }
+}
+
 /// The entry of a cause in a map by the names of variants.
 pub(crate) fn of_cause<'a, T>(map: &'a BTreeMap<String, T>, cause: &Cause<'_>) -> Option<&'a T> {
     cause.variants.iter().find_map(|variant| map.get(&variant.name()))
@@ -184,7 +190,8 @@ impl SearchResults {
 
     fn unshrunk_causes(&self) -> impl Iterator<Item = Cause<'_>> {
         self.causes().into_iter().filter(|cause| {
-            let is_known = KnownCause::cover(&self.explored.known, cause);
+            let is_known =
+                cause.variants.iter().all(|variant| signature(variant).is_known(&self.explored.known));
             let is_shrunk = of_cause(&self.explored.shrunk, cause).is_some();
             !is_known && !is_shrunk
         })

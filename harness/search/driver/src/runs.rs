@@ -61,10 +61,12 @@ impl ActiveRun {
             Some(outcome) => !outcome.anomalies.is_empty(),
             None => false,
         };
+        // Any other repetition takes the place of its run, and then counts as undecided.
+        let is_still_owed = self.repeats_stuck_member() && ended.outcome.is_none();
         if has_failed {
             AttemptResult::Failed
-        } else if ended.interrupted {
-            AttemptResult::Interrupted
+        } else if ended.interrupted || is_still_owed {
+            AttemptResult::Void
         } else {
             AttemptResult::Passed
         }

@@ -75,6 +75,27 @@ fn the_repetitions_of_a_stuck_member_run_side_by_side_and_end_with_the_first_vio
 }
 
 #[test]
+fn a_stuck_member_is_repeated_although_the_repetitions_of_another_are_waiting() {
+    // The first two runs are stuck. Only the third repetition, which is the first of the second run, is stuck again.
+    let mut fixture = Fixture::new(10, |run| match run.plan.seed {
+        3 | 4 => Behaviour::Passes,
+        _ => Behaviour::Stuck,
+    });
+    fixture.jobs = 2;
+    assert_eq!(fixture.search().unwrap().conclusion.exit, Exit::Violation);
+}
+
+#[test]
+fn a_repetition_that_does_not_start_acquits_no_stuck_member() {
+    let fixture = Fixture::new(1, |run| match run.plan.seed {
+        2 | 3 => Behaviour::DoesNotStart,
+        _ => Behaviour::Stuck,
+    });
+    assert_eq!(fixture.search().unwrap().conclusion.exit, Exit::Violation);
+    assert_eq!(fixture.seeds(), [1, 2, 3, 4]);
+}
+
+#[test]
 fn a_run_at_normal_speed_replaces_a_faster_one_with_a_suspicion() {
     let mut fixture = Fixture::new(1, |_| Behaviour::MissesDeadline);
     fixture.request.run.request.speed = Some(3);

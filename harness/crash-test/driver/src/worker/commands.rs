@@ -201,7 +201,7 @@ impl Commands {
             TrialResult::Passed
         } else {
             let code = check.code.unwrap_or_default();
-            let symptom = match check.log.trim_end().lines().next_back() {
+            let symptom = match ordeal_os::text::without_colours(&check.log).trim_end().lines().next_back() {
                 Some(last_line) => format!("exit code {code}: {}", general_line(last_line)),
                 None => format!("exit code {code}"),
             };

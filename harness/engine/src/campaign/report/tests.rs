@@ -130,6 +130,16 @@ fn a_known_cause_that_matches_no_violation_is_named() {
 }
 
 #[test]
+fn a_known_cause_that_matches_several_violations_is_named_with_their_flags() {
+    let known = ["crash", "hang"].map(|text| text.parse().unwrap()).into();
+    report(&["crash: no log", "crash: no key", "hang"]).conclude_with(&known, true, |page| {
+        let expected = "--known crash matches 2 distinct violations, so it may hide a new one. Their own flags are: \
+                        --known 'crash: no key' --known 'crash: no log'";
+        assert_eq!(page.remarks, [expected]);
+    });
+}
+
+#[test]
 fn no_form_of_the_result_has_a_secret() {
     let secret = "report<password";
     secrets::add([("PASSWORD".to_owned(), NamedValue { value: secret.to_owned(), is_secret: true })].into());

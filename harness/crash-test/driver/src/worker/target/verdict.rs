@@ -122,7 +122,8 @@ fn symptom(anomaly: &Anomaly) -> String {
 
 /// The fatal line once more, unless the log ends with it: a long stack trace can follow it.
 fn fatal_line_note(fatal: &str, log: &str) -> String {
-    let is_last = log.lines().next_back().is_some_and(|last| general_line(last).contains(fatal));
+    let plain = ordeal_os::text::without_colours(log);
+    let is_last = plain.lines().next_back().is_some_and(|last| general_line(last).contains(fatal));
     if is_last { String::new() } else { format!("\nThe fatal line: {fatal}") }
 }
 
