@@ -25,6 +25,7 @@ mod doom;
 mod durability;
 mod failed_sync;
 mod fs;
+mod holes;
 mod layer;
 mod mount;
 mod pattern;

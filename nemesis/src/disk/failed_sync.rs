@@ -14,7 +14,7 @@ use std::io;
 use std::ops::Range;
 
 use super::durability::PAGE;
-use super::store::fill;
+use super::holes::fill;
 
 /// What is on the disk in some ranges of a file. The ranges don't overlap.
 #[derive(Debug, Default)]

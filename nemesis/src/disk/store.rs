@@ -1,11 +1,10 @@
 //! Where a disk's files are stored. Unlinked and replaced files are not deleted but parked until that is durable.
 
 use std::collections::HashMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::ops::Range;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -13,7 +12,7 @@ use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::Mode;
 use nix::unistd::{UnlinkatFlags, unlinkat};
 
-use super::durability::{EntryUndo, FileId, PAGE};
+use super::durability::{EntryUndo, FileId};
 
 /// The two directories that store a disk's files.
 #[derive(Debug)]
@@ -132,12 +131,4 @@ pub(super) fn paths_below(root: &Path) -> io::Result<HashMap<FileId, PathBuf>> {
         }
     }
     Ok(paths)
-}
-
-/// Fills a range with these bytes and then zeros.
-pub(super) fn fill(file: &File, range: &Range<u64>, bytes: &[u8]) -> io::Result<()> {
-    file.write_all_at(bytes, range.start)?;
-    let mut zeroed = (range.start + bytes.len() as u64..range.end).step_by(PAGE as usize);
-    zeroed
-        .try_for_each(|at| file.write_all_at(&[0; PAGE as usize][..(range.end - at).min(PAGE) as usize], at))
 }

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::super::backlog::Backlog;
 use super::super::durability::{FileCall, Losses, Part};
-use super::super::store::{fill, paths_below};
+use super::super::holes::fill;
+use super::super::store::paths_below;
 use super::Core;
 use super::log::Details;
 

@@ -20,6 +20,7 @@ use nix::unistd::{Whence, lseek};
 use super::super::backlog::BYTES_MAX;
 use super::super::durability::{FileCall, FileId, Overwritten, PAGE};
 use super::super::failed_sync::Extents;
+use super::super::holes::{fill, read_data};
 use super::log::Details;
 use super::{Core, Entry, Handle};
 use ordeal_os::mutex::lock;
@@ -143,11 +144,10 @@ impl Core {
         let calls = calls(size);
         let range = calls.first().map_or(0..0, |call| call.overwrites(size));
         let fits = range.end - range.start <= BYTES_MAX;
-        let mut bytes = vec![0; if fits { (range.end - range.start) as usize } else { 0 }];
-        file.read_exact_at(&mut bytes, range.start)?;
+        let saved = if fits { range } else { 0..0 };
+        let mut bytes = read_data(file, &saved)?;
         // What a failed call has done would be missing in the log.
-        act()
-            .inspect_err(|_| _ = file.set_len(size).and_then(|()| file.write_all_at(&bytes, range.start)))?;
+        act().inspect_err(|_| _ = file.set_len(size).and_then(|()| fill(file, &saved, &bytes)))?;
         for call in &calls {
             let before = Overwritten { size, bytes: std::mem::take(&mut bytes).into() };
             self.log(&mut tree, call, Details { data, before, ..Details::default() });

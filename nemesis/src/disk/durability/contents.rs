@@ -96,9 +96,11 @@ impl ContentLog {
     pub(super) fn unsynced_bytes(&self, file: FileId, unit: u64) -> Option<u64> {
         // The node waits meanwhile, so calls are only split if some are partly durable.
         if !self.calls.iter().any(Logged::is_sync) {
-            return Some(
-                self.calls.iter().map(|it| it.call.written_bytes().max(it.before.bytes.len() as u64)).sum(),
-            );
+            let bytes = |it: &Logged| {
+                let replaced = it.call.overwrites(it.before.size);
+                it.call.written_bytes().max(replaced.end - replaced.start)
+            };
+            return Some(self.calls.iter().map(bytes).sum());
         }
         let pieces = self.pieces(file, unit).into_iter().filter(|piece| !piece.is_durable);
         pieces.map(|piece| piece.range.end - piece.range.start).reduce(|a, b| a + b)
