@@ -1,5 +1,6 @@
 //! What `run` and `up` share: the run directory from its creation to its verdict, and the way into the sandbox.
 
+mod sparse;
 mod tidy;
 
 use std::fs::{File, OpenOptions};

@@ -12,6 +12,7 @@ mod crash_claim;
 mod crashes;
 mod failing;
 mod findings;
+mod folder_size;
 mod follow_up;
 mod journal;
 mod observed;

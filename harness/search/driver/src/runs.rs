@@ -124,7 +124,11 @@ impl Stage for RunStage<'_, '_> {
     }
 
     fn ended(&mut self, run: ActiveRun, ended: Ended<'_>) -> Result<()> {
-        self.search.end_run(run, &ended)
+        self.search.end_run(run, &ended)?;
+        if ended.out.exists() {
+            self.search.limit_folder();
+        }
+        Ok(())
     }
 
     fn poll(&mut self) -> Result<()> {

@@ -99,6 +99,9 @@ impl<'a> Search<'a> {
 
     /// Saves the results and reports them. `ended` says how the stages have ended.
     pub(crate) fn finish(mut self, ended: Result<Completion>) -> Result<Searched> {
+        if self.campaign.has_run {
+            self.limit_folder();
+        }
         self.campaign.results.explored.due = match ended {
             Ok(_) => self.due(),
             // The user is told that the same command tries the run again, so no other run may replace it.

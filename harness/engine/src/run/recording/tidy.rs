@@ -19,6 +19,8 @@ use ordeal_os::{beneath, secrets};
 use ordeal_planner::Resolved;
 use ordeal_runner::RunDir;
 
+use super::sparse::free_zeros;
+
 /// The list of changes, and the most lines in it.
 const LIST: &str = "tidied.txt";
 const LINES_MAX: usize = 10_000;
@@ -198,10 +200,10 @@ impl Tidying<'_> {
             self.folder(path)
         } else if self.given.is_unchanged(path, metadata.len()) {
             self.remove(path, "the node left it as it was given")
-        } else if secrets::any() {
-            self.mask(path, &metadata)
         } else {
-            Ok(())
+            // A failure only costs disk space.
+            let _ = free_zeros(path, &metadata);
+            if secrets::any() { self.mask(path, &metadata) } else { Ok(()) }
         }
     }
 
