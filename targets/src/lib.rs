@@ -38,6 +38,7 @@ pub use self::programs::{program_or_name, stored_version};
 pub mod internal {
     pub use crate::compose::files::{Selection, nearest_stack};
     pub use crate::compose::yaml::is_compose_file;
+    pub use crate::manifest::commands::SAVED_DIR_VARIABLE;
     pub use crate::manifest::images::build_images;
     pub use crate::manifest::inputs::Inputs;
     pub use crate::manifest::promises::{disk_of, option_default};

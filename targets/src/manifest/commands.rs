@@ -13,6 +13,10 @@ const PLACEHOLDERS: [&str; 9] =
     ["id", "index", "ip", "port", "data_dir", "dir", "first", "founders", "peers"];
 /// The placeholder for [`DATA_MOUNT`]. An option may have its name.
 const SAME_DATA_DIR: &str = "same_data_dir";
+/// The placeholder for the folder that [`SAVED_DIR_VARIABLE`] names. An option may have its name.
+const SAVED_DIR: &str = "saved_dir";
+/// With this variable, a campaign names a folder in which nodes can save files for its later runs.
+pub const SAVED_DIR_VARIABLE: &str = "ORDEAL_SAVED_DIR";
 /// With roles: the placeholder for a node's own role, and what follows the dot in those of each role, besides `port`.
 const ROLE: &str = "role";
 const OF_ROLE: [&str; 4] = ["ip", "ips", "peers", "count"];
@@ -122,8 +126,13 @@ impl Values {
         let role = role.filter(|_| has_roles).map(|role| (ROLE, role.name.clone()));
         let own = own.into_iter().chain(port).chain(role).map(|(name, value)| (name.to_owned(), value));
         let options = options.iter().map(|(name, value)| (name.clone(), value.clone()));
-        let mount = manifest.image().is_none().then(|| (SAME_DATA_DIR.to_owned(), DATA_MOUNT.to_owned()));
-        Values { values: mount.into_iter().chain(options).chain(own).collect(), has_roles }
+        let mut values = BTreeMap::new();
+        if manifest.image().is_none() {
+            values.insert(SAME_DATA_DIR.to_owned(), DATA_MOUNT.to_owned());
+            values.insert(SAVED_DIR.to_owned(), std::env::var(SAVED_DIR_VARIABLE).unwrap_or_default());
+        }
+        values.extend(options.chain(own));
+        Values { values, has_roles }
     }
 
     /// Replaces `{placeholders}` with their values, and `{{word}}` with `{word}`. Braces around anything but a word

@@ -19,7 +19,7 @@
 mod actions;
 mod checks;
 pub mod client;
-mod commands;
+pub(crate) mod commands;
 mod conduct;
 mod configure;
 mod contained;

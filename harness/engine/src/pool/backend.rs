@@ -24,6 +24,11 @@ pub trait Backend: Send + Sync {
     fn speed(&self) -> Option<u32> {
         None
     }
+
+    /// The folder in which its nodes can save files for later cases.
+    fn saved_dir(&self) -> Option<&Path> {
+        None
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -13,6 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use ordeal_os::program::exit_code;
 use ordeal_os::threads;
+use ordeal_targets::internal::SAVED_DIR_VARIABLE;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
@@ -80,7 +81,7 @@ impl Process {
         };
         let mut arguments = threads::blocking(prepare).await??;
         arguments.extend(self.speed.map(|speed| format!("--speed={speed}").into()));
-        let mut child = spawn(&self.program, arguments, &self.out)?;
+        let mut child = spawn(&self.program, arguments, &self.out, self.backend.saved_dir())?;
         let pid = child.id().map(|pid| Pid::from_raw(pid as i32));
         loop {
             let directive = *self.directive.borrow_and_update();
@@ -119,10 +120,11 @@ pub(super) fn set_aside(out: &Path, events: &Events) {
     discard(out);
 }
 
-fn spawn(program: &Path, arguments: Vec<OsString>, out: &Path) -> Result<Child> {
+fn spawn(program: &Path, arguments: Vec<OsString>, out: &Path, saved_dir: Option<&Path>) -> Result<Child> {
     let log_file = log(out);
     let file = fs::File::create(&log_file).at(&log_file)?;
     let mut command = Command::new(program);
+    command.envs(saved_dir.map(|dir| (SAVED_DIR_VARIABLE, dir)));
     let campaign = Pid::this();
     // The run ends even if the campaign is killed.
     // SAFETY: only makes two system calls, which are allowed between fork and exec.

@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ordeal_campaign::internal::{Impact, Order, Symptom};
 use ordeal_core::{Plan, Timeline, Verdict};
@@ -28,6 +28,7 @@ pub struct Run {
     order: Option<Order>,
     arguments: Vec<OsString>,
     speed: Option<u32>,
+    saved_dir: Option<PathBuf>,
 }
 
 impl Run {
@@ -38,12 +39,19 @@ impl Run {
             order: None,
             arguments: arguments.into_iter().map(Into::into).collect(),
             speed: None,
+            saved_dir: None,
         }
     }
 
     /// A run of this plan, at its speed.
     pub fn of_plan(plan: &Plan) -> Self {
-        Run { plan: Some(plan.clone()), order: None, arguments: Vec::new(), speed: Some(plan.speed()) }
+        Run {
+            plan: Some(plan.clone()),
+            order: None,
+            arguments: Vec::new(),
+            speed: Some(plan.speed()),
+            saved_dir: None,
+        }
     }
 
     pub fn keeping_data(mut self, keeps: bool) -> Self {
@@ -55,6 +63,10 @@ impl Run {
 
     pub fn with_order(self, order: Order) -> Self {
         Run { order: Some(order), ..self }
+    }
+
+    pub fn with_saved_dir(self, dir: &Path) -> Self {
+        Run { saved_dir: Some(dir.to_owned()), ..self }
     }
 
     pub fn at_speed(self, speed: u32) -> Self {
@@ -108,6 +120,10 @@ impl Backend for Run {
 
     fn speed(&self) -> Option<u32> {
         self.speed
+    }
+
+    fn saved_dir(&self) -> Option<&Path> {
+        self.saved_dir.as_deref()
     }
 }
 

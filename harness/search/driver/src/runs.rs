@@ -119,7 +119,10 @@ impl Stage for RunStage<'_, '_> {
         };
         let Some(run) = run else { return Ok(None) };
         let out = self.search.campaign.place(run.planned.plan.seed.to_string());
-        let backend = run.backend();
+        let mut backend = run.backend();
+        if let Some(dir) = &self.search.saved_dir {
+            backend = backend.with_saved_dir(dir.path());
+        }
         Ok(Some(Job::new(run, backend, out)))
     }
 

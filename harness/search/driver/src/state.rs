@@ -1,6 +1,8 @@
 //! The state that all stages of a search share, and how it is opened, saved and concluded.
 
 use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +17,7 @@ use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
 use ordeal_engine::stored::folder;
 use ordeal_judge::internal::skipped_faults;
+use ordeal_planner::Scratch;
 
 use crate::journal::JournalEntry;
 use crate::plans::{PlannedRun, Plans};
@@ -49,6 +52,8 @@ pub(crate) struct Search<'a> {
     pub(crate) has_run_ended: bool,
     /// How many faster runs with a suspicion this process has kept.
     pub(crate) faster_runs_kept: usize,
+    /// The folder `{saved_dir}` of its runs. Without one, each node prepares its own files.
+    pub(crate) saved_dir: Option<Scratch>,
     next_seed: u64,
 }
 
@@ -76,6 +81,7 @@ impl<'a> Search<'a> {
             was_finished: campaign.results.is_finished,
             has_run_ended: false,
             faster_runs_kept: 0,
+            saved_dir: saved_dir().ok(),
             next_seed: seed_after(request.seed, &used_seeds),
             campaign,
             plans,
@@ -198,6 +204,15 @@ impl<'a> Search<'a> {
             self.campaign.budget.grant(left);
         }
     }
+}
+
+/// A temporary folder to which nodes can write, whichever user they run as.
+fn saved_dir() -> std::io::Result<Scratch> {
+    let dir = Scratch::new()?;
+    // Only root's nodes run as other users. As in `/tmp`, nobody can then replace the files of another.
+    let is_root = dir.path().metadata()?.uid() == 0;
+    fs::set_permissions(dir.path(), Permissions::from_mode(if is_root { 0o1733 } else { 0o700 }))?;
+    Ok(dir)
 }
 
 /// The results before the first run.

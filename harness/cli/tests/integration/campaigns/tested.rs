@@ -75,6 +75,20 @@ fn a_fault_that_was_named_and_never_drawn_is_not_tested() {
 
 #[test]
 #[ignore = "long"]
+fn the_runs_of_a_search_share_a_folder_that_ends_with_it() {
+    let dir = with_node("exec sleep 1000");
+    let save = "mkdir {saved_dir}/db || echo {saved_dir} >>{dir}/../found";
+    dir.write("mine/target.toml", format!("{MANIFEST}before = [['sh', '-c', '{save}']]"));
+    let running = start(&dir, &search("--budget 1h --out s", "true"));
+    wait_for("a second run", || dir.path("found").metadata().is_ok_and(|it| it.len() > 0));
+    end(running, "-TERM").exits(3);
+    let saved = dir.read("found");
+    let saved = std::path::Path::new(saved.lines().next().unwrap());
+    assert!(saved.is_absolute() && !saved.exists(), "{saved:?}");
+}
+
+#[test]
+#[ignore = "long"]
 fn an_unfinished_search_is_no_pass() {
     let dir = with_node("exec sleep 1000");
     for signal in ["-TERM", "-KILL"] {
