@@ -76,6 +76,7 @@ pub mod internal {
     pub use crate::log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
     pub use crate::logs::load_lengths;
     pub use crate::progress::{cut_load, take_warnings};
+    pub use crate::run::run_load;
     pub use crate::sandbox::remedy::APPARMOR_COMMAND;
     pub use crate::sandbox::variables::ListEntry;
 }

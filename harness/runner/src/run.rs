@@ -48,6 +48,17 @@ pub fn run_on<'a>(
     })
 }
 
+/// Runs only the load and the scheduler's faults, on a cluster that has started. The nodes keep running.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_load<'a>(
+    cluster: &'a LiveCluster,
+    scheduler: &'a mut dyn Scheduler,
+) -> BoxFuture<'a, Result<(), RunError>> {
+    Box::pin(warm_up_and_load(cluster, scheduler))
+}
+
 /// The load, first without faults, then with them. Clients continue across the boundary and keep what they hold, such
 /// as locks.
 async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) -> Result<(), RunError> {

@@ -42,6 +42,7 @@ fn run(args: &CrashTestArgs) -> anyhow::Result<Conclusion> {
         crashes_recovery: !args.single_crash,
         io_errors: args.io_errors,
         deadline: None,
+        scenarios: None,
         seed: args.seed,
         options: Options {
             out: args.out.clone(),

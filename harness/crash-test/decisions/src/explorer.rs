@@ -3,6 +3,8 @@
 //! The driver asks for a step of [listing](Explorer::list) or of [explaining](Explorer::explain), runs the trials that
 //! these name, and [reports](Explorer::observe) each result. No state is named twice.
 
+pub(crate) mod lone;
+
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 
 use ordeal_core::internal::DiskModel;
@@ -148,8 +150,8 @@ impl<'a> Explorer<'a> {
         prefix <= run.shapes.len() && loses_only_earlier_calls
     }
 
-    /// Lists a state again that was listed before an interruption, unless it is settled. If it has failed, it will be
-    /// explained. If it has no result, it is returned, and the driver must try it.
+    /// Lists a state out of turn, unless it is settled: one from before an interruption, or that of a failed lone start.
+    /// If it has failed, it will be explained. If it has no result, it is returned, and the driver must try it.
     pub fn reopen(&mut self, state: StateId, crash: Crash) -> Option<CrashState> {
         if !self.needs_listing(state) {
             return None;

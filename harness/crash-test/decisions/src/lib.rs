@@ -3,6 +3,7 @@
 //! | question | file |
 //! |---|---|
 //! | Which crash state is tried next? | `explorer.rs`, `enumerate.rs` |
+//! | Which node is started without its peers next? | `explorer/lone.rs` |
 //! | Which file calls are made to fail? | `failing_calls.rs` |
 //! | How long may a trial take? | `timeouts.rs` |
 //! | Why does a state fail, and which failures have one cause? | `reduce.rs`, `cause.rs` |
@@ -37,6 +38,7 @@ pub use confirm_state::{StateConfirmation, StateVerdict};
 pub use crash::{Crash, CrashKind, CrashState, Loss, Moment, StateId, Tear};
 pub use drawing::DrawingRow;
 pub use enumerate::CrashScope;
+pub use explorer::lone::{LoneStart, LoneStarts, LoneStep, StartTimes};
 pub use explorer::{Explanation, Explorer, ExplorerStep, Symptoms};
 pub use failing_calls::{CallScope, ListedFault, call_faults};
 pub use shape::recovery_class;

@@ -13,6 +13,7 @@ use ordeal_nemesis::internal::disk::{
 use crate::cause::{Cause, Exposure, SpanEnd};
 use crate::crash::{CrashKind, CrashState, StateId};
 use crate::enumerate::CrashScope;
+use crate::explorer::lone::{LoneStart, LoneStarts, LoneStep};
 use crate::explorer::{Explanation, Explorer, ExplorerStep, Symptoms};
 use crate::trial::StateResult;
 
@@ -350,4 +351,79 @@ fn the_unsafe_span_ends_with_the_call_that_makes_the_state_whole() {
         });
     assert!(matches!(&causes[0].exposure, Exposure::Survived(call) if call.text == "create(lock)"));
     assert!(matches!(&causes[0].until, SpanEnd::After(call) if call.text == "rename(lock, free)"));
+}
+
+/// Two nodes that each append to a log six times.
+fn two_logs() -> Program {
+    let mut program = Program::default();
+    for call in 0..12 {
+        program.disk = call % 2;
+        program.write("log", None, 10).sync("log").acknowledge();
+    }
+    program
+}
+
+fn next_lone_start(lone: &mut LoneStarts, explorer: &mut Explorer<'_>) -> Option<(LoneStart, CrashState)> {
+    loop {
+        match lone.list(explorer) {
+            LoneStep::Try(start, state) => return Some((start, state)),
+            LoneStep::Busy => {}
+            LoneStep::Idle => return None,
+        }
+    }
+}
+
+#[test]
+fn each_node_gets_one_lone_start_on_all_files_that_a_crash_can_leave_it() {
+    let program = two_logs();
+    let (recording, marks) = program.recorded();
+    let mut explorer = Explorer::new(&recording, &marks, power(DiskModel::Strict));
+    let mut expected = BTreeSet::new();
+    while !explorer.is_complete() {
+        if let ExplorerStep::Try { state, .. } = explorer.list() {
+            expected.extend(state.files.iter().map(Files::digest).enumerate());
+            explorer.observe(state.id, StateResult::Passed);
+        }
+    }
+
+    let mut started = Vec::new();
+    let mut journal = Vec::new();
+    // Each explorer is interrupted after one start.
+    loop {
+        let mut explorer = Explorer::new(&recording, &marks, power(DiskModel::Strict));
+        let mut lone = LoneStarts::new(&explorer);
+        journal.iter().for_each(|start| lone.observe(*start, true));
+        let Some((start, state)) = next_lone_start(&mut lone, &mut explorer) else {
+            assert!(!explorer.is_complete(), "lone starts settle no state");
+            break;
+        };
+        started.push((start.node, state.files[start.node].digest()));
+        journal.push(start);
+    }
+    started.sort_unstable();
+    assert_eq!(started, Vec::from_iter(expected));
+}
+
+#[test]
+fn a_node_loses_its_lone_starts_only_if_the_cluster_refutes_their_failures() {
+    let (recording, marks) = two_logs().recorded();
+    for (in_cluster, dependent) in
+        [(StateResult::Passed, &[1][..]), (StateResult::Failed(String::new()), &[])]
+    {
+        let mut explorer = Explorer::new(&recording, &marks, power(DiskModel::Ext4));
+        let mut lone = LoneStarts::new(&explorer);
+        let mut failures = 0;
+        while let Some((start, state)) = next_lone_start(&mut lone, &mut explorer) {
+            lone.observe(start, start.node == 0);
+            if start.node == 1 {
+                failures += 1;
+                assert_eq!(lone.open_failures(&explorer), 1);
+                let state = explorer.reopen(state.id, state.crash).unwrap();
+                explorer.observe(state.id, in_cluster.clone());
+            }
+        }
+        assert_eq!(lone.nodes_that_need_peers(&explorer), dependent);
+        assert_eq!(failures == 3, in_cluster == StateResult::Passed, "{failures}");
+        assert_eq!(lone.open_failures(&explorer), 0);
+    }
 }

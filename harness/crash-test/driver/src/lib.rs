@@ -53,7 +53,7 @@ pub struct CrashTested {
 /// Runs a crash test, or continues the one in the request's directory.
 pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTested> {
     let target = match &request.subject {
-        Subject::Target(run) => Some(TargetPlan::new(run, request.seed, &engine.events)?),
+        Subject::Target(run) => Some(TargetPlan::new(run, request, &engine.events)?),
         Subject::Commands(_) => None,
     };
     if let Some(why) = ordeal_nemesis::machine().no_fuse {

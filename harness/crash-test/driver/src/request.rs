@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use ordeal_core::Plan;
 use ordeal_core::internal::DiskModel;
 use ordeal_crash_test_decisions::{CrashKind, SubjectKind};
 use ordeal_engine::campaign::Options;
@@ -21,6 +22,8 @@ pub struct CrashTestRequest {
     pub io_errors: bool,
     /// When trials are cut off, even if a failure is still being traced. It is a time of the engine's clock.
     pub deadline: Option<Instant>,
+    /// A plan with scenarios that is recorded instead of a target's plain load. Its faults must leave the disks alone.
+    pub scenarios: Option<Plan>,
     /// The seed of a target's recorded run.
     pub seed: u64,
     pub options: Options,
@@ -79,7 +82,7 @@ impl CrashTestRequest {
         }
     }
 
-    /// Whether a short recording comes first. A search, which sets a deadline, has time for only one recording.
+    /// Whether a short recording comes first. A search, which sets a deadline, chooses its recordings itself.
     pub(crate) fn begins_short(&self) -> bool {
         let Subject::Target(run) = &self.subject else { return false };
         let has_default_load = run.request.duration.is_none() && run.request.rate.is_none();

@@ -3,8 +3,10 @@
 pub(crate) mod calls;
 pub(crate) mod journal;
 pub(crate) mod keep;
+mod lone;
 mod merge;
 mod outside;
+mod sequel;
 pub(crate) mod status;
 
 use std::collections::BTreeSet;
@@ -25,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use self::calls::CallResults;
 use self::journal::JournalEntry;
+use self::lone::LoneCounts;
 use self::outside::OutsideFiles;
 use self::status::{TRIALS_PER_UNDECIDED_MIN, TrialStatus};
 use crate::layout;
@@ -61,6 +64,8 @@ pub struct CrashResults {
     pub passed: u64,
     pub failed: u64,
     pub undecided: u64,
+    #[serde(default, skip_serializing_if = "LoneCounts::is_empty")]
+    pub lone_starts: LoneCounts,
     /// Further states, whose slow starts were not repeated alone.
     pub suspected_hangs: u64,
     /// Those of them that the short recording has left. It is only set while the long one is unfinished.
@@ -218,6 +223,7 @@ impl CrashResults {
             && could_show_failures
             && has_evidence
             && !has_open_questions
+            && self.lone_starts.open == 0
             && self.failing_calls.is_conclusive()
     }
 

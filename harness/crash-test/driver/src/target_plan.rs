@@ -1,4 +1,5 @@
-//! The plan of a target's recorded run: a short load, whose only faults are the system's actions.
+//! The plan of a target's recorded run: a short load, whose only faults are the system's actions, or else the scenarios
+//! of a search.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -13,6 +14,8 @@ use ordeal_engine::run::resolve::resolve;
 use ordeal_nemesis::internal::{Need, Registry};
 use ordeal_planner::internal::named_disk;
 use ordeal_planner::{Resolved, RunRequest};
+
+use crate::request::CrashTestRequest;
 
 /// The default load is long enough for what a system does every second.
 const LOAD: Duration = Duration::from_secs(3);
@@ -38,11 +41,11 @@ pub(crate) struct TargetPlan {
 }
 
 impl TargetPlan {
-    pub(crate) fn new(run: &RunCommand, seed: u64, events: &Events) -> Result<TargetPlan> {
+    pub(crate) fn new(run: &RunCommand, test: &CrashTestRequest, events: &Events) -> Result<TargetPlan> {
         let given = &run.request;
         expect_plain_run(given)?;
         let mut request = given.clone();
-        request.seed = Some(seed);
+        request.seed = Some(test.seed);
         request.disk = None;
         request.faults = Some("none".to_owned());
         request.warmup = Some(Duration::ZERO);
@@ -50,32 +53,47 @@ impl TargetPlan {
         let resolved = resolve(&request, events)?;
         expect_crashable(&resolved)?;
 
-        let mut plan = resolved.plan.clone();
-        // Only with small thresholds does a short run have snapshots or compactions.
-        for (name, value) in resolved.target.smallest_thresholds() {
-            if let Entry::Vacant(option) = plan.options.entry(name) {
-                let name = option.key();
-                events.note(&format!("recording with -o {name}={value}, the smallest value of its `vary`"));
-                option.insert(value);
-            }
-        }
-        let default_rate = plan.rate.map_or(RATE_MAX, |rate| rate.min(RATE_MAX));
-        plan.rate = given.rate.unwrap_or(Some(default_rate));
+        let mut plan = match &test.scenarios {
+            // A recovery has no faults, so the plan must not demand any.
+            Some(scenarios) => Plan { fault_kinds: Vec::new(), ..scenarios.clone() },
+            None => plain_load(&resolved, given, request, events)?,
+        };
         Settings::edit(&mut plan, |settings| {
             settings.disk = given.disk.or(named_disk(&resolved));
             settings.hang_ms = None;
         });
         plan.max_outage_ms = None;
         plan.checks.retain(|check| check.when == CheckTime::Healed);
-
-        request.faults = given.faults.clone();
-        plan.faults = action_steps(&resolved, request)?;
-        let interval_ms = plan.duration_ms / (plan.faults.len() as u64 + 1);
-        for (step, number) in plan.faults.iter_mut().zip(1..) {
-            step.at_ms = number * interval_ms;
-        }
         Ok(TargetPlan { plan, hang_time_min: hang_time_min(&resolved, given) })
     }
+}
+
+/// The load with its actions. `request` has led to `resolved`, and has no faults.
+fn plain_load(
+    resolved: &Resolved,
+    given: &RunRequest,
+    mut request: RunRequest,
+    events: &Events,
+) -> Result<Plan> {
+    let mut plan = resolved.plan.clone();
+    // Only with small thresholds does a short run have snapshots or compactions.
+    for (name, value) in resolved.target.smallest_thresholds() {
+        if let Entry::Vacant(option) = plan.options.entry(name) {
+            let name = option.key();
+            events.note(&format!("recording with -o {name}={value}, the smallest value of its `vary`"));
+            option.insert(value);
+        }
+    }
+    let default_rate = plan.rate.map_or(RATE_MAX, |rate| rate.min(RATE_MAX));
+    plan.rate = given.rate.unwrap_or(Some(default_rate));
+
+    request.faults = given.faults.clone();
+    plan.faults = action_steps(resolved, request)?;
+    let interval_ms = plan.duration_ms / (plan.faults.len() as u64 + 1);
+    for (step, number) in plan.faults.iter_mut().zip(1..) {
+        step.at_ms = number * interval_ms;
+    }
+    Ok(plan)
 }
 
 fn expect_plain_run(given: &RunRequest) -> Result<()> {

@@ -86,6 +86,7 @@ impl Bench {
                     | Flaw::HangsAfterFailedSync
             ),
             deadline: None,
+            scenarios: None,
             seed: 1,
             options: Options {
                 out: Some(self.folder.path().into()),

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ordeal_core::internal::TimeLimit;
-use ordeal_core::{BoxFuture, CheckTime, Event, HarnessEvent, Phase, names};
+use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, HarnessEvent, Phase, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
@@ -17,6 +17,7 @@ use super::end_state;
 use super::lifecycle::Setup;
 use crate::advance::{Awaited, Deadline};
 use crate::cluster::OnExit;
+use crate::cluster::activity::until_quiet;
 use crate::final_reads::Round;
 use crate::{RunConfig, RunError};
 
@@ -137,6 +138,31 @@ impl Recovery {
                 Err(RunError::Start(why)) => Ok(Start::Failed(why)),
                 started => started.map(Start::Ready),
             }
+        })
+    }
+
+    /// Starts only this node, and waits until it has nothing left to do. Without its peers, it may never be ready.
+    /// The inner error says that it could not be started, has exited, or is still busy at the limit.
+    pub fn start_without_peers(
+        &self,
+        node: usize,
+        earlier_starts: u64,
+    ) -> BoxFuture<'_, Result<Result<(), String>, RunError>> {
+        Box::pin(async move {
+            let nodes = &self.cluster.driver()?.cluster;
+            nodes.0.assume_starts(earlier_starts);
+            if let Err(why) = nodes.0.start_nodes(&[node]).await {
+                return Ok(Err(why));
+            }
+            if let Some(init) = nodes.init_pid(node) {
+                tokio::select! {
+                    biased;
+                    () = nodes.gone(node) => {}
+                    () = until_quiet(init) => return Ok(Ok(())),
+                    () = tokio::time::sleep(self.cluster.recovery_limit.timeout()) => {}
+                }
+            }
+            Ok(Err(nodes.0.describe(node)))
         })
     }
 

@@ -96,6 +96,7 @@ impl Search<'_> {
             crash: claim.crash,
             crashes_recovery: true,
             io_errors: false,
+            scenarios: None,
             deadline: self.engine.clock().now().checked_add(left),
             seed: self.request.seed,
             options: Options {

@@ -37,6 +37,9 @@ pub(crate) struct TrialOrder {
     pub(crate) short_wait: Option<Duration>,
     /// With this, the recovery is recorded, and is saved unless it is of one of these classes.
     pub(crate) known_recoveries: Option<Vec<u64>>,
+    /// With this, only this node is started, and nothing is read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lone_node: Option<usize>,
     /// How the crash has torn a write, which is part of that class.
     pub(crate) tear: Option<Tear>,
     /// This replaces the stored `--check`.

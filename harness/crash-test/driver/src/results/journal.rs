@@ -1,6 +1,6 @@
 //! `runs.jsonl`: the lines from which an interrupted crash test continues.
 
-use ordeal_crash_test_decisions::{CallConfirmation, Crash, StateId, StateResult};
+use ordeal_crash_test_decisions::{CallConfirmation, Crash, LoneStart, StateId, StateResult};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -11,6 +11,8 @@ pub enum JournalEntry {
     /// This state, which this crash leaves, has failed or was too slow. It needs further trials, even beyond the
     /// budget, until it has passed, is undecided or is explained.
     StateDue(StateId, Crash),
+    /// This lone start was made.
+    Lone { start: LoneStart, has_passed: bool },
     /// This failing state was traced to its cause, and that has its verdict.
     Explained(StateId),
     /// The next file with a recovery is of this class, and follows this crash.

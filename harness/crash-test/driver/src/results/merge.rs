@@ -43,6 +43,7 @@ impl CrashResults {
         }
         self.unexplained.extend(other.unexplained);
         self.failing_calls.join(other.failing_calls);
+        self.lone_starts.join(other.lone_starts);
         self.outside.join(other.outside);
         self.held.merge(other.held);
         self.last_lines.extend(other.last_lines);

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use ordeal_crash_test_decisions::{Cause, Company, CrashState, StateConfirmation, StateId, Timeouts};
+use ordeal_crash_test_decisions::{
+    Cause, Company, CrashState, LoneStart, StateConfirmation, StateId, Timeouts,
+};
+use ordeal_nemesis::internal::disk::Files;
 
 /// The controls measure the baseline of a start, so their timeout cannot depend on it.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -20,6 +23,8 @@ pub(super) enum Purpose {
     Control,
     /// The explorer has listed the state.
     Explore { records_recovery: bool },
+    /// Only one node of the state is started.
+    Lone(LoneStart),
     /// The state is a step towards the cause of a failure.
     Trace,
     /// The state is that of a new cause.
@@ -40,6 +45,21 @@ impl StateAttempt {
 
     pub(super) fn is_alone(&self) -> bool {
         self.company == Company::Alone
+    }
+
+    /// The only node that it starts, unless it starts all.
+    pub(super) fn lone_node(&self) -> Option<usize> {
+        match self.purpose {
+            Purpose::Lone(start) => Some(start.node),
+            _ => None,
+        }
+    }
+
+    /// The files of each disk. Writing them takes time, so a node that is not started gets none.
+    pub(super) fn disks(&self) -> Vec<Files> {
+        let is_started = |node| self.lone_node().is_none_or(|only| only == node);
+        let disks = self.state.files.iter().enumerate();
+        disks.map(|(node, files)| if is_started(node) { files.clone() } else { Files::default() }).collect()
     }
 
     /// Whether it tests a result, be it that of the load itself or that of an earlier trial.

@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ordeal_crash_test_decisions::{Crash, Explorer};
 use ordeal_engine::error::{Context, Result};
@@ -16,24 +17,39 @@ use crate::results::journal::JournalEntry;
 /// The explorer borrows the calls of each recovery, so they are kept in slots that outlive it.
 pub(super) type RecoverySlots = [OnceCell<Recording>; 16];
 
+/// Recording makes the start of a target several times as costly. So these starts together get only one of so many
+/// parts of the budget, and a short test records no more recoveries than it can crash.
+const BUDGET_PARTS: u32 = 4;
+
 pub(super) struct Recoveries<'a> {
     slots: &'a [OnceCell<Recording>],
     /// The class of each slot that is filled.
     classes: Vec<u64>,
     bytes: u64,
+    /// The time of the recorded starts of a target.
+    spent: Duration,
 }
 
 impl<'a> Recoveries<'a> {
     pub(super) fn new(slots: &'a [OnceCell<Recording>]) -> Self {
-        Recoveries { slots, classes: Vec::new(), bytes: 0 }
+        Recoveries { slots, classes: Vec::new(), bytes: 0, spent: Duration::ZERO }
     }
 
     pub(super) fn classes(&self) -> &[u64] {
         &self.classes
     }
 
-    pub(super) fn has_room(&self) -> bool {
+    fn has_room(&self) -> bool {
         self.classes.len() < self.slots.len() && self.bytes < RECORDING_BYTES_MAX
+    }
+
+    /// Whether a further start is worth recording, in a crash test with this budget.
+    pub(super) fn wants_more(&self, budget: Duration) -> bool {
+        self.has_room() && self.spent < budget / BUDGET_PARTS
+    }
+
+    pub(super) fn add_time(&mut self, took: Duration) {
+        self.spent += took;
     }
 
     /// Keeps the recovery that the trial in `out` has recorded, if it is the first of its class and there is room.

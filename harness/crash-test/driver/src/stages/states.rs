@@ -3,14 +3,17 @@
 //! Two controls without a crash come first; they also measure the baseline of a start. Then the explorer lists states,
 //! and traces each failure to its cause. A start that is too slow is repeated alone. The state of a new cause is
 //! repeated until [`StateConfirmation`] has a verdict: see the table in `decisions/src/confirm_state.rs`.
+//! A target also gets lone starts of single nodes, in `states/lone.rs`.
 
 pub(super) mod judge;
+mod lone;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::{
-    Cause, Company, Crash, Explanation, Explorer, ExplorerStep, Moment, StateConfirmation, StateId, Symptoms,
+    Cause, Company, Crash, Explanation, Explorer, ExplorerStep, LoneStarts, Moment, StartTimes,
+    StateConfirmation, StateId, SubjectKind, Symptoms,
 };
 use ordeal_engine::campaign::journal;
 use ordeal_engine::error::{Error, Result};
@@ -42,6 +45,8 @@ pub(super) struct StateTrials<'a, 'c> {
     /// These attempts go before what the explorer chooses.
     waiting: VecDeque<StateAttempt>,
     suspects: SuspectedHangs,
+    lone: LoneStarts,
+    times: StartTimes,
     started_trials: u64,
     /// Whether a cause is being confirmed. The next failure is traced after that, because it may have the same cause.
     is_confirming: bool,
@@ -69,11 +74,13 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         });
         StateTrials {
             suspects: SuspectedHangs::new(context.campaign.budget.clock.clone()),
+            lone: LoneStarts::new(&explorer),
             context,
             explorer,
             recoveries,
             first_write,
             waiting: controls.into(),
+            times: StartTimes::default(),
             started_trials: 0,
             is_confirming: false,
             is_busy: false,
@@ -86,6 +93,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         for entry in entries {
             match entry {
                 JournalEntry::Tried(state, result) => self.explorer.observe(state, result),
+                JournalEntry::Lone { start, has_passed } => self.lone.observe(start, has_passed),
                 JournalEntry::Explained(state) => self.explorer.recall_explained(state),
                 JournalEntry::Recovery { class, after } => {
                     if after.hits_recovery() || !self.explorer.is_possible(&after) {
@@ -120,6 +128,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
 
     /// Notes in the results how far the stage has come.
     pub(super) fn note_coverage(&mut self) {
+        self.note_lone_coverage();
         let results = &mut self.context.campaign.results;
         results.crashed_calls = results.crashed_calls.max(self.explorer.crashed_calls() as u64);
         results.mapped = self.explorer.mapped_files();
@@ -173,12 +182,16 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         let mut step = self.trace(if has_budget { Symptoms::All } else { Symptoms::OnlyNew });
         let is_listing = has_budget && matches!(step, ExplorerStep::Idle);
         if is_listing {
+            if let Some(choice) = self.lone_choice() {
+                return choice;
+            }
             step = self.explorer.list();
         }
         match step {
             ExplorerStep::Try { state, is_first_of_class } => {
-                let records_recovery =
-                    is_first_of_class && !state.crash.hits_recovery() && self.recoveries.has_room();
+                let records_recovery = is_first_of_class
+                    && !state.crash.hits_recovery()
+                    && self.recoveries.wants_more(self.context.campaign.budget.total);
                 let purpose = if is_listing { Purpose::Explore { records_recovery } } else { Purpose::Trace };
                 start(Some(StateAttempt::new(state, purpose, Company::AmongOthers)))
             }
@@ -238,6 +251,20 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         self.waiting.push_back(StateAttempt::new(state, Purpose::Confirm(unconfirmed), company));
     }
 
+    /// Charges the time of a trial to the shares that limit its kind.
+    fn add_time(&mut self, attempt: &StateAttempt, took: Duration) {
+        match attempt.purpose {
+            Purpose::Lone(_) => self.times.lone += took,
+            Purpose::Explore { .. } => self.times.cluster += took,
+            Purpose::Control | Purpose::Trace | Purpose::Confirm(_) => {}
+        }
+        let is_target = self.context.request.subject_kind() == SubjectKind::Target;
+        // A target only records a start that has something to lose.
+        if is_target && attempt.records_recovery() && attempt.state.acknowledged >= self.first_write {
+            self.recoveries.add_time(took);
+        }
+    }
+
     fn order(&self, attempt: &StateAttempt) -> TrialOrder {
         let StageContext { timeouts, campaign, .. } = &self.context;
         let timeout = attempt.timeout(timeouts, attempt.company);
@@ -250,6 +277,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
                 None
             },
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes().to_vec()),
+            lone_node: attempt.lone_node(),
             tear: attempt.state.crash.loss.tear(),
             outside: campaign.results.outside.to_watch(attempt.is_control_or_confirmation()),
             ..self.context.last_try_order(attempt.state.acknowledged, timeout)
@@ -267,13 +295,18 @@ impl Stage for StateTrials<'_, '_> {
         self.context.turn.trial_began(attempt.company);
         let out = layout::of_trial(&self.context.campaign.dir, &self.started_trials.to_string());
         let order = WorkerOrder::Try(self.order(&attempt));
-        let disks = attempt.state.files.clone();
+        let disks = attempt.disks();
         Ok(Some(worker_job(attempt, out, order, disks)))
     }
 
     fn ended(&mut self, attempt: StateAttempt, job: Ended<'_>) -> Result<()> {
         self.context.turn.trial_ended();
-        let judged = if job.interrupted { Ok(()) } else { self.judge(attempt, job.out) };
+        self.add_time(&attempt, job.took);
+        let judged = match attempt.purpose {
+            _ if job.interrupted => Ok(()),
+            Purpose::Lone(start) => self.judge_lone(start, attempt.state, job.out),
+            _ => self.judge(attempt, job.out),
+        };
         discard(job.out);
         judged
     }

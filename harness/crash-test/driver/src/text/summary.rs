@@ -129,6 +129,8 @@ impl CrashResults {
             format!("Undecided: the crash test is unfinished, after {states}.")
         } else if self.suspected_hangs > 0 {
             "Undecided: some starts may hang; raise --budget.".to_owned()
+        } else if self.lone_starts.open > 0 {
+            "Undecided: a lone start has failed, and the cluster was not tried; raise --budget.".to_owned()
         } else if self.states() == 0 {
             "Undecided: the time was over before the first crash; raise --budget.".to_owned()
         } else if self.is_vacuous && self.passed == self.states() {
@@ -171,7 +173,7 @@ impl CrashResults {
     }
 
     fn remarks(&self) -> Vec<String> {
-        let mut remarks = Vec::new();
+        let mut remarks = Vec::from_iter(self.lone_starts.remark());
         let calls = &self.failing_calls;
         if calls.tried() > 0 {
             let [passed, failed, undecided, not_reached] =
@@ -264,6 +266,7 @@ impl CrashResults {
         if self.suspected_hangs > 0 {
             left_out.push(format!("repeating {} alone", count(self.suspected_hangs, "slow start")));
         }
+        left_out.extend(self.lone_starts.left_out());
         left_out.extend(self.untested_mappings());
         left_out
     }

@@ -3,6 +3,7 @@
 mod disks;
 mod failing_call;
 mod history;
+mod lone;
 mod record;
 mod recover;
 mod trial;
@@ -128,7 +129,11 @@ impl Target {
 
         let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
         let Some((run, resolved)) = enter_run(trial.dir, &plan, &files, events)? else { return Ok(None) };
-        trial::execute(trial, &run, &resolved, context, limit, self.plan.ready_timeout()).map(Some)
+        let finished = match trial.order.lone_node {
+            Some(node) => lone::execute(trial, node, &run, &resolved, context, limit)?,
+            None => trial::execute(trial, &run, &resolved, context, limit, self.plan.ready_timeout())?,
+        };
+        Ok(Some(finished))
     }
 }
 

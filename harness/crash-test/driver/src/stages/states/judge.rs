@@ -95,6 +95,8 @@ impl StateTrials<'_, '_> {
                 self.count_state(&state, result, evidence)
             }
             Purpose::Confirm(unconfirmed) => self.count_repetition(unconfirmed, &result, evidence),
+            // It is no result of its state.
+            Purpose::Lone(_) => Ok(()),
         }
     }
 

@@ -88,8 +88,31 @@ impl RecordedHistory {
         let last_id = timeline.injections.iter().map(|injection| injection.id.number()).max().unwrap_or(0);
         let crash = at_crash.into_crash_events(InjectionId::new(last_id + 1), crash_ns, restart_ns);
         events.extend(crash);
+        events.extend(healings(&timeline, restart_ns));
         CrashedHistory { events, stage, actions }
     }
+}
+
+/// The cluster starts again with all its nodes and links, which ends the faults of a scenario. Only an action may go on.
+fn healings(timeline: &Timeline, restart_ns: u64) -> Vec<Event> {
+    let mut events = Vec::new();
+    for injection in &timeline.injections {
+        if injection.to_ns < u64::MAX || injection.effects.has(Effect::Operated) {
+            continue;
+        }
+        let fault = injection.fault.clone();
+        let of_injection =
+            |event: HarnessEvent| event.of_injection(restart_ns, injection.id, &injection.effects);
+        if injection.healing_ns == u64::MAX {
+            events.push(of_injection(HarnessEvent::Heal { fault: fault.clone() }));
+        }
+        events.push(of_injection(HarnessEvent::Healed(FaultReport {
+            fault,
+            proved: true,
+            ..FaultReport::default()
+        })));
+    }
+    events
 }
 
 /// What was in progress at the end of a history.
@@ -185,6 +208,18 @@ mod tests {
     use ordeal_core::Process;
 
     use super::*;
+
+    #[test]
+    fn a_fault_that_is_in_force_at_the_crash_ends_with_the_restart() {
+        let args = json!({ "nodes": ["n2"] });
+        let effects = Effects::new(&[Effect::Stopped], &args);
+        let kill = HarnessEvent::Inject { fault: "kill".to_owned(), args };
+        let events =
+            vec![HarnessEvent::Phase(Phase::Load).at(0), kill.of_injection(9, InjectionId::new(1), &effects)];
+        let crashed = RecordedHistory::new(PathBuf::new(), SystemTime::now(), events, None, 0).crash_after(1);
+        let [kill, crash] = &Timeline::of(&crashed.events).faults[..] else { panic!("{:?}", crashed.events) };
+        assert!(kill.to_ns < u64::MAX && kill.to_ns == crash.to_ns);
+    }
 
     #[test]
     fn a_crash_keeps_what_came_before_it_and_leaves_open_operations_unknown() {

@@ -1,5 +1,5 @@
 //! The recorded run: the first start, a load with the system's actions, and a clean stop. It is repeated for each
-//! call that is to fail.
+//! call that is to fail. A search may give it scenarios instead, and then only their time is crashed.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -10,7 +10,8 @@ use std::time::{Duration, SystemTime};
 use ordeal_core::{Container, Event, FaultStep, HarnessEvent, History, Phase};
 use ordeal_engine::error::{Context, Error, Result};
 use ordeal_nemesis::internal::disk::{Files, Probe};
-use ordeal_runner::internal::{enter, open, start_timing_setup};
+use ordeal_nemesis::internal::scheduler_for;
+use ordeal_runner::internal::{enter, open, run_load, start_timing_setup, typed_plan};
 use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError};
 use serde_json::json;
 
@@ -141,7 +142,11 @@ impl StoppedRun {
     /// command such as `initdb` claims to survive one, so a note says that their time is left out.
     pub(super) fn prepared_ns(&mut self, events: &[Event]) -> Option<u64> {
         let Milestones { ready_ns, notes, .. } = &mut self.milestones;
-        let target = &self.cluster.config().target;
+        let RunConfig { target, plan, .. } = self.cluster.config();
+        // A search has the first start in its plain recordings, and would try the same states for each scenario again.
+        if plan.has_scenarios() {
+            return *ready_ns;
+        }
         let spec = self.cluster.spec();
         if spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_)))) {
             notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
@@ -188,15 +193,27 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
     let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
     start_timing_setup(cluster, setup_ns).await?;
     *folders = read_unrecorded_folders(cluster)?;
-    enter(cluster, Phase::WarmUp).await?;
-    *ready_ns = Some(cluster.journal().now());
-    open(cluster).await?;
+    let has_scenarios = cluster.config().plan.has_scenarios();
+    let loading = async {
+        if has_scenarios {
+            *ready_ns = Some(cluster.journal().now());
+            return run_load(cluster, &mut *scheduler_for(typed_plan(cluster))).await;
+        }
+        enter(cluster, Phase::WarmUp).await?;
+        *ready_ns = Some(cluster.journal().now());
+        open(cluster).await?;
+        load(cluster, notes).await
+    };
     let mut interrupt = cluster.config().interrupt.clone();
     tokio::select! {
-        loaded = load(cluster, notes) => loaded?,
+        loaded = loading => loaded?,
         Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => return Err(Error::Aborted("it was interrupted".to_owned())),
     }
     enter(cluster, Phase::Heal).await?;
+    // Like the first start, the clean stop is in the plain recordings of a search.
+    if has_scenarios {
+        return Ok(());
+    }
     let args = json!({ "nodes": "all", "signal": "SIGTERM" });
     // The fault waits for half of its duration.
     let stop =

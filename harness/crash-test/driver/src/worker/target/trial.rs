@@ -24,7 +24,7 @@ use super::verdict;
 use crate::worker::system::{FinishedTrial, Trial};
 
 /// The recorded run, a recorded recovery and any other start each have their own process ids.
-const EARLIER_STARTS: u64 = 100;
+pub(super) const EARLIER_STARTS: u64 = 100;
 
 /// Starts and judges the system. `limit` applies to each step of the recovery, and `catch_up` to the wait for replicas.
 pub(super) fn execute(
@@ -91,7 +91,7 @@ pub(super) fn execute(
 }
 
 /// Puts the files into the trial's directory, and mounts that where the run was recorded.
-fn lay_out(
+pub(super) fn lay_out(
     trial: &Trial<'_>,
     nodes: usize,
     folders: Vec<(PathBuf, Files)>,
