@@ -30,7 +30,7 @@ impl TimeShare {
         }
     }
 
-    /// Its parts of the time. The crash test within a search has one further part.
+    /// Its parts of the time for runs.
     fn parts(self) -> f64 {
         match self {
             TimeShare::Sweep => 4.0,

@@ -6,11 +6,16 @@ use ordeal_nemesis::{Clause, When};
 use ordeal_planner::Resolved;
 use ordeal_planner::internal::named_disk;
 
+/// The kinds of fault that may lead a node through a phase while its disk is recorded. None changes files by itself.
+const PHASE_KINDS: [&str; 3] = ["kill", "partition", "action"];
+
 /// The crashes that the faults of a search stand for.
 #[derive(Clone)]
 pub(crate) struct CrashClaim {
     pub(crate) crash: CrashKind,
     pub(crate) disks: Vec<DiskModel>,
+    /// Those of [`PHASE_KINDS`] that the system claims to survive.
+    pub(crate) phase_kinds: Vec<String>,
 }
 
 impl CrashClaim {
@@ -30,7 +35,9 @@ impl CrashClaim {
             Some(disk) => vec![disk],
             None => vec![DiskModel::Ext4, DiskModel::Strict],
         };
-        Some(CrashClaim { crash, disks })
+        let phase_kinds =
+            PHASE_KINDS.into_iter().filter(|kind| is_claimed(kind)).map(str::to_owned).collect();
+        Some(CrashClaim { crash, disks, phase_kinds })
     }
 }
 

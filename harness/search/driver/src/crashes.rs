@@ -1,10 +1,12 @@
-//! The crash test within a search, for a system that claims to survive a crash of all its nodes.
+//! The crash test within a search, for a system that claims to survive a crash of all its nodes. It takes turns with the
+//! runs. Each turn makes a new recording, in a folder of its own, and tries the states that are derived from that.
 
 use std::path::Path;
 use std::time::Duration;
 
 use ordeal_crash_test::{CrashResults, CrashTestRequest, CrashTested, Subject, crash_test};
 use ordeal_engine::campaign::Options;
+use ordeal_engine::campaign::results::Format;
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::run_backend::RunCommand;
@@ -12,151 +14,208 @@ use ordeal_engine::pool::stage::Completion;
 use ordeal_engine::quote::argument;
 
 use crate::crash_claim::CrashClaim;
+use crate::crash_plans;
+use crate::crash_turns::turn_time;
 use crate::reserve::overtime;
 use crate::state::{ROOM_MIN, Search};
 
-/// The folder of the crash test, in that of the search.
+/// The folder of the first recording, in that of the search.
 const FOLDER: &str = "crash-test";
 /// What the list of what was left out calls it.
 const NAME: &str = "the crash test";
-/// The crash test gets one of so many parts of the budget.
-const BUDGET_PARTS: u32 = 8;
-/// A search with a smaller budget has no crash test.
-const SEARCH_BUDGET_MIN: Duration = Duration::from_secs(60);
-/// This is enough for the recording and some states.
-const TIME_MIN: Duration = Duration::from_secs(12);
-const TIME_MAX: Duration = Duration::from_secs(1_800);
 
-/// A crash test for which the runs leave time.
-pub(crate) struct ScheduledCrashTest {
-    claim: CrashClaim,
+/// A turn that is about to begin.
+struct Turn {
+    /// The number of its recording, from 0.
+    recording: usize,
+    /// The total time within which the crash test of that recording tries new states.
     budget: Duration,
+    /// After this time from now, all trials are cut off.
+    limit: Duration,
 }
 
 impl Search<'_> {
-    /// If a crash test is due, keeps a part of the budget for it.
-    pub(crate) fn schedule_crash_test(&mut self) -> Option<ScheduledCrashTest> {
-        let claim = self.plans.crash_claim.clone()?;
-        let total = self.campaign.budget.total;
-        let budget = if self.was_crash_test_cut_short() {
-            share_of(total)
-        } else if self.is_budget_used_up() {
-            return None;
-        } else {
-            budget(total, self.campaign.results.explored.crashes.as_ref())?
-        };
-        if ordeal_os::secrets::any() {
+    /// Makes runs and tries crash states in turns, up to the last turn of the crash test.
+    pub(crate) fn take_turns(&mut self) -> Result<Completion> {
+        self.recall_single_crash_test();
+        let Some(claim) = self.plans.crash_claim.clone() else { return Ok(Completion::Finished) };
+        let is_open = self.campaign.results.explored.crash_turns.is_open;
+        if ordeal_os::secrets::any() && (is_open || self.next_turn().is_some()) {
             // The folder of a search can be shared, but crash states must have the nodes' files as they are.
-            self.leave_out_crash_test("it would store secrets unmasked; run `ordeal crash-test`");
-            return None;
-        }
-        self.time_for_crashes = budget;
-        Some(ScheduledCrashTest { claim, budget })
-    }
-
-    /// Runs the crash test, or continues it.
-    pub(crate) fn test_crashes(&mut self, scheduled: ScheduledCrashTest) -> Result<Completion> {
-        self.time_for_crashes = Duration::ZERO;
-        let for_shrinking = self.reserve().for_shrinking;
-        let overtime = overtime(&self.campaign.budget);
-        self.grant((scheduled.budget + for_shrinking).saturating_sub(overtime));
-        // The runs may have taken longer than planned, and tracing a failure needs time too.
-        let left = self.campaign.budget.left_with(overtime).saturating_sub(for_shrinking);
-        let budget = scheduled.budget.min(left / 4 * 3);
-        if budget < ROOM_MIN {
-            self.leave_out_crash_test("the runs left no time for it; raise --budget");
+            self.leave_out_recording(0, "it would store secrets unmasked; run `ordeal crash-test`");
             return Ok(Completion::Finished);
         }
-        self.campaign.has_run = true;
-        self.campaign.results.explored.crashes_from_s.get_or_insert(self.campaign.budget.used_s());
-        self.save()?;
-        let tested = crash_test(self.engine, &self.crash_test_request(scheduled.claim, budget, left));
-        self.campaign.watch.check()?;
-        let completion = self.record_crash_test(tested)?;
-        self.save()?;
-        Ok(completion)
+        if is_open {
+            // It may have a failure to confirm, so it is due with any budget.
+            self.grant(turn_time(self.campaign.budget.total) + self.reserve().for_shrinking);
+            if self.test_crashes(&claim)?.is_interrupted() {
+                return Ok(Completion::Interrupted);
+            }
+        }
+        while let Some(start) = self.next_turn() {
+            self.time_for_crashes = self.campaign.budget.total - start;
+            let runs = self.make_runs();
+            self.time_for_crashes = Duration::ZERO;
+            if runs?.is_interrupted() {
+                return Ok(Completion::Interrupted);
+            }
+            self.campaign.results.explored.crash_turns.scheduled_s = start.as_secs();
+            if self.test_crashes(&claim)?.is_interrupted() {
+                return Ok(Completion::Interrupted);
+            }
+            let crashes = self.campaign.results.explored.crashes.as_ref();
+            let can_be_tested = crashes.is_some_and(|so_far| so_far.has_cases() || so_far.needs_more_time());
+            if !can_be_tested {
+                break;
+            }
+        }
+        Ok(Completion::Finished)
     }
 
-    /// Whether an earlier command has begun the crash test and has not seen its end. It is then due with any budget.
-    fn was_crash_test_cut_short(&self) -> bool {
-        let explored = &self.campaign.results.explored;
-        let has_begun = explored.crashes_from_s.is_some();
+    /// Earlier releases had one crash test, after all runs.
+    fn recall_single_crash_test(&mut self) {
+        let explored = &mut self.campaign.results.explored;
+        let Some(from_s) = explored.crashes_from_s.take() else { return };
         let has_ended =
             self.was_finished || explored.crashes.as_ref().is_some_and(|results| results.is_finished);
-        has_begun && !has_ended
+        explored.crash_turns.from_s = vec![from_s];
+        explored.crash_turns.scheduled_s = from_s;
+        explored.crash_turns.is_open = !has_ended;
     }
 
-    /// New states are tried within `budget`, and all trials are cut off after `left`.
-    fn crash_test_request(&self, claim: CrashClaim, budget: Duration, left: Duration) -> CrashTestRequest {
-        let run =
-            RunCommand { request: self.plans.with_only_actions(), words: self.request.run.words.clone() };
-        CrashTestRequest {
-            subject: Subject::Target(run),
-            disks: claim.disks,
+    fn next_turn(&self) -> Option<Duration> {
+        if self.is_budget_used_up() {
+            return None;
+        }
+        let budget = &self.campaign.budget;
+        self.campaign.results.explored.crash_turns.next(budget.total, budget.used())
+    }
+
+    /// Gives the crash test a turn, if there is time for one.
+    fn test_crashes(&mut self, claim: &CrashClaim) -> Result<Completion> {
+        let Some(turn) = self.begin_turn()? else { return Ok(Completion::Finished) };
+        self.campaign.has_run = true;
+        self.save()?;
+        let tested =
+            self.crash_test_request(claim, &turn).and_then(|request| crash_test(self.engine, &request));
+        self.campaign.watch.check()?;
+        if let Err(error @ Error::Spoiled(_)) = tested {
+            return Err(error);
+        }
+        let listed_as = format!("{} (", name(turn.recording));
+        self.campaign.results.explored.left_out.retain(|what| !what.starts_with(&listed_as));
+        match tested {
+            Ok(tested) => self.record_crash_test(turn.recording, tested),
+            Err(error) => {
+                self.leave_out_recording(turn.recording, &error.with_causes());
+                self.campaign.results.explored.crash_turns.is_open = false;
+                self.save()?;
+                Ok(Completion::Finished)
+            }
+        }
+    }
+
+    /// Chooses the recording and the times of a turn, and notes it as open. `None` if too little time is left.
+    fn begin_turn(&mut self) -> Result<Option<Turn>> {
+        let budget = &self.campaign.budget;
+        let used_s = budget.used_s();
+        // The runs may have taken longer than planned, and tracing a failure needs time too.
+        let mut limit = budget.left_with(overtime(budget)).saturating_sub(self.reserve().for_shrinking);
+        let time = turn_time(budget.total).min(limit / 4 * 3);
+        let explored = &self.campaign.results.explored;
+        let has_cases = explored.crashes.as_ref().is_some_and(Format::has_cases);
+        if has_cases && time < turn_time(budget.total) / 2 {
+            // A further recording would use up all this time.
+            return Ok(None);
+        }
+        if time < ROOM_MIN {
+            self.leave_out_recording(0, "the runs left no time for it; raise --budget");
+            return Ok(None);
+        }
+        if explored.crashes.as_ref().is_some_and(|so_far| !so_far.failures.is_empty()) {
+            // Each recording may show the same cause again, and tracing that must not take the time of the runs.
+            limit = time / 3 * 4;
+        }
+
+        let last = explored.crash_turns.from_s.len().saturating_sub(1);
+        let earlier = self.read_crash_test(last)?.unwrap_or_default();
+        let turns = &mut self.campaign.results.explored.crash_turns;
+        let mut turn = Turn { recording: last, budget: time, limit };
+        if turns.is_open {
+            return Ok(Some(turn));
+        }
+        let mut from_s = used_s;
+        if earlier.needs_more_time() {
+            turn.budget += Duration::from_secs(earlier.seconds);
+            // Without a tried state, it begins again, and so does its clock.
+            if earlier.has_cases() {
+                from_s = used_s.saturating_sub(earlier.seconds);
+            }
+        } else if has_cases {
+            turn.recording += 1;
+        }
+        turns.from_s.truncate(turn.recording);
+        turns.from_s.push(from_s);
+        turns.is_open = true;
+        Ok(Some(turn))
+    }
+
+    fn crash_test_request(&self, claim: &CrashClaim, turn: &Turn) -> Result<CrashTestRequest> {
+        let request = self.plans.with_only_actions();
+        let seed = self.request.seed.wrapping_add(turn.recording as u64);
+        Ok(CrashTestRequest {
+            scenarios: crash_plans::scenarios(request.clone(), &claim.phase_kinds, turn.recording, seed)?,
+            subject: Subject::Target(RunCommand { request, words: self.request.run.words.clone() }),
+            disks: claim.disks.clone(),
             crash: claim.crash,
             crashes_recovery: true,
             io_errors: false,
-            scenarios: None,
-            deadline: self.engine.clock().now().checked_add(left),
-            seed: self.request.seed,
+            deadline: self.engine.clock().now().checked_add(turn.limit),
+            seed,
             options: Options {
-                budget: Some(budget),
-                out: Some(self.campaign.dir.join(FOLDER)),
+                budget: Some(turn.budget),
+                out: Some(self.campaign.dir.join(folder(turn.recording))),
                 ..self.request.options.clone()
             },
+        })
+    }
+
+    /// Stores the results of all recordings. One without a verdict is listed as left out, and the search goes on.
+    fn record_crash_test(&mut self, recording: usize, tested: CrashTested) -> Result<Completion> {
+        let CrashTested { found, dir, conclusion } = tested;
+        if found.is_finished && conclusion.exit == Exit::Undecided {
+            self.leave_out_recording(recording, &format!("it is undecided; see {}", argument(&dir)));
         }
-    }
-
-    /// Stores the result of the crash test. Without a verdict, it is listed as left out, and the search goes on.
-    fn record_crash_test(&mut self, tested: Result<CrashTested>) -> Result<Completion> {
-        self.campaign.results.explored.left_out.retain(|what| !what.starts_with(NAME));
-        let CrashTested { found: results, dir, conclusion } = match tested {
-            Ok(tested) => tested,
-            Err(error @ Error::Spoiled(_)) => return Err(error),
-            Err(error) => {
-                self.leave_out_crash_test(&error.with_causes());
-                return Ok(Completion::Finished);
-            }
-        };
-        if results.is_finished && conclusion.exit == Exit::Undecided {
-            self.leave_out_crash_test(&format!("it is undecided; see {}", argument(dir)));
+        let mut all = Vec::new();
+        for number in 0..=recording {
+            all.extend(
+                self.read_crash_test(number)?.map(|results| results.located(Path::new(&folder(number)))),
+            );
         }
-        let completion = if results.is_finished { Completion::Finished } else { Completion::Interrupted };
-        self.campaign.results.explored.crashes = Some(results.located(Path::new(FOLDER)));
-        Ok(completion)
+        let explored = &mut self.campaign.results.explored;
+        explored.crashes = all.into_iter().reduce(CrashResults::followed_by);
+        explored.crash_turns.is_open = !found.is_finished;
+        self.save()?;
+        // Only now is it certain that no continuation needs them.
+        if conclusion.exit == Exit::Valid && found.failed == 0 {
+            found.discard_calls(&dir);
+        }
+        Ok(if found.is_finished { Completion::Finished } else { Completion::Interrupted })
     }
 
-    fn leave_out_crash_test(&mut self, why: &str) {
-        self.campaign.results.explored.left_out.insert(format!("{NAME} ({why})"));
+    fn read_crash_test(&self, recording: usize) -> Result<Option<CrashResults>> {
+        CrashResults::read(&self.campaign.dir.join(folder(recording)))
+    }
+
+    fn leave_out_recording(&mut self, recording: usize, why: &str) {
+        self.campaign.results.explored.left_out.insert(format!("{} ({why})", name(recording)));
     }
 }
 
-fn share_of(search_budget: Duration) -> Duration {
-    (search_budget / BUDGET_PARTS).clamp(TIME_MIN, TIME_MAX)
+fn folder(recording: usize) -> String {
+    if recording == 0 { FOLDER.to_owned() } else { format!("{FOLDER}-{}", recording + 1) }
 }
 
-/// The budget of the crash test; `None` if the search is too short for one, or it has nothing left to do.
-fn budget(search_budget: Duration, so_far: Option<&CrashResults>) -> Option<Duration> {
-    let share = share_of(search_budget);
-    let is_over = |results: &CrashResults| {
-        let cannot_continue = results.obstacle.is_some() || results.seconds >= share.as_secs();
-        results.is_exhausted() || (results.is_finished && cannot_continue)
-    };
-    if search_budget < SEARCH_BUDGET_MIN || so_far.is_some_and(is_over) { None } else { Some(share) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_larger_budget_continues_the_crash_test() {
-        let seconds =
-            |of_search, so_far| budget(Duration::from_secs(of_search), so_far).map(|it| it.as_secs());
-        let mut ended = CrashResults::default();
-        ended.is_finished = true;
-        ended.seconds = 20;
-        assert_eq!([seconds(30, None), seconds(60, None), seconds(160, None)], [None, Some(12), Some(20)]);
-        assert_eq!([seconds(160, Some(&ended)), seconds(320, Some(&ended))], [None, Some(40)]);
-    }
+fn name(recording: usize) -> String {
+    if recording == 0 { NAME.to_owned() } else { format!("recording {} of {NAME}", recording + 1) }
 }

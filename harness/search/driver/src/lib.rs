@@ -9,6 +9,8 @@ pub mod bench;
 mod breadth;
 mod coverage;
 mod crash_claim;
+mod crash_plans;
+mod crash_turns;
 mod crashes;
 mod failing;
 mod findings;
@@ -49,16 +51,10 @@ pub fn search(engine: &Engine, request: &SearchRequest) -> Result<Searched> {
 
 fn execute(search: &mut Search<'_>) -> Result<Completion> {
     search.begin()?;
-    // The crash test needs the machine to itself. It follows the runs, so the search waits for the slowest only once.
-    if let Some(crash_test) = search.schedule_crash_test() {
-        if search.make_runs()?.is_interrupted() {
-            return Ok(Completion::Interrupted);
-        }
-        if search.test_crashes(crash_test)?.is_interrupted() {
-            return Ok(Completion::Interrupted);
-        }
+    if search.take_turns()?.is_interrupted() {
+        return Ok(Completion::Interrupted);
     }
-    // After a crash test, these runs only use the time that it has left.
+    // After the last turn of a crash test, these runs only use the time that it has left.
     if search.make_runs()?.is_interrupted() {
         return Ok(Completion::Interrupted);
     }

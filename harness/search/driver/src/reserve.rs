@@ -29,6 +29,7 @@ pub(crate) fn time_for_shrinking(budget: &Budget, violations: usize) -> Duration
 
 /// The parts of the budget in which no run is started.
 pub(crate) struct Reserve {
+    /// All from the next turn of the crash test on. Later runs get their part of it back.
     pub(crate) for_crashes: Duration,
     pub(crate) for_shrinking: Duration,
 }
@@ -38,7 +39,7 @@ impl Reserve {
         self.for_crashes + self.for_shrinking
     }
 
-    /// Whether the time for runs is over. They may use some of the time for shrinking, unless a crash test follows:
+    /// Whether the time for runs is over. They may use some of the time for shrinking, unless the crash test has its turn:
     /// that leaves all the time for shrinking, so late runs would be at its expense.
     pub(crate) fn are_runs_overdue(&self, budget: &Budget) -> bool {
         if self.for_crashes.is_zero() { budget.left().is_zero() } else { budget.left() <= self.total() }

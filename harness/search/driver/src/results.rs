@@ -12,6 +12,7 @@ use ordeal_engine::campaign::rules::RuleTally;
 use serde::{Deserialize, Serialize};
 
 use crate::coverage::{ManifestGaps, Scenarios};
+use crate::crash_turns::CrashTurns;
 use crate::repetitions::Repetition;
 
 /// A kind of fault without any decided run counts as untested after so many undecided ones.
@@ -81,10 +82,12 @@ pub(crate) struct Exploration {
     pub(crate) judged_runs: u32,
     /// How the rules have fared in those runs.
     pub(crate) rules: RuleTally,
-    /// The time of the search at which its crash test began.
+    #[serde(skip_serializing_if = "CrashTurns::is_empty")]
+    pub(crate) crash_turns: CrashTurns,
+    /// Earlier releases stored only this: the time of the search at which its crash test began.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) crashes_from_s: Option<u64>,
-    /// The results of the crash test. Their paths start where those of the runs do.
+    /// The results of all recordings of the crash test. Their paths start where those of the runs do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) crashes: Option<CrashResults>,
     /// The runs that the search must still make. It cannot pass before that.

@@ -30,6 +30,7 @@ impl Results for SearchResults {
         if let Some(crashes) = &explored.crashes {
             rules.extend(crashes.own_rules());
             add_crash_test(&mut report, crashes.report(dir));
+            report.remarks.extend(crashes.lone_starts.remark());
         }
         report.rules = Some(rules);
         report.findings.extend(explored.undecided.values().map(|runs| findings::of_undecided(runs, dir)));

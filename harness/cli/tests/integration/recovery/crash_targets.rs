@@ -180,6 +180,22 @@ fn every_node_of_a_cluster_must_start_again() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_node_that_only_fails_without_its_peers_is_not_accused() {
+    let dir = store(
+        r#"
+roles.front.clients = true
+roles.back.after = ["front"]
+roles.back.before = [["python3", "-S", "-c", "import socket; socket.create_connection(('{front.ip}', 8080), 0.3)"]]
+"#,
+    );
+    dir.replace("store/target.toml", "nodes = 1", "");
+    let line = format!("crash-test --target ./store --crash kill --single-crash --out c -- {SHORT}");
+    dir.call(&line).exits(0).prints("0 failed, 0 undecided").prints("say nothing about data");
+    assert_ne!(dir.json("c/crash-test.json")["lone_starts"]["failed"], 0);
+}
+
+#[test]
 #[ignore = "waits for several timeouts"]
 fn a_start_that_hangs_is_a_violation() {
     store("")
@@ -206,7 +222,7 @@ health = ["true"]"#,
     user.expect(&line, 0, &["0 failed, 0 undecided", "crashes during the first start"]);
 }
 
-/// Begins a search, and moves it to the part of its budget for the crash test. Returns the command that continues it.
+/// Begins a search, and moves it to a time at which the crash test has its turn. Returns the command that continues it.
 fn nearly_searched(dir: &Folder, budget_s: u64, arguments: &str) -> String {
     let search = format!("search --target ./store --faults kill --budget {budget_s}s --out s -- {arguments}");
     until(dir, &search, "s/1/history.jsonl");
@@ -219,7 +235,7 @@ fn nearly_searched(dir: &Folder, budget_s: u64, arguments: &str) -> String {
 
 #[test]
 #[ignore = "long"]
-fn a_search_ends_with_a_crash_test() {
+fn a_search_reports_the_violation_of_its_crash_test() {
     let dir = store("");
     let said = until_found(&dir, &nearly_searched(&dir, 3_600, "-o flaw=exit"), "s/crash-test/failures/1");
     let again = "--again s/crash-test/failures/1";
@@ -228,6 +244,33 @@ fn a_search_ends_with_a_crash_test() {
         "{said}"
     );
     dir.call("merge s").exits(1).prints(again);
+}
+
+#[test]
+#[ignore = "long"]
+fn the_next_turn_of_a_search_derives_states_from_the_phases() {
+    let dir = store("");
+    let search = nearly_searched(&dir, 3_600, "--rate 20");
+    let until_passed = |folder: &str| {
+        let file = format!("s/{folder}/crash-test.json");
+        let has_passed = || {
+            dir.path(&file).exists()
+                && dir.json(&file)["is_vacuous"] == false
+                && dir.json(&file)["passed"] != 0
+        };
+        until_it_holds(&dir, &search, &file, has_passed)
+    };
+    until_passed("crash-test");
+    let mut found = dir.json("s/search.json");
+    found["seconds"] = 3_480.into();
+    found["explored"]["crash_turns"]["is_open"] = false.into();
+    dir.write("s/search.json", found.to_string());
+    until_passed("crash-test-2");
+
+    assert!(dir.read("s/crash-test-2/recording/history.jsonl").matches("node-started").count() > 1);
+    let passed = |folder: &str| dir.json(&format!("s/{folder}/crash-test.json"))["passed"].as_u64().unwrap();
+    let all = &dir.json("s/search.json")["explored"]["crashes"];
+    assert!(all["passed"] == passed("crash-test") + passed("crash-test-2") && all["failed"] == 0, "{all}");
 }
 
 #[test]

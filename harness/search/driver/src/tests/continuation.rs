@@ -149,11 +149,28 @@ fn shrinking_is_continued_after_a_full_disk() {
 
 #[test]
 #[ignore = "long"]
-fn the_crash_test_gets_its_time_after_the_budget() {
+fn the_crash_test_has_a_turn_long_before_the_end_and_an_interrupted_one_is_due_with_any_budget() {
+    let mut fixture = Fixture::new(240, |_| Behaviour::Passes);
+    fixture.claim_crashes();
+    fixture.set_run_time(45);
+    let turns = fixture.interrupt_after(100).results.explored.crash_turns;
+    // Without FUSE, the turn has ended at once.
+    assert_eq!(turns.from_s, [90]);
+    assert_eq!(turns.is_open, ordeal_nemesis::machine().no_fuse.is_none());
+
+    fixture.request.options.budget = Some(std::time::Duration::from_secs(60));
+    let explored = fixture.search().unwrap().results.explored;
+    assert!(!explored.crash_turns.is_open && explored.crash_turns.from_s == [90]);
+    assert!(explored.left_out.iter().all(|what| !what.contains("no time")), "{:?}", explored.left_out);
+}
+
+#[test]
+#[ignore = "long"]
+fn no_crash_test_begins_after_the_budget() {
     let mut fixture = Fixture::new(60, |_| Behaviour::Passes);
     fixture.claim_crashes();
     fixture.set_run_time(100);
-    assert_eq!(fixture.interrupt_after(100).results.explored.crashes_from_s, None);
-    fixture.set_run_time(1);
-    assert!(fixture.search().unwrap().results.explored.crashes_from_s.is_some());
+    let searched = fixture.search().unwrap();
+    assert!(searched.results.explored.crash_turns.is_empty());
+    assert!(text(&searched).contains("the runs left no time for it"), "{}", text(&searched));
 }

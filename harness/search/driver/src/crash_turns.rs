@@ -1,0 +1,90 @@
+//! When the crash test has its turns in a search. The budget is divided into rounds, and each ends with a turn.
+//!
+//! A turn needs the machine to itself, because only then does a slow start prove a hang. So the runs must end before
+//! each, and a search has few long turns.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// A search with a smaller budget has no crash test. One with n² times this budget has n rounds.
+const ROUND_MIN: Duration = Duration::from_secs(60);
+/// A turn is one of so many parts of its round.
+const ROUND_PARTS: u32 = 4;
+
+/// The turns that a search has had.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct CrashTurns {
+    /// For each recording, the time of the search from which the times of its crash test count.
+    pub(crate) from_s: Vec<u64>,
+    /// The time for which the last turn was scheduled.
+    pub(crate) scheduled_s: u64,
+    /// Whether that turn has begun, and has not ended.
+    pub(crate) is_open: bool,
+}
+
+fn rounds(budget: Duration) -> u32 {
+    let rounds = (budget.as_secs() / ROUND_MIN.as_secs()).isqrt();
+    u32::try_from(rounds).unwrap_or(u32::MAX)
+}
+
+/// The length of each turn of a search with this budget.
+pub(crate) fn turn_time(budget: Duration) -> Duration {
+    // A turn that was interrupted goes on with any budget.
+    let budget = budget.max(ROUND_MIN);
+    budget / rounds(budget) / ROUND_PARTS
+}
+
+impl CrashTurns {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.from_s.is_empty()
+    }
+
+    /// When the next turn is to begin. A turn is skipped if the time for the one after it has come too.
+    pub(crate) fn next(&self, budget: Duration, used: Duration) -> Option<Duration> {
+        let round = budget.checked_div(rounds(budget))?;
+        let mut starts = (1..=rounds(budget)).map(|number| round * number - turn_time(budget));
+        starts.find(|start| start.as_secs() > self.scheduled_s && used < start.saturating_add(round))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The beginnings of the turns that follow this time.
+    fn starts_s(turns: &mut CrashTurns, budget_s: u64, used_s: u64) -> Vec<u64> {
+        let mut starts = Vec::new();
+        while let Some(start) = turns.next(Duration::from_secs(budget_s), Duration::from_secs(used_s)) {
+            turns.scheduled_s = start.as_secs();
+            starts.push(turns.scheduled_s);
+        }
+        starts
+    }
+
+    #[test]
+    fn the_turns_are_spread_over_the_budget() {
+        for (budget_s, used_s, expected) in [
+            (59, 0, &[][..]),
+            (60, 0, &[45]),
+            (600, 0, &[150, 350, 550]),
+            (600, 200, &[150, 350, 550]),
+            (600, 400, &[350, 550]),
+        ] {
+            assert_eq!(
+                starts_s(&mut CrashTurns::default(), budget_s, used_s),
+                expected,
+                "{budget_s}, {used_s}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_larger_budget_brings_further_turns() {
+        let mut turns = CrashTurns::default();
+        starts_s(&mut turns, 600, 0);
+        assert_eq!(starts_s(&mut turns, 600, 600), [0; 0]);
+        assert_eq!(starts_s(&mut turns, 1_000, 600), [687, 937]);
+    }
+}
