@@ -75,9 +75,8 @@ class Search:
     def runs(self) -> list[Run]:
         """The ended runs and the failures of its crash test, up to the first detection."""
         runs = read_journal(self.folder)
-        if (self.folder / "crash-test").exists():
-            from_s = read_json(self.folder / "search.json")["explored"]["crashes_from_s"]
-            runs += crash_failures(self.folder / "crash-test", self.options.seed, from_s)
+        for folder, from_s in crash_tests(self.folder).items():
+            runs += crash_failures(folder, self.options.seed, from_s)
         runs.sort(key=lambda run: run["after_s"])
         first = next((place for place, run in enumerate(runs) if self.bug.symptom.shown_by(run)), len(runs))
         return runs[: first + 1]
@@ -201,13 +200,12 @@ class Trigger(Search):
         if not judgement:
             return []
         history = read_lines(self.folder / "history.jsonl")
-        injections = [event["value"] for event in history if event["process"] == "nemesis" and event["f"] == "inject"]
         violations = [finding for finding in judgement["findings"] if finding["verdict"] == "invalid"]
         run = {
             "seed": self.options.seed,
             "after_s": max((event["time"] for event in history), default=0) / 1e9,
             "verdict": judgement["verdict"],
-            "faults": [injection["fault"] for injection in injections if injection.get("proved")],
+            "faults": proved_faults(history),
             "anomalies": [anomaly for finding in violations for anomaly in finding.get("anomalies", [])],
         }
         return [run]
@@ -249,6 +247,20 @@ def read_json(path: Path) -> dict[str, Any]:
     return dict(json.loads(path.read_text())) if path.exists() else {}
 
 
+def proved_faults(history: list[dict[str, Any]]) -> list[str]:
+    injections = [event["value"] for event in history if event["process"] == "nemesis" and event["f"] == "inject"]
+    return [injection["fault"] for injection in injections if injection.get("proved")]
+
+
+def crash_tests(search: Path) -> dict[Path, int]:
+    """The folder of each recording whose states a search has derived, with the time from which its own times count."""
+    explored = read_json(search / "search.json").get("explored", {})
+    # Earlier releases had one.
+    single = [explored["crashes_from_s"]] if "crashes_from_s" in explored else []
+    times = explored.get("crash_turns", {}).get("from_s", single)
+    return {search / (f"crash-test-{place + 1}" if place else "crash-test"): at for place, at in enumerate(times)}
+
+
 def crash_failures(folder: Path, seed: int, from_s: int) -> list[Run]:
     """The saved failures of a crash test that began at this time, each as a failing run."""
     found = read_json(folder / "crash-test.json")
@@ -258,8 +270,8 @@ def crash_failures(folder: Path, seed: int, from_s: int) -> list[Run]:
             "seed": seed,
             "after_s": from_s + failure["after_s"],
             "verdict": "invalid",
-            "is_crash_state": True,
-            "faults": crash_faults(failure, found.get("crash")),
+            "is_crash_state": failure.get("standing") != "recorded",
+            "faults": earlier_faults(folder, failure) + crash_faults(failure, found.get("crash")),
             "anomalies": [crash_anomaly(failure)],
         }
         for failure in sorted(found.get("failures", []) + untraced, key=lambda failure: failure["after_s"])
@@ -269,6 +281,16 @@ def crash_failures(folder: Path, seed: int, from_s: int) -> list[Run]:
 def crash_anomaly(failure: dict[str, Any]) -> dict[str, str]:
     name, _, fatal_line = failure["symptom"].partition(": ")
     return {"name": name, "message": f"{failure['detail']}\n{fatal_line}"}
+
+
+def earlier_faults(folder: Path, failure: dict[str, Any]) -> list[str]:
+    """The faults with which a search has brought about the recorded phases, up to the crash."""
+    steps = read_json(folder / "target-plan.json").get("faults", [])
+    if not any("scenario" in step["args"] for step in steps):
+        return []
+    saved = folder / failure["saved"]
+    run = saved if failure.get("standing") == "recorded" else saved / "run"
+    return [fault for fault in proved_faults(read_lines(run / "history.jsonl")) if fault != "crash-test"]
 
 
 def crash_faults(failure: dict[str, Any], crash: str | None) -> list[str]:

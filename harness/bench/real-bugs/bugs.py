@@ -81,7 +81,7 @@ class Symptom:
     ambiguous_with: list[str] = field(default_factory=list)
     # Faults of which the bug needs one. Without them, the anomalies have another cause.
     needs_one_of: list[str] = field(default_factory=list)
-    # Whether only a crash test tells it from other bugs of the release, since a run has many faults.
+    # Whether only a state derived from a recording tells it from other bugs of the release, since a run has many faults.
     needs_crash_test: bool = False
 
     def shown_by(self, run: Run) -> bool:

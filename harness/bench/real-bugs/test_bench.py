@@ -149,6 +149,25 @@ class Benchmark(unittest.TestCase):
         (self.dir / "bugs.toml").write_text(DATA.replace('["kill"]', '["kill"], needs_crash_test = true'))
         self.assertIn("**found** after 320 s", self.bench("A"))
 
+    def test_a_state_of_any_recording_counts_as_a_crash_state_and_a_recorded_run_does_not(self) -> None:
+        out = self.dir / "o/seed-1/db-1.0-db-register-nodes-1"
+        later = out / "crash-test-3"
+        (later / "failures/1/run").mkdir(parents=True)
+        (out / "search.json").write_text(json.dumps({"explored": {"crash_turns": {"from_s": [100, 200, 300]}}}))
+        (later / "target-plan.json").write_text(json.dumps({"faults": [{"args": {"scenario": {}}}]}))
+        lost = {"symptom": "lost", "detail": ""}
+        failure = {**lost, "after_s": 20, "cause": {"disk": None}, "saved": "failures/1"}
+        recorded = {**lost, "after_s": 5, "standing": "recorded", "saved": "recording"}
+        (later / "crash-test.json").write_text(json.dumps({"failures": [failure], "unexplained": [recorded]}))
+        self.assertIn("**found** after 305 s", self.bench("B"))
+        rule = '["lost"], needs_crash_test = true, ambiguous_with = ["partition"]'
+        (self.dir / "bugs.toml").write_text(DATA.replace('["lost"]', rule))
+        self.assertIn("**found** after 320 s", self.bench("B"))
+
+        partition = {"process": "nemesis", "f": "inject", "value": {"fault": "partition", "proved": True}}
+        (later / "failures/1/run/history.jsonl").write_text(json.dumps(partition) + "\n")
+        self.assertIn("not found", self.bench("B", run(30)))
+
     def test_a_cause_of_a_crash_test_counts_by_its_symptom_and_its_kind_of_crash(self) -> None:
         out = self.dir / "o/seed-1/db-1.0-db-register-nodes-1-crashes"
         out.mkdir(parents=True)
