@@ -1,5 +1,6 @@
 //! The crash test within a search, for a system that claims to survive a crash of all its nodes. It takes turns with the
-//! runs. Each turn makes a new recording, in a folder of its own, and tries the states that are derived from that.
+//! runs. A turn makes a new recording, in a folder of its own, and tries the states that are derived from that. If the
+//! last turn had time for only a few states, it goes on with that recording instead.
 
 use std::path::Path;
 use std::time::Duration;
@@ -197,7 +198,7 @@ impl Search<'_> {
         explored.crash_turns.is_open = !found.is_finished;
         self.save()?;
         // Only now is it certain that no continuation needs them.
-        if conclusion.exit == Exit::Valid && found.failed == 0 {
+        if conclusion.exit == Exit::Valid && found.failed == 0 && !found.needs_more_time() {
             found.discard_calls(&dir);
         }
         Ok(if found.is_finished { Completion::Finished } else { Completion::Interrupted })

@@ -6,13 +6,19 @@ use ordeal_engine::campaign::results::Format;
 use ordeal_engine::stored::outcome::discard;
 
 use super::CrashResults;
+use super::status::TrialStatus;
 use crate::layout;
 
+/// A recording costs as much as several states, so a slow system must not get a new one after only a few.
+const STATES_MIN: u64 = 20;
+
 impl CrashResults {
-    /// Whether its time ended before it had a result on any state with data, so that only more time is missing.
+    /// Whether its time has ended without a failure, and before its recording has paid off.
     pub fn needs_more_time(&self) -> bool {
-        let has_result = self.has_meaningful_pass() || self.failed > 0;
-        self.is_finished && !has_result && self.obstacle.is_none() && !self.is_exhausted()
+        let has_failure = self.failed > 0 || self.has(TrialStatus::Recorded);
+        let has_paid_off = self.has_meaningful_pass() && self.states() >= STATES_MIN;
+        let can_go_on = self.obstacle.is_none() && !self.is_exhausted();
+        self.is_finished && can_go_on && !has_failure && !has_paid_off
     }
 
     /// Adds the crash test of a later recording. Both must be [located](CrashResults::located).
@@ -39,5 +45,34 @@ impl CrashResults {
         for number in 1..=self.recoveries as usize {
             discard(&dir.join(layout::recovery(number)));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::results::Coverage;
+
+    #[test]
+    fn only_a_recording_with_few_states_and_no_failure_gets_more_time() {
+        let few = CrashResults { is_finished: true, passed: 3, ..CrashResults::default() };
+        assert!(few.needs_more_time());
+        assert!(CrashResults { passed: 50, is_vacuous: true, ..few.clone() }.needs_more_time());
+        for done in [
+            CrashResults { passed: 50, ..few.clone() },
+            CrashResults { failed: 1, ..few.clone() },
+            CrashResults { coverage: Coverage::AllStates, ..few.clone() },
+            CrashResults { obstacle: Some(String::new()), ..few.clone() },
+        ] {
+            assert!(!done.needs_more_time(), "{done:?}");
+        }
+    }
+
+    #[test]
+    fn recordings_add_up_and_one_without_states_does_not_spoil_the_others() {
+        let first = CrashResults { is_finished: true, passed: 3, calls: 10, ..CrashResults::default() };
+        let blocked = CrashResults { obstacle: Some(String::new()), ..CrashResults::default() };
+        let all = first.clone().followed_by(blocked).followed_by(first);
+        assert!(all.is_conclusive() && all.passed == 6 && all.calls == 20, "{all:?}");
     }
 }
