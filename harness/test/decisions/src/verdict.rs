@@ -63,7 +63,7 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     };
 
     let mut finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
-    if let Some(sentence) = Progress::of(events).sentence() {
+    if let Some(sentence) = Progress::of(&history.calls, events).sentence() {
         finding = finding.with(PROGRESS, [sentence]);
     }
     let left_out = history.left_out();

@@ -9,37 +9,33 @@ use super::tally::CallTally;
 pub(super) const PROGRESS: &str = "progress";
 
 /// How far one stack or several have come.
-#[derive(Default)]
-pub struct Progress {
-    calls: CallTally,
+pub struct Progress<'a> {
+    calls: &'a CallTally,
     classes: CallClasses,
     spent_ms: u64,
 }
 
-impl Progress {
-    pub(super) fn of(events: &[Event]) -> Self {
-        let mut progress = Progress::default();
+impl<'a> Progress<'a> {
+    /// It knows no classes yet, and no time.
+    pub fn new(calls: &'a CallTally) -> Self {
+        Progress { calls, classes: CallClasses::default(), spent_ms: 0 }
+    }
+
+    /// That of one run, whose events have this tally.
+    pub(super) fn of(calls: &'a CallTally, events: &[Event]) -> Self {
+        let mut progress = Progress::new(calls);
         let mut listed_ns = None;
         for event in events {
-            let Some(suite_event) = SuiteEvent::of(event) else { continue };
-            match (&suite_event, listed_ns) {
-                (SuiteEvent::Calls { .. }, _) => listed_ns = Some(event.time),
-                (SuiteEvent::CallTried { .. }, Some(listed_ns)) => {
+            match (SuiteEvent::of(event), listed_ns) {
+                (Some(SuiteEvent::Calls { .. }), _) => listed_ns = Some(event.time),
+                (Some(SuiteEvent::CallClasses(classes)), _) => progress.add_classes(&classes),
+                (Some(SuiteEvent::CallTried { .. }), Some(listed_ns)) => {
                     progress.spent_ms = event.time.saturating_sub(listed_ns) / 1_000_000;
                 }
                 _ => {}
             }
-            progress.add(&suite_event);
         }
         progress
-    }
-
-    /// Counts an event about calls, and ignores any other.
-    pub fn add(&mut self, event: &SuiteEvent) {
-        self.calls.add(event);
-        if let SuiteEvent::CallClasses(classes) = event {
-            self.add_classes(classes);
-        }
     }
 
     /// Adds the classes of one stack, which may have only a share of each.
@@ -67,7 +63,7 @@ impl Progress {
         Some(long.fold(usual_ms, |sum_ms, (_, for_ms)| sum_ms.saturating_add(*for_ms)))
     }
 
-    /// `33 % of the calls and 20 of their 44 classes; the remaining faults need about 6 min more`.
+    /// `33 % of the calls and 20 of 44 kinds of call; the remaining faults need about 6 min more`.
     pub fn phrase(&self) -> Option<String> {
         let hit_calls = self.calls.tried_calls();
         let hit = (hit_calls.len() as u64).min(self.calls.listed());
@@ -106,7 +102,7 @@ mod tests {
     use super::*;
 
     /// Of the calls 1 to 4, the first two are alike. Each has ten trials, and the last trial is a long hold.
-    fn after(trials: u64) -> Progress {
+    fn sentence_after(trials: u64) -> String {
         let classes = CallClasses {
             classes: [(7, [1, 2].into()), (8, [3].into()), (9, [4].into())].into(),
             long_trials: [(39, 35_000)].into(),
@@ -124,22 +120,26 @@ mod tests {
             };
             events.push(tried.at((trial + 1) * 4_000_000_000));
         }
-        Progress::of(&events)
+        let mut calls = CallTally::default();
+        for event in events.iter().filter_map(SuiteEvent::of) {
+            calls.add(&event);
+        }
+        Progress::of(&calls, &events).sentence().unwrap()
     }
 
     #[test]
     fn the_rest_is_estimated_from_the_pace() {
         assert_eq!(
-            after(20).sentence().unwrap(),
+            sentence_after(20),
             "Tried 50 % of the calls and 1 of 3 kinds of call; the remaining faults need about 2 min more."
         );
-        assert_eq!(after(40).sentence().unwrap(), "Tried 100 % of the calls and 3 of 3 kinds of call.");
-        assert_eq!(after(0).sentence().unwrap(), "Tried 0 % of the calls and 0 of 3 kinds of call.");
-        assert_eq!(Progress::of(&[]).sentence(), None);
+        assert_eq!(sentence_after(40), "Tried 100 % of the calls and 3 of 3 kinds of call.");
+        assert_eq!(sentence_after(0), "Tried 0 % of the calls and 0 of 3 kinds of call.");
+        assert_eq!(Progress::of(&CallTally::default(), &[]).sentence(), None);
     }
 
     #[test]
     fn a_long_hold_adds_its_own_time() {
-        assert!(after(39).sentence().unwrap().ends_with("need about 40 s more."));
+        assert!(sentence_after(39).ends_with("need about 40 s more."));
     }
 }

@@ -92,7 +92,7 @@ impl Results for Stacks {
             Some(calls) => format!("{calls}, on {stack_count}"),
             None => stack_count,
         };
-        if let Some(phrase) = self.progress().phrase() {
+        if let Some(phrase) = self.progress(&calls).phrase() {
             tried += &format!(". That is {phrase}");
         }
         let summary = match findings.len() {

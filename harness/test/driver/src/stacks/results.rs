@@ -167,11 +167,8 @@ impl Stacks {
     }
 
     /// How far all parts have come. They run side by side, so their time is that of the slowest.
-    pub(super) fn progress(&self) -> Progress {
-        let mut progress = Progress::default();
-        for event in self.parts().flat_map(Stacks::counted_events) {
-            progress.add(event);
-        }
+    pub(super) fn progress<'a>(&self, calls: &'a CallTally) -> Progress<'a> {
+        let mut progress = Progress::new(calls);
         for record in self.parts().flat_map(|part| part.records.values()) {
             progress.add_classes(&record.classes);
         }
