@@ -33,7 +33,8 @@ fn parse_line(line: &[u8]) -> Option<MountEntry> {
 
 /// Decodes spaces and similar characters, which are written as a backslash and three octal digits.
 fn unescape(field: &[u8]) -> Vec<u8> {
-    let (mut plain, mut rest) = (Vec::new(), field);
+    let mut plain = Vec::new();
+    let mut rest = field;
     while let [first, after @ ..] = rest {
         let digits = after.get(..3).and_then(|digits| std::str::from_utf8(digits).ok());
         match digits.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
