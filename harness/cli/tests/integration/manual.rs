@@ -3,6 +3,7 @@
 mod checks;
 mod tutorial;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -38,27 +39,63 @@ fn the_client_protocol_has_every_operation_of_every_object() {
     assert_generated(&reference("client-protocol.md"), "calls", &table);
 }
 
-#[test]
-fn the_catalogue_has_every_fault_workload_and_checker() {
-    let lists = call("list --json").json();
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    for name in ["faults", "workloads", "checkers"] {
-        let mut list = String::new();
-        for entry in lists[name].as_array().unwrap() {
-            let flag = if entry["kind"] == "model" { "--model " } else { "" };
-            let group =
-                entry["group"].as_str().map_or_else(String::new, |group| match entry["in_all"] == true {
-                    true => format!(" ({group})"),
-                    false => " (only by name)".to_owned(),
-                });
-            list += &format!("- `{flag}{}`{group}: {}\n", text(&entry["name"]), text(&entry["about"]));
-            for promise in entry["promises"].as_array().into_iter().flatten() {
-                let [name, default, about] = ["name", "default", "about"].map(|field| text(&promise[field]));
-                list += &format!("  - `{name}={default}`: {about}\n");
-            }
-        }
-        assert_generated(&reference("catalogue.md"), name, &list);
+/// Formats names as code, separated by commas.
+fn code_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    Vec::from_iter(names.into_iter().map(|name| format!("`{name}`"))).join(", ")
+}
+
+fn field<'a>(entry: &'a Value, name: &str) -> &'a str {
+    entry[name].as_str().unwrap()
+}
+
+/// The names of those entries of `ordeal list --json` that meet a condition.
+fn names_where(entries: &[Value], condition: impl Fn(&Value) -> bool) -> String {
+    code_list(entries.iter().filter(|entry| condition(entry)).map(|entry| field(entry, "name")))
+}
+
+fn table_of_faults(faults: &[Value]) -> String {
+    let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for fault in faults.iter().filter(|fault| fault["in_all"] == true) {
+        groups.entry(field(fault, "group")).or_default().push(field(fault, "name"));
     }
+    let mut table = String::from("| group | faults |\n|---|---|\n");
+    for (group, names) in groups {
+        table += &format!("| `{group}` | {} |\n", code_list(names));
+    }
+    table += &format!("| only by name | {} |\n", names_where(faults, |fault| fault["in_all"] == false));
+    table
+}
+
+/// Workloads share a row if their promise has the same name, default and meaning.
+fn table_of_promises(workloads: &[Value]) -> String {
+    let mut promises: BTreeMap<[&str; 3], Vec<&str>> = BTreeMap::new();
+    for workload in workloads {
+        for promise in workload["promises"].as_array().into_iter().flatten() {
+            let key = ["name", "default", "about"].map(|name| field(promise, name));
+            promises.entry(key).or_default().push(field(workload, "name"));
+        }
+    }
+    let mut table = String::from("| promise and default | workloads | meaning |\n|---|---|---|\n");
+    for ([name, default, about], owners) in promises {
+        table += &format!("| `{name}={default}` | {} | {about} |\n", owners.join(", "));
+    }
+    table
+}
+
+#[test]
+fn the_catalogue_has_every_fault_workload_checker_and_promise() {
+    let lists = call("list --json").json();
+    let faults = lists["faults"].as_array().unwrap();
+    let workloads = lists["workloads"].as_array().unwrap();
+    let checkers = lists["checkers"].as_array().unwrap();
+    let mut names = String::from("| kind | names |\n|---|---|\n");
+    names += &format!("| workloads | {} |\n", names_where(workloads, |_| true));
+    names += &format!("| checkers | {} |\n", names_where(checkers, |entry| entry["kind"] != "model"));
+    names += &format!("| models | {} |\n", names_where(checkers, |entry| entry["kind"] == "model"));
+    let page = reference("catalogue.md");
+    assert_generated(&page, "faults", &table_of_faults(faults));
+    assert_generated(&page, "names", &names);
+    assert_generated(&page, "promises", &table_of_promises(workloads));
 }
 
 #[test]

@@ -57,46 +57,24 @@ fn the_help_begins_with_a_use_case_and_leaves_out_the_work_on_ordeal() {
     }
 }
 
-fn describe(option: &Arg) -> String {
-    let values = option.get_value_names().filter(|_| option.get_action().takes_values());
-    let words = option.get_short().map(|short| format!("-{short},")).into_iter();
-    let words = words.chain(option.get_long().map(|long| format!("--{long}")));
-    let words = Vec::from_iter(words.chain(values.into_iter().flatten().map(ToString::to_string)));
-    let mut text = option.get_long_help().or(option.get_help()).map(ToString::to_string).unwrap_or_default();
-    if option.get_action().takes_values() {
-        let possible = option.get_possible_values();
-        let possible = Vec::from_iter(possible.iter().map(|value| value.get_name()));
-        text.extend((!possible.is_empty()).then(|| format!(" [one of: {}]", possible.join(", "))));
-        text.extend(option.get_default_values().iter().map(|it| format!(" [default: {}]", it.display())));
-    }
-    format!("- `{}`: {text}\n", words.join(" "))
-}
-
-/// The sections of a command and of those below it.
-fn sections(command: &Command, above: &str) -> String {
-    let name = format!("{above} {}", command.get_name());
-    let is_own =
-        |option: &&Arg| !option.is_hide_set() && !option.is_global_set() && option.get_id() != "help";
-    let options: String = command.get_arguments().filter(is_own).map(describe).collect();
-    let below = visible(command).filter(|command| command.get_name() != "help");
-    match command.has_subcommands() {
-        true => below.map(|command| sections(command, &name)).collect(),
-        false => {
-            format!("### {name}\n\n{}.\n\n{options}", command.get_about().unwrap()).trim_end().to_owned()
-                + "\n\n"
-        }
-    }
+/// The name of a command with those of its subcommands, such as `image add/list/clear`.
+fn spelling(command: &Command) -> String {
+    let name = command.get_name();
+    let below = Vec::from_iter(visible(command).map(Command::get_name).filter(|name| *name != "help"));
+    if below.is_empty() { name.to_owned() } else { format!("{name} {}", below.join("/")) }
 }
 
 #[test]
-fn the_manual_has_every_command_and_option() {
+fn the_manual_has_every_command() {
     let all = built();
-    let mut wanted = String::from("\n");
+    let mut table = String::from("| command | purpose |\n|---|---|\n");
     for (task, names) in TASKS.into_iter().chain([UNLISTED]) {
-        wanted += &format!("## {task}\n\n");
-        let commands = names.iter().filter(|name| **name != "help");
-        wanted.extend(commands.map(|name| sections(all.find_subcommand(name).unwrap(), "ordeal")));
+        table += &format!("| **{task}** | |\n");
+        for name in names.iter().filter(|name| **name != "help") {
+            let command = all.find_subcommand(name).unwrap();
+            table += &format!("| `{}` | {} |\n", spelling(command), command.get_about().unwrap());
+        }
     }
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../manual/reference/commands.md");
-    ordeal_testing::assert_generated(&page, "commands", &wanted);
+    ordeal_testing::assert_generated(&page, "commands", &table);
 }

@@ -8,13 +8,18 @@ use ordeal_judge::internal::rules_of;
 use ordeal_testing::assert_generated;
 use ordeal_workloads::internal::{PATTERNS, Pattern};
 
+use super::{code_list, reference};
 use crate::common::repository;
+
+/// The columns of the page of checks.
+const PAGE_COLUMNS: usize = 120;
 
 /// The columns of a contract, and the indentation of its description.
 const CONTRACT_COLUMNS: usize = 116;
 const CONTRACT_INDENT: &str = "    ";
 
 /// A rule as users see it. Several checkers may share it.
+#[derive(Clone, PartialEq)]
 struct Row {
     sentence: &'static str,
     anomalies: BTreeSet<&'static str>,
@@ -34,8 +39,32 @@ fn rows(rules: impl IntoIterator<Item = &'static Rule>) -> Vec<Row> {
 
 impl Row {
     fn names(&self) -> String {
-        Vec::from_iter(self.anomalies.iter().map(|name| format!("`{name}`"))).join(", ")
+        code_list(self.anomalies.iter().copied())
     }
+
+    /// The rule, its anomalies and their usual cause. Some rules of crash tests have neither of these.
+    fn text(&self) -> String {
+        let rule = format!("**{}.**", self.sentence);
+        if !self.anomalies.is_empty() {
+            format!("{rule} {}: {}.", self.names(), self.cause)
+        } else if !self.cause.is_empty() {
+            format!("{rule} Usual cause: {}.", self.cause)
+        } else {
+            rule
+        }
+    }
+
+    /// Its item in a list of the page.
+    fn item(&self) -> String {
+        item_lines(&self.text(), PAGE_COLUMNS).join("\n") + "\n"
+    }
+}
+
+/// Wraps a text as an item of a Markdown list.
+fn item_lines(text: &str, columns: usize) -> Vec<String> {
+    let lines = ordeal_report::internal::wrap(text, columns - 2);
+    let bullets = std::iter::once("- ").chain(std::iter::repeat("  "));
+    bullets.zip(lines).map(|(bullet, line)| format!("{bullet}{line}")).collect()
 }
 
 /// The rules of a use case, or of its business core.
@@ -64,39 +93,69 @@ fn only_of_core(pattern: &Pattern) -> Vec<Row> {
     core
 }
 
-fn table_row(checker: &str, row: &Row) -> String {
-    format!("{checker}| {} | {} | {} |\n", row.sentence, row.names(), row.cause)
+/// Lists the rules in groups. Each group stands below the names of the checkers or use cases that have its rules.
+fn grouped(rules: &[Row], owners_of: impl Fn(&Row) -> Vec<&'static str>) -> String {
+    let mut groups: Vec<(String, String)> = Vec::new();
+    for row in rules {
+        let title = code_list(owners_of(row));
+        match groups.iter().position(|(other, _)| *other == title) {
+            Some(index) => groups[index].1.push_str(&row.item()),
+            None => groups.push((title, row.item())),
+        }
+    }
+    let mut text = String::new();
+    for (title, items) in groups {
+        text += &format!("\n{title}:\n\n{items}");
+    }
+    text + "\n"
+}
+
+/// The names of the use cases that have this rule.
+fn use_cases_with(row: &Row, use_cases: &[(&'static str, Vec<Row>)]) -> Vec<&'static str> {
+    use_cases.iter().filter(|(_, rules)| rules.contains(row)).map(|(name, _)| *name).collect()
+}
+
+/// The names of the checkers that have this rule.
+fn checkers_with(row: &Row, table: &[CheckerRules]) -> Vec<&'static str> {
+    let checkers = table.iter().filter(|entry| entry.all().any(|rule| rule.sentence == row.sentence));
+    checkers.map(|entry| entry.checker).collect()
+}
+
+/// The section of a use case, without the rules that it shares with others.
+fn section(pattern: &Pattern, shared: &[Row]) -> String {
+    let mut text = format!("\n### {}\n\n", pattern.workload);
+    text.extend(of_use_case(pattern, true).iter().filter(|row| !shared.contains(row)).map(Row::item));
+    let core = only_of_core(pattern);
+    if !core.is_empty() {
+        text += "\nWith `pattern=false`:\n\n";
+        text.extend(core.iter().map(Row::item));
+    }
+    text
 }
 
 #[test]
 fn the_page_of_checks_has_every_rule() {
-    let page = repository().join("harness/manual/reference/checks.md");
-    let mut use_cases = String::new();
-    for pattern in PATTERNS {
-        use_cases += &format!("\n### {}\n", pattern.workload);
-        for (title, rows) in
-            [("rule", of_use_case(pattern, true)), ("with `pattern=false`", only_of_core(pattern))]
-        {
-            if !rows.is_empty() {
-                use_cases += &format!("\n| {title} | anomalies | usual cause |\n|---|---|---|\n");
-                use_cases.extend(rows.iter().map(|row| table_row("", row)));
-            }
+    let page = reference("checks.md");
+    let use_cases =
+        Vec::from_iter(PATTERNS.iter().map(|pattern| (pattern.workload, of_use_case(pattern, true))));
+    let mut shared: Vec<Row> = Vec::new();
+    for row in use_cases.iter().flat_map(|(_, rules)| rules) {
+        if use_cases_with(row, &use_cases).len() > 1 && !shared.contains(row) {
+            shared.push(row.clone());
         }
     }
-    assert_generated(&page, "use cases", &(use_cases + "\n"));
+    assert_generated(&page, "shared", &grouped(&shared, |row| use_cases_with(row, &use_cases)));
+    let sections: String = PATTERNS.iter().map(|pattern| section(pattern, &shared)).collect();
+    assert_generated(&page, "use cases", &(sections + "\n"));
     for (name, table) in [
         ("checkers", ordeal_checkers::internal::RULES),
         ("workloads", ordeal_workloads::internal::RULES),
         ("runs", ordeal_judge::internal::RULES),
         ("crash tests", ordeal_crash_test::RULES),
     ] {
-        let mut text = String::from("| checkers | rule | anomalies | usual cause |\n|---|---|---|---|\n");
-        for row in rows(table.iter().flat_map(CheckerRules::all)) {
-            let checkers = table.iter().filter(|entry| entry.all().any(|rule| rule.sentence == row.sentence));
-            let checkers = Vec::from_iter(checkers.map(|entry| format!("`{}`", entry.checker)));
-            text += &table_row(&format!("| {} ", checkers.join(", ")), &row);
-        }
-        assert_generated(&page, name, &text);
+        let mut rules = rows(table.iter().flat_map(CheckerRules::all));
+        rules.retain(|row| !shared.contains(row));
+        assert_generated(&page, name, &grouped(&rules, |row| checkers_with(row, table)));
     }
 }
 
@@ -119,12 +178,7 @@ fn each_contract_lists_its_rules() {
             }
             lines.extend([title.to_owned(), String::new()]);
             for row in rows {
-                let item = ordeal_report::internal::wrap(
-                    &format!("{}: {}", row.sentence, row.names()),
-                    CONTRACT_COLUMNS - 2,
-                );
-                let bullets = std::iter::once("- ").chain(std::iter::repeat("  "));
-                lines.extend(bullets.zip(item).map(|(bullet, line)| format!("{bullet}{line}")));
+                lines.extend(item_lines(&format!("{}: {}", row.sentence, row.names()), CONTRACT_COLUMNS));
             }
             lines.push(String::new());
         }
