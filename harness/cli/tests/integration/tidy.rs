@@ -219,17 +219,13 @@ fn every_bug_says_how_it_is_caught() {
 /// The last audit has tried as many planted bugs as each target has now. It may have missed some.
 #[test]
 fn every_bug_is_in_the_track_record() {
-    let record = fs::read_to_string(repository().join("results/README.md")).unwrap();
+    let page = "harness/bench/planted-bugs/README.md";
+    let record = fs::read_to_string(repository().join(page)).unwrap();
     for target in ordeal_targets::TARGETS.iter().filter(|target| !target.bugs.is_empty()) {
         let start = format!("| `{}` | ", target.name);
         let mut rows = record.lines().filter_map(|line| line.strip_prefix(&start));
         let tried = rows.find_map(|row| row.split(" |").next()?.split_once(" of ")?.1.parse().ok());
-        assert_eq!(
-            tried,
-            Some(target.bugs.len()),
-            "results/README.md: `{}` needs `ordeal audit`",
-            target.name
-        );
+        assert_eq!(tried, Some(target.bugs.len()), "{page}: `{}` needs `ordeal audit`", target.name);
     }
 }
 
