@@ -17,6 +17,8 @@ jobs:
       image: rust:1.95-bookworm
       options: --privileged --init
     steps:
+      # Some tests become an ordinary user, to whom Ubuntu 24.04 denies user namespaces, also in this container.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
