@@ -305,7 +305,7 @@ fn the_python_package_and_the_manual_have_the_version_of_the_program() {
     for (file, text) in [
         ("harness/python/pyproject.toml", format!("version = \"{version}\"")),
         ("harness/manual/guides/installing.md", format!("ordeal_{version}_")),
-        ("harness/manual/reference/upgrade-notes.md", format!("This is version {version}")),
+        ("harness/UPGRADING.md", format!("This is version {version}")),
     ] {
         let content = std::fs::read_to_string(crate::common::repository().join(file)).unwrap();
         assert!(content.contains(&text), "{file} lacks {text}");
