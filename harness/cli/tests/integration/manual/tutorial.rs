@@ -2,7 +2,8 @@
 //!
 //! In a block `console`, a command follows `$ ` and must exit with 0. Its output must have the lines below it, in their
 //! order; numbers and line breaks may differ, and `…` stands for anything. In a block `console fails`, it must exit with 1,
-//! and indented lines are not compared: each run has other evidence. A block `LANGUAGE FILE` is a file to write.
+//! and indented lines are not compared: each run has other evidence. In a block `console varies`, no line is compared.
+//! A block `LANGUAGE FILE` is a file to write.
 
 use std::fs;
 
@@ -39,19 +40,21 @@ fn follow(user: &User, page: &str) {
     let mut folder = ".".to_owned();
     for block in text.split("```").skip(1).step_by(2) {
         let (head, body) = block.split_once('\n').unwrap();
-        let fails = match head.split_once(' ').unwrap_or((head, "")) {
-            ("console", result) => result == "fails",
+        let result = match head.split_once(' ').unwrap_or((head, "")) {
+            ("console", result) => result,
             (_, "") => continue,
             (_, file) => {
                 user.expect(&format!("cat >{folder}/{file} <<'END'\n{body}END"), 0, &[]);
                 continue;
             }
         };
+        let fails = result == "fails";
+        let is_compared = |line: &&str| !(result == "varies" || (fails && line.starts_with(' ')));
         for step in format!("\n{body}").replace("\\\n", "").split("\n$ ").skip(1) {
             let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
             let mut shell = user.shell(&format!("unset ORDEAL_VERBOSE; cd {folder}; {command}"));
             let printed = Printed::of(&mut shell).exits(fails.into());
-            let lines = shown.lines().filter(|line| !(fails && line.starts_with(' ')));
+            let lines = shown.lines().filter(is_compared);
             assert_eq!(missing(lines, &printed.stdout), None, "{page}: {printed}");
             folder.extend(command.strip_prefix("cd ").map(|below| format!("/{below}")));
         }
@@ -68,8 +71,19 @@ fn only_numbers_and_marked_places_may_differ() {
 
 #[test]
 #[ignore = "long"]
-fn a_first_run() {
-    follow(&User::with(&[], &[]), "1-first-run.md");
+fn a_use_case_is_run_and_inspected() {
+    let user = User::with(&[], &[]);
+    follow(&user, "1-first-run.md");
+    follow(&user, "2-inspect.md");
+}
+
+#[test]
+#[ignore = "long"]
+fn an_own_implementation_is_audited() {
+    let user = User::with(&[], &[]);
+    for page in ["3-own-implementation.md", "6-ci.md", "../guides/auditing-a-use-case.md"] {
+        follow(&user, page);
+    }
 }
 
 #[test]
@@ -81,16 +95,7 @@ fn a_compose_stack() {
     for (built, name) in [("python", "python:3-slim"), ("redis", "redis:7")] {
         user.expect(&format!("ordeal image add ./images:{built} --name {name}"), 0, &[]);
     }
-    follow(&user, "2-compose.md");
-}
-
-#[test]
-#[ignore = "a long campaign"]
-fn from_a_manifest_to_ci() {
-    need_disks();
-    need_program("redis-server", "redis-server");
-    let user = User::with(&[], &[]);
-    ["3-own-system.md", "4-cause.md", "6-ci.md"].into_iter().for_each(|page| follow(&user, page));
+    follow(&user, "4-compose.md");
 }
 
 #[test]
@@ -99,10 +104,4 @@ fn every_crash_of_a_store() {
     need_disks();
     need_program("sqlite3", "sqlite3");
     follow(&User::with(&[], &[]), "5-crashes.md");
-}
-
-#[test]
-#[ignore = "long"]
-fn an_existing_service_is_audited() {
-    follow(&User::with(&[], &[]), "../guides/auditing-a-use-case.md");
 }
