@@ -106,7 +106,7 @@ pub(crate) enum Command {
     Search(SearchArgs),
     /// Record one run of any program, and try each state that a crash could leave
     CrashTest(Box<CrashTestArgs>),
-    /// Combine the parts of a test, a search, a crash test or an audit
+    /// Combine the parts of a test, a search, a crash test, a repeat or an audit
     Merge(MergeArgs),
     /// Check a recorded run again, or any history file
     Check(CheckArgs),
@@ -228,7 +228,7 @@ pub(crate) enum NewCommand {
         folder: PathBuf,
         /// Start from a Compose file or its folder, a use case (see `ordeal list patterns`), `shop` (an application with
         /// its own operations), `sqlite` (an embedded store), `wallet` (a Compose stack with tests), `connections`, or a
-        /// system that ships with Ordeal (see `ordeal list targets`), instead of the small service. Further Compose
+        /// third-party system of `ordeal list targets` other than `etcd`, instead of the small service. Further Compose
         /// files are merged into the first
         #[arg(long, value_name = "SYSTEM|FILE")]
         from: Vec<String>,

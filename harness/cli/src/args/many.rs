@@ -139,7 +139,7 @@ pub(crate) struct ShrinkArgs {
     /// plan's]
     #[arg(long, value_name = "FACTOR", value_parser = ordeal_core::speed::parse)]
     pub(crate) speed: Option<u32>,
-    /// The time limit of the search
+    /// The time limit for shrinking
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(crate) budget: Duration,
     /// Number of parallel runs [default: as many as processors and memory allow]

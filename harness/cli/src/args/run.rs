@@ -164,7 +164,7 @@ pub(crate) struct ClusterArgs {
     /// The read mode, for targets with several (see `ordeal list targets`)
     #[arg(long, value_name = "MODE")]
     pub(crate) read_mode: Option<String>,
-    /// An option of the target (see `ordeal list targets`); may be repeated
+    /// An option of the target (see `[options]` in its manifest, or `ordeal list targets`); may be repeated
     #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
     pub(crate) options: Vec<String>,
     /// A guarantee that the system claims, for workloads that can check several, e.g. `level=serializable` (see

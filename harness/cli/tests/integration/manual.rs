@@ -53,17 +53,22 @@ fn names_where(entries: &[Value], condition: impl Fn(&Value) -> bool) -> String 
     code_list(entries.iter().filter(|entry| condition(entry)).map(|entry| field(entry, "name")))
 }
 
-fn table_of_faults(faults: &[Value]) -> String {
-    let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for fault in faults.iter().filter(|fault| fault["in_all"] == true) {
-        groups.entry(field(fault, "group")).or_default().push(field(fault, "name"));
+fn list_of_faults(faults: &[Value]) -> String {
+    let mut groups: BTreeMap<String, String> = BTreeMap::new();
+    for fault in faults {
+        let title = if fault["in_all"] == true {
+            format!("The group `{}`", field(fault, "group"))
+        } else {
+            "These faults are only injected if you name them".to_owned()
+        };
+        *groups.entry(title).or_default() +=
+            &format!("- `{}`: {}\n", field(fault, "name"), field(fault, "about"));
     }
-    let mut table = String::from("| group | faults |\n|---|---|\n");
-    for (group, names) in groups {
-        table += &format!("| `{group}` | {} |\n", code_list(names));
+    let mut text = String::new();
+    for (title, items) in groups {
+        text += &format!("\n{title}:\n\n{items}");
     }
-    table += &format!("| only by name | {} |\n", names_where(faults, |fault| fault["in_all"] == false));
-    table
+    text + "\n"
 }
 
 /// Workloads share a row if their promise has the same name, default and meaning.
@@ -93,7 +98,7 @@ fn the_catalogue_has_every_fault_workload_checker_and_promise() {
     names += &format!("| checkers | {} |\n", names_where(checkers, |entry| entry["kind"] != "model"));
     names += &format!("| models | {} |\n", names_where(checkers, |entry| entry["kind"] == "model"));
     let page = reference("catalogue.md");
-    assert_generated(&page, "faults", &table_of_faults(faults));
+    assert_generated(&page, "faults", &list_of_faults(faults));
     assert_generated(&page, "names", &names);
     assert_generated(&page, "promises", &table_of_promises(workloads));
 }

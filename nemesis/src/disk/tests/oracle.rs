@@ -41,7 +41,7 @@ impl Probed {
         Probed { home, steps, recording: recorder.finish().unwrap(), promises }
     }
 
-    /// Whether the state is one of those that the manual lists as missing.
+    /// Whether the state is one of those that the disk's README lists as missing.
     fn is_known_difference(&self, kind: &str, found: &Tree) -> bool {
         // Our truncations only tear if the file is used again.
         let mut recording = self.recording.clone();

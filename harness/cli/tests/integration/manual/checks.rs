@@ -44,14 +44,14 @@ impl Row {
 
     /// The rule, its anomalies and their usual cause. Some rules of crash tests have neither of these.
     fn text(&self) -> String {
-        let rule = format!("**{}.**", self.sentence);
+        let mut text = format!("**{}**", self.sentence);
         if !self.anomalies.is_empty() {
-            format!("{rule} {}: {}.", self.names(), self.cause)
-        } else if !self.cause.is_empty() {
-            format!("{rule} Usual cause: {}.", self.cause)
-        } else {
-            rule
+            text += &format!(" ({})", self.names());
         }
+        if !self.cause.is_empty() {
+            text += &format!(". Usual cause: {}", self.cause);
+        }
+        text + "."
     }
 
     /// Its item in a list of the page.
