@@ -23,18 +23,25 @@ impl Places {
         let calls = &run.recording.calls;
         let mut classes = vec![0; calls.len() + 1];
         let mut is_routine = vec![true; calls.len() + 1];
+        let mut frequencies = vec![usize::MAX; calls.len() + 1];
+        let mut calls_by_shape: HashMap<u64, usize> = HashMap::new();
+        for shape in &run.shapes {
+            *calls_by_shape.entry(*shape).or_default() += 1;
+        }
         for disk in 0..run.recording.bases.len() {
             let on_disk: Vec<usize> = (0..calls.len()).filter(|call| calls[*call].disk == disk).collect();
             for (index, last_call) in on_disk.iter().enumerate() {
                 let prefix = last_call + 1;
                 let around = &on_disk[index.saturating_sub(1)..on_disk.len().min(index + 2)];
                 let shapes = around.iter().map(|call| run.shapes[*call]);
+                frequencies[prefix] =
+                    shapes.clone().map(|shape| calls_by_shape[&shape]).fold(usize::MAX, usize::min);
                 classes[prefix] = combine(shapes.chain([run.acknowledges_after(prefix).into()]));
                 is_routine[prefix] = !around.iter().any(|call| changes_whole_file(&calls[*call].call));
             }
         }
 
-        let mut order = ranked_examples(run, &classes, &is_routine, first_write);
+        let mut order = ranked_examples(run, &classes, &is_routine, &frequencies, first_write);
         let examples: HashSet<usize> = order.iter().copied().collect();
         order.extend((0..=calls.len()).filter(|prefix| !examples.contains(prefix)));
         Places { classes, order }
@@ -47,10 +54,13 @@ fn changes_whole_file(call: &FileCall) -> bool {
 }
 
 /// One prefix of each place. A place ranks lower if it is routine, has nothing to lose, or ends like an earlier one.
+/// Of equal places, those at a rare call come first. `frequencies` has, for each prefix, how often the run makes the
+/// rarest of the calls around it.
 fn ranked_examples(
     run: &RecordedRun<'_>,
     classes: &[u64],
     is_routine: &[bool],
+    frequencies: &[usize],
     first_write: u64,
 ) -> Vec<usize> {
     // The order of the hashes spreads the places over the run.
@@ -58,13 +68,15 @@ fn ranked_examples(
     for (prefix, class) in classes.iter().enumerate() {
         by_place.entry(*class).or_default().push(prefix);
     }
-    let mut counts: HashMap<Option<&u64>, usize> = HashMap::new();
+    // At the first visit to a place, there is often nothing to lose yet.
+    let mut examples = Vec::from_iter(by_place.values().map(|visits| visits[visits.len() / 2]));
+    sort_by_key(&mut examples, |prefix| frequencies[*prefix]);
+
+    let mut counts: HashMap<(Option<&u64>, bool), usize> = HashMap::new();
     let mut ranked = Vec::new();
-    for visits in by_place.values() {
-        // At the first visit to a place, there is often nothing to lose yet.
-        let prefix = visits[visits.len() / 2];
-        let with_same_last_call = counts.entry(run.shapes[..prefix].last()).or_default();
+    for prefix in examples {
         let is_early = run.acknowledged(Moment::last_with(prefix)) < first_write;
+        let with_same_last_call = counts.entry((run.shapes[..prefix].last(), is_early)).or_default();
         let rank = *with_same_last_call + usize::from(is_routine[prefix]) + usize::from(is_early);
         ranked.push(((rank, is_early), prefix));
         *with_same_last_call += 1;

@@ -15,6 +15,8 @@ use crate::crash::{CrashKind, CrashState, StateId};
 use crate::enumerate::CrashScope;
 use crate::explorer::lone::{LoneStart, LoneStarts, LoneStep};
 use crate::explorer::{Explanation, Explorer, ExplorerStep, Symptoms};
+use crate::places::Places;
+use crate::run::RecordedRun;
 use crate::trial::StateResult;
 
 /// Makes the calls of a program whose files are all in the root.
@@ -256,6 +258,26 @@ fn a_rare_step_at_the_end_is_tried_before_the_repetitions_of_a_loop() {
 }
 
 #[test]
+fn of_the_places_of_a_frequent_call_the_one_beside_a_rare_call_comes_first() {
+    let mut program = Program::default();
+    let others = ["index", "keys", "locks", "notes", "users"];
+    for name in others.into_iter().chain(["log", "rare"]) {
+        program.open(name);
+    }
+    program.acknowledge();
+    for other in others.repeat(5) {
+        program.write("log", None, 9).write(other, None, 9);
+    }
+    program.write("log", None, 9).write("rare", None, 9).write("index", None, 9);
+    let (recording, marks) = program.recorded();
+    let run = RecordedRun::new(&recording, [&[0], &marks[..]].concat());
+    let is_between_writes = |prefix: &usize| (others.len() + 4..recording.calls.len()).contains(prefix);
+    let mut order = Places::of(&run, 1).order.into_iter().filter(is_between_writes);
+    let first = order.find(|prefix| recording.calls[prefix - 1].path == "log").unwrap();
+    assert_eq!(recording.calls[first].path, "rare");
+}
+
+#[test]
 fn a_rename_that_overtakes_its_data_is_one_cause_among_unrelated_losses() {
     let mut program = Program::default();
     for _ in 0..3 {
@@ -402,6 +424,18 @@ fn each_node_gets_one_lone_start_on_all_files_that_a_crash_can_leave_it() {
     }
     started.sort_unstable();
     assert_eq!(started, Vec::from_iter(expected));
+}
+
+#[test]
+fn the_lone_starts_begin_with_one_node_for_each_class() {
+    let (recording, marks) = two_logs().recorded();
+    let kills = CrashScope { crash: CrashKind::Kill, ..power(DiskModel::Ext4) };
+    let mut explorer = Explorer::new(&recording, &marks, kills);
+    let mut lone = LoneStarts::new(&explorer);
+    for _ in 0..2 {
+        let (start, state) = next_lone_start(&mut lone, &mut explorer).unwrap();
+        assert_eq!(start.node, recording.calls[state.crash.moment.calls() - 1].disk);
+    }
 }
 
 #[test]

@@ -5,13 +5,14 @@
 //! result counts. The node is not put among running peers: they would see a rollback, which few systems claim to survive.
 
 use std::collections::HashSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Explorer, UNEXPLAINED_MAX};
-use crate::crash::{Crash, CrashState, StateId};
-use crate::enumerate::Enumerator;
+use crate::crash::{Crash, CrashState, Loss, StateId};
+use crate::enumerate::{CLASS_ROUND, Enumerator};
 use crate::trial::StateResult;
 
 /// A node needs its peers if the cluster has refuted this many of its failures, and more than it has had passes.
@@ -52,8 +53,8 @@ pub struct StartTimes {
 pub struct LoneStarts {
     enumerator: Enumerator,
     classes: HashSet<u64>,
-    /// The state whose nodes are being listed.
-    state: Option<CrashState>,
+    /// The state whose nodes are being listed, and those nodes.
+    state: Option<(CrashState, Range<usize>)>,
     listed: HashSet<StateId>,
     /// How many starts of each node have passed.
     passed: Vec<usize>,
@@ -90,11 +91,11 @@ impl LoneStarts {
         if !has_nodes || explorer.next_run().is_none() || explorer.failures().count() >= UNEXPLAINED_MAX {
             return LoneStep::Idle;
         }
-        if let Some(state) = self.state.take() {
-            for node in (0..state.files.len()).filter(|node| !dependent.contains(node)) {
+        if let Some((state, nodes)) = self.state.take() {
+            for node in nodes.clone().filter(|node| !dependent.contains(node)) {
                 let files = StateId::of(&state.files[node..=node], node as u64);
                 if self.listed.insert(files) {
-                    self.state = Some(state.clone());
+                    self.state = Some((state.clone(), nodes));
                     return LoneStep::Try(LoneStart { node, files, state: state.id }, state);
                 }
             }
@@ -105,9 +106,17 @@ impl LoneStarts {
         if let Some(crash) = self.enumerator.step(&mut explorer.runs[Crash::LOAD], &mut self.classes)
             && explorer.is_in_scope(&crash)
         {
+            // A class says something about one node only. The others are at an arbitrary moment, and can wait.
+            let nodes = match call_of_class(&crash) {
+                Some(call) if self.enumerator.round() == Some(CLASS_ROUND) => {
+                    let node = explorer.runs[Crash::LOAD].recording.calls[call].disk;
+                    node..node + 1
+                }
+                _ => 0..self.passed.len(),
+            };
             let state = explorer.state(crash);
             if !explorer.started.contains(&state.id) {
-                self.state = Some(state);
+                self.state = Some((state, nodes));
             }
         }
         LoneStep::Busy
@@ -139,5 +148,15 @@ impl LoneStarts {
             refuted >= REFUTED_MIN && refuted > self.passed[*node]
         };
         (0..self.passed.len()).filter(needs_peers).collect()
+    }
+}
+
+/// The call by which a crash has its class: the first that it loses or tears, or else the last one before it.
+fn call_of_class(crash: &Crash) -> Option<usize> {
+    let last = crash.moment.calls().checked_sub(1);
+    match &crash.loss {
+        Loss::Calls(calls) => calls.first().copied().or(last),
+        Loss::Torn { call, .. } => Some(*call),
+        Loss::Unsynced => last,
     }
 }
