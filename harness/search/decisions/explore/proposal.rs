@@ -9,7 +9,7 @@ use super::events::Sighting;
 use super::kinds::FaultKind;
 use super::layout::Pace;
 use super::lesson::{Lesson, RunFeedback};
-use super::sweep::{Batch, Trial, TrialOutcome};
+use super::sweep::{Batch, Trial};
 use super::system::Space;
 use super::tactic::Tactic;
 
@@ -65,17 +65,13 @@ impl Proposal {
     }
 
     pub(super) fn lesson_of(&self, feedback: &RunFeedback) -> Lesson {
-        // Scenarios are counted from 1.
-        let trials = self.batch.trials.iter().zip(1..).map(|(trial, scenario)| {
-            (trial.clone(), feedback.trials.get(&scenario).cloned().unwrap_or(TrialOutcome::Omitted))
-        });
         Lesson {
             tactic: self.tactic,
             kinds: self.kinds.iter().chain(&self.background).map(|kind| kind.label().to_owned()).collect(),
             settings: self.settings.clone(),
             events: BTreeSet::new(),
             effects: feedback.effects.clone(),
-            trials: trials.collect(),
+            trials: self.batch.outcomes(feedback),
             suspected_trial: self.suspected_trial(feedback).cloned(),
             suspects: self.suspects(feedback),
             overhead_ms: feedback.overhead_ms,

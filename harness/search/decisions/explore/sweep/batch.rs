@@ -6,9 +6,10 @@ use super::large_data::LargeData;
 use super::phase::{Absence, Recipe, Subject, joining_kind};
 use super::point::Point;
 use super::steps::Scenario;
-use super::trial::{Injection, Trial};
+use super::trial::{Injection, Trial, TrialOutcome};
 use crate::explore::kinds::FaultKind;
 use crate::explore::layout::Layout;
+use crate::explore::lesson::RunFeedback;
 use crate::explore::system::Space;
 
 /// The most trials on one cluster.
@@ -50,6 +51,27 @@ impl Batch {
             used.extend(self.epilogue_actions.iter().map(|name| space.action(name)));
         }
         space.kinds.iter().filter(|kind| used.contains(&Some(kind))).cloned().collect()
+    }
+
+    /// What became of each trial. If the load ended before the epilogue of a series, its hits have not been tested, and
+    /// are due again. In a run that has failed, they have shown enough.
+    pub(in crate::search::explore) fn outcomes(&self, feedback: &RunFeedback) -> Vec<(Trial, TrialOutcome)> {
+        let mut outcomes = Vec::new();
+        for series in self.trials.chunk_by(share_an_epilogue) {
+            // Scenarios are counted from 1.
+            let first = outcomes.len() as u32 + 1;
+            let last = first + series.len() as u32 - 1;
+            let is_tested = feedback.has_failed || feedback.trials.contains_key(&last);
+            for (trial, scenario) in series.iter().zip(first..) {
+                let outcome = match feedback.trials.get(&scenario) {
+                    Some(TrialOutcome::Hit) if !is_tested => TrialOutcome::Omitted,
+                    Some(outcome) => outcome.clone(),
+                    None => TrialOutcome::Omitted,
+                };
+                outcomes.push((trial.clone(), outcome));
+            }
+        }
+        outcomes
     }
 
     /// Gives each trial a scenario.

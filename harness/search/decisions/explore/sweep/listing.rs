@@ -1,7 +1,9 @@
 //! Lists the points of the recorded phases.
 //!
 //! A phase is kept if it has a [class](Class) that no earlier phase has. Its points are one of each such class, and the
-//! last occurrence of each of its calls: that one completes the work, whatever its neighbours are.
+//! last occurrence of each of its calls: that one completes the work, whatever its neighbours are. If it has a call that
+//! no earlier phase has, the first occurrence of each call is a point too: rare work consists mostly of ordinary calls
+//! between ordinary neighbours.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,13 +48,40 @@ impl<'a> Scope<'a> {
 }
 
 impl ListedPhase<'_> {
+    /// Whether this point stands for a class with a neighbour that no earlier phase has.
+    pub(super) fn is_beside_new_call(&self, point: &Point) -> bool {
+        let classes = self.classes.iter().filter(|(_, of_class)| of_class == point);
+        classes.flat_map(|(class, _)| class.neighbours()).any(|event| self.new_events.contains(event))
+    }
+
+    /// Whether it has a file call that no earlier phase has.
+    pub(super) fn has_new_calls(&self) -> bool {
+        self.new_events.iter().any(|event| event.is_file_call())
+    }
+
+    /// If it has new calls, the first occurrences of all its calls that do not stand for a class already.
+    pub(super) fn first_points(&self) -> Vec<Point> {
+        if !self.has_new_calls() {
+            return Vec::new();
+        }
+        let calls = self.recording.events().filter(|event| event.is_file_call());
+        calls
+            .filter_map(|event| Point::at(event, 1))
+            .filter(|point| !self.stands_for_a_class(point))
+            .collect()
+    }
+
+    fn stands_for_a_class(&self, point: &Point) -> bool {
+        self.classes.iter().any(|(_, of_class)| of_class == point)
+    }
+
     /// The last occurrences of its calls that do not stand for a class already, in ascending order for each call.
     pub(super) fn last_points(&self) -> Vec<Point> {
         let mut points = Vec::new();
         for (event, lasts) in self.recording.lasts.iter().filter(|(event, _)| event.is_file_call()) {
             points.extend(lasts.iter().filter_map(|nth| Point::at(event, *nth)));
         }
-        points.retain(|point| self.classes.iter().all(|(_, of_class)| of_class != point));
+        points.retain(|point| !self.stands_for_a_class(point));
         points
     }
 }

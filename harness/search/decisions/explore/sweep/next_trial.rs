@@ -44,15 +44,17 @@ const OMISSIONS_MAX: u32 = 5;
 
 /// What puts a trial further back in the order.
 mod penalty {
-    pub(super) const SECOND_RECORDING: f64 = 2.5;
+    pub(super) const SECOND_RECORDING: f64 = 4.0;
     /// For each earlier recording of a phase that can fail without an injection.
     pub(super) const RISKY_RECORDING: f64 = 0.6;
-    /// An earlier phase has this call too, between other neighbours.
+    /// An earlier phase has this call too, but not the call before or after it.
+    pub(super) const BESIDE_NEW_CALL: f64 = 0.2;
+    /// Earlier phases have this call and its neighbours, but this phase does some work of its own.
     pub(super) const KNOWN_CALL: f64 = 0.7;
-    /// Instead of that: earlier phases have all calls of this phase, and the load alone may cause this one.
-    pub(super) const ORDINARY_PHASE: f64 = 2.5;
+    /// Earlier phases have all calls of this phase. Its classes are probably just other interleavings of threads.
+    pub(super) const ORDINARY_PHASE: f64 = 3.0;
     /// The phase is another one with more data.
-    pub(super) const LARGE_DATA: f64 = 0.5;
+    pub(super) const LARGE_DATA: f64 = 1.0;
     /// The call is a write or a sync.
     pub(super) const FREQUENT_CALL: f64 = 1.0;
     /// The file is created and removed but never written, such as a lock or a test of permissions.
@@ -100,9 +102,10 @@ pub(in crate::search::explore) fn next_batch(
         let mut actions = trial.recipes().into_iter().filter_map(Recipe::action);
         actions.all(|action| !dropped.contains(action))
     };
-    let mut due = repeated_recordings(sweep);
+    let phases = list_phases(sweep, space);
+    let mut due = repeated_recordings(sweep, &phases);
     let mut has_untried_class = false;
-    for listed in list_phases(sweep, space) {
+    for listed in phases {
         let mut injections = rank_injections(sweep, &listed, space);
         injections.retain(|ranked| is_possible(&ranked.trial));
         has_untried_class |= has_untried_class_of_calls(sweep, &listed, &injections);
@@ -143,7 +146,7 @@ fn next_recordings(sweep: &Sweep, has_untried_class: bool) -> Vec<Trial> {
 }
 
 /// The recordings that compete with the injections, because a phase can differ from time to time, or fail by itself.
-fn repeated_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
+fn repeated_recordings(sweep: &Sweep, listed: &[ListedPhase<'_>]) -> Vec<RankedTrial> {
     let recordings: Vec<Trial> = sweep.phases.iter().map(Trial::recording).collect();
     let awaits_first_recording = recordings
         .iter()
@@ -152,7 +155,7 @@ fn repeated_recordings(sweep: &Sweep) -> Vec<RankedTrial> {
     let mut due = Vec::new();
     for trial in recordings {
         let attempts = sweep.attempts_of(&trial);
-        let is_risky = can_fail_without_injection(sweep, &trial.phase);
+        let is_risky = can_fail_without_injection(&trial.phase, listed);
         let wanted = if is_risky { RISKY_RECORDINGS } else { RECORDINGS };
         if !is_due(attempts, wanted) {
             continue;
@@ -225,12 +228,14 @@ fn rank_injections(sweep: &Sweep, listed: &ListedPhase<'_>, space: &Space) -> Ve
 fn points_of_shard(sweep: &Sweep, listed: &ListedPhase<'_>) -> BTreeMap<Point, u32> {
     // The number of an occurrence differs between the recordings of two shards, so it must not decide between them.
     let of_classes = listed.classes.iter().filter(|(class, _)| sweep.is_of_shard(class));
-    let of_classes: BTreeSet<Point> = of_classes.map(|(_, point)| point.clone()).collect();
+    let mut firsts: BTreeSet<Point> = of_classes.map(|(_, point)| point.clone()).collect();
+    let is_of_shard = |point: &Point| sweep.is_of_shard(&(listed.phase, point.event()));
+    firsts.extend(listed.first_points().into_iter().filter(is_of_shard));
     let mut lasts = listed.last_points();
-    lasts.retain(|point| sweep.is_of_shard(&(listed.phase, point.event())));
+    lasts.retain(|point| is_of_shard(point) && !firsts.contains(point));
 
     let mut points = BTreeMap::new();
-    for (group, first_place) in [(Vec::from_iter(of_classes), 0), (lasts, 1)] {
+    for (group, first_place) in [(Vec::from_iter(firsts), 0), (lasts, 1)] {
         for of_one_call in group.chunk_by(|a, b| a.event() == b.event()) {
             points.extend(of_one_call.iter().cloned().zip(first_place..));
         }
@@ -268,21 +273,23 @@ fn point_penalty(listed: &ListedPhase<'_>, point: &Point) -> f64 {
             penalty::LOG_LINE_WITHOUT_CALLS
         };
     };
-    let is_frequent = matches!(call, CallKind::Write | CallKind::Fsync);
-    let mut sum = 0.0;
-    if !listed.new_events.contains(&event) {
-        let has_new_calls = listed.new_events.iter().any(|event| event.is_file_call());
-        let is_quiet = matches!(listed.phase.recipe, Recipe::Action(_));
-        let is_ordinary = is_frequent && !has_new_calls && !is_quiet;
-        sum += if is_ordinary { penalty::ORDINARY_PHASE } else { penalty::KNOWN_CALL };
-    }
+    let is_quiet = matches!(listed.phase.recipe, Recipe::Action(_));
+    let mut sum = if listed.new_events.contains(&event) {
+        0.0
+    } else if listed.is_beside_new_call(point) {
+        penalty::BESIDE_NEW_CALL
+    } else if listed.has_new_calls() || is_quiet {
+        penalty::KNOWN_CALL
+    } else {
+        penalty::ORDINARY_PHASE
+    };
     if listed.phase.large_data.is_some() {
         sum += penalty::LARGE_DATA;
     }
     if is_empty_file(listed.recording, pattern) {
         sum += penalty::EMPTY_FILE;
     }
-    if is_frequent {
+    if matches!(call, CallKind::Write | CallKind::Fsync) {
         sum += penalty::FREQUENT_CALL;
     }
     sum
@@ -299,20 +306,12 @@ fn is_empty_file(recording: &Recording, pattern: &str) -> bool {
     has(CallKind::Create) && has(CallKind::Unlink) && !has(CallKind::Write)
 }
 
-fn can_fail_without_injection(sweep: &Sweep, phase: &Phase) -> bool {
+fn can_fail_without_injection(phase: &Phase, listed: &[ListedPhase<'_>]) -> bool {
     match phase.recipe {
         Recipe::Outage | Recipe::StaleQuorum(_) => true,
         // Only without an injection do the clients of a node that rejoins stay connected.
-        _ => phase.is_rejoin() && has_rare_calls(sweep, phase),
+        _ => phase.is_rejoin() && listed.iter().any(|it| it.phase == phase && it.has_new_calls()),
     }
-}
-
-/// Whether the phase has a call that its node does not make under load alone.
-fn has_rare_calls(sweep: &Sweep, phase: &Phase) -> bool {
-    let under_load = Phase { recipe: Recipe::Load, ..phase.clone() };
-    let Some(recording) = sweep.recordings.get(phase) else { return false };
-    let Some(baseline) = sweep.recordings.get(&under_load) else { return false };
-    recording.events().any(|event| event.is_file_call() && !baseline.lasts.contains_key(event))
 }
 
 fn actions_that_change_files(sweep: &Sweep) -> BTreeSet<String> {

@@ -19,6 +19,12 @@ pub(super) struct Class {
     after: Option<Event>,
 }
 
+impl Class {
+    pub(super) fn neighbours(&self) -> impl Iterator<Item = &Event> {
+        self.before.iter().chain(&self.after)
+    }
+}
+
 /// What a node did in one passage through a phase, as a journal stores it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Trace {

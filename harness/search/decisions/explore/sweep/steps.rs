@@ -201,7 +201,9 @@ impl<'a, 'b> Scenario<'a, 'b> {
     }
 
     fn outage(&mut self) -> Option<()> {
-        for _ in 1..OUTAGES {
+        // An injection tests the start after an outage, so one is enough.
+        let outages = if self.trial.fault.is_some() { 1 } else { OUTAGES };
+        for _ in 1..outages {
             let outage = self.kill_all_at_a_write()?;
             self.layout.end(outage);
             self.layout.wait_for(Condition::Ready, 1);

@@ -99,6 +99,12 @@ impl Injection {
     /// What the faults of a search can do at this point, in the order in which it is tried.
     pub(super) fn possible_at(point: &Point, space: &Space) -> Vec<Injection> {
         let in_order = match point {
+            // Crashes at the frequent calls are derived at less cost. An error can only be tried live.
+            Point::Call(CallPoint { call: CallKind::Write | CallKind::Fsync, .. })
+                if space.derives_crashes =>
+            {
+                [Injection::Error, Injection::PowerLoss, Injection::Kill]
+            }
             // A kill before a sync leaves the same files as one after it, so it comes last.
             Point::Call(CallPoint { call: CallKind::Fsync, .. }) => {
                 [Injection::PowerLoss, Injection::Error, Injection::Kill]

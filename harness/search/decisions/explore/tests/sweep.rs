@@ -2,19 +2,20 @@ use std::collections::BTreeSet;
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::TrialPart;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::simulated::{Run, explorer, label, mark, search, search_failing, search_one, space, step, steps};
 use crate::Shard;
-use crate::explore::sweep::PhaseProgress;
-use crate::explore::{Explorer, FaultKind, Tactic};
+use crate::explore::lesson::RunFeedback;
+use crate::explore::sweep::{PhaseProgress, TrialOutcome};
+use crate::explore::{Explorer, FaultKind, Space, Tactic};
 
 fn injections(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
     steps(runs).filter(|step| mark(step).part == Some(TrialPart::Injection))
 }
 
-/// A whole sweep has three injections at each of 23 points, one at the line, the damage to the log, and three overlaps.
-const HITS: u64 = 3 * 23 + 1 + 1 + 3;
+/// A whole sweep has three injections at each of 25 points, one at the line, the damage to the log, and three overlaps.
+const HITS: u64 = 3 * 25 + 1 + 1 + 3;
 
 fn sweeps(runs: &[Run]) -> impl Iterator<Item = &Run> {
     runs.iter().filter(|run| run.proposal.tactic == Tactic::Sweep)
@@ -62,6 +63,18 @@ fn the_last_occurrence_of_a_call_is_tried_although_its_class_has_an_earlier_one(
     let runs = search(&mut explorer(), 160);
     let writes = injections(&runs).filter(|step| step.args["call"] == "write");
     assert_eq!(BTreeSet::from_iter(writes.filter_map(|step| step.args["nth"].as_u64())), [1, 2, 3].into());
+}
+
+#[test]
+fn a_phase_with_a_new_call_is_also_tried_at_the_first_of_each_known_call() {
+    let runs = search(&mut explorer(), 160);
+    let trials = sweeps(&runs).flat_map(|run| &run.proposal.batch.trials).map(|trial| json!(trial));
+    let mut of_rejoin =
+        trials.filter(|trial| trial["phase"]["recipe"]["return"] == json!(["isolated", "restart"]));
+    assert!(
+        of_rejoin
+            .any(|trial| trial["fault"][0] == json!({ "event": { "file": ["write", "log"] }, "nth": 1 }))
+    );
 }
 
 #[test]
@@ -121,6 +134,17 @@ fn rare_calls_are_tried_first() {
 }
 
 #[test]
+fn a_phase_that_only_mixes_known_calls_is_tried_after_the_others() {
+    let runs = search(&mut explorer(), 160);
+    let trials = Vec::from_iter(sweeps(&runs).flat_map(|run| &run.proposal.batch.trials).map(|it| json!(it)));
+    let is_kill =
+        |trial: &&Value| trial["fault"][1] == "kill" && trial["fault"][0]["event"]["file"][0] == "create";
+    let is_mixed = |trial: &Value| trial["phase"]["recipe"]["busy-action"].is_string();
+    let kills = Vec::from_iter(trials.iter().filter(is_kill).map(is_mixed));
+    assert!(kills.is_sorted() && kills.contains(&true), "{kills:?}");
+}
+
+#[test]
 fn injections_on_one_node_share_an_epilogue() {
     let runs = search(&mut explorer(), 30);
     let steps = &sweeps(&runs)
@@ -137,6 +161,28 @@ fn injections_on_one_node_share_an_epilogue() {
     // It must run even if the last injection misses its point.
     assert!([action, restart].iter().all(|step| mark(step).part.is_none()));
     assert!(injections(&runs).all(|step| mark(step).armed));
+}
+
+#[test]
+fn a_hit_is_due_again_if_the_load_ends_before_the_epilogue_of_its_series() {
+    let runs = search(&mut explorer(), 30);
+    let has_series = |run: &&Run| run.plan.faults.iter().any(|step| mark(step).keeps_nodes);
+    let run = sweeps(&runs).find(has_series).unwrap();
+    let first = run.plan.faults.iter().map(mark).find(|mark| mark.keeps_nodes).unwrap().number - 1;
+    for (has_failed, expected) in [(false, TrialOutcome::Omitted), (true, TrialOutcome::Hit)] {
+        let trials = [(first, TrialOutcome::Hit)].into();
+        let lesson = run.proposal.lesson_of(&RunFeedback { trials, has_failed, ..RunFeedback::default() });
+        assert_eq!(lesson.trials[first as usize - 1].1, expected);
+    }
+}
+
+#[test]
+fn writes_and_syncs_get_an_error_first_if_crashes_are_derived() {
+    for (derives_crashes, expected) in [(false, "crash-point"), (true, "disk-error")] {
+        let runs = search(&mut Explorer::new(Space { derives_crashes, ..space(true, 3) }, None), 40);
+        let is_at_the_log = |step: &&FaultStep| step.args["path"] == "log" && step.fault != "bit-rot";
+        assert_eq!(injections(&runs).find(is_at_the_log).unwrap().fault, expected);
+    }
 }
 
 #[test]
