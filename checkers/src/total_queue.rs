@@ -15,7 +15,8 @@
 //! - *recovered* if it came out though no enqueue of it was acknowledged. This is not a violation.
 //!
 //! If a queue was never seen empty, losses cannot be detected: `vacuous`. Values that were put in after it was last
-//! seen empty, and did not come out, are counted as *left*.
+//! seen empty, and did not come out, are counted as *left*. So are all missing values of a run that has not reached its
+//! final reads, because a queue may hold values back for a while after a fault.
 //!
 //! Time O(operations), memory O(values).
 
@@ -25,7 +26,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS};
-use ordeal_core::{Event, EventKind, Finding, Key, Operation, Verdict};
+use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 
 use crate::About;
@@ -42,10 +43,12 @@ use standstill::Progress;
 pub(crate) const ABOUT: About =
     About { name: "total-queue", about: "everything put into a queue comes out, and nothing else" };
 
+const UNFINISHED: &str = "the history has no final reads, so missing values may still be delivered";
+
 const LOST: Rule = Rule {
     sentence: "Every acknowledged value is delivered",
     anomalies: &["lost-value"],
-    cause: "a value is not synced and replicated, or a consumer has stopped",
+    cause: "a value is acknowledged before it is synced and replicated, or a consumer stops",
     evidence: "acknowledged value(s)",
 };
 const FAILED: Rule = Rule {
@@ -63,7 +66,7 @@ const UNEXPECTED: Rule = Rule {
 const DUPLICATE: Rule = Rule {
     sentence: "No value is delivered more often than promised",
     anomalies: &["duplicate-value"],
-    cause: "a retry enqueues it again, or its removal is not durable",
+    cause: "a retry enqueues the value again, or a dequeue is not durable",
     evidence: "delivered value(s)",
 };
 pub(crate) const RULES: CheckerRules =
@@ -260,10 +263,15 @@ impl Streaming for TotalQueue {
     }
 
     fn conclude(&self, work: CheckState<Queues>) -> Finding {
-        let mut total = Total::default();
+        let has_begun = |phase: Phase| work.phases.began(phase).is_some();
+        let is_unfinished = has_begun(Phase::Load) && !has_begun(Phase::FinalReads);
+        let mut total = Total { is_unfinished, ..Total::default() };
         let explains = work.kept.disturbances.explains();
         let mut progress = work.kept.progress;
         for (key, mut queue) in work.kept.queues.sorted() {
+            if is_unfinished {
+                queue.emptied = None;
+            }
             sort_by_numbers(&mut queue.again, |(number, op)| (u64::from(*number), op.index()));
             let may_repeat = |number| {
                 let is_explained = || queue.repeat(&work.who, number).is_none_or(|repeat| explains(&repeat));
@@ -283,6 +291,8 @@ impl Streaming for TotalQueue {
 /// The totals of all queues.
 #[derive(Default)]
 struct Total {
+    /// Whether the history is of a run without final reads.
+    is_unfinished: bool,
     attempted: u64,
     acknowledged: u64,
     came_out: u64,
@@ -394,6 +404,7 @@ impl Total {
             finding = finding.tested(&DUPLICATE, self.came_out as usize);
         }
         let finding = match (self.undrained.first(), self.undecided.first()) {
+            _ if self.is_unfinished => finding.not_tested(&LOST, UNFINISHED),
             (Some(queue), _) => finding.not_tested(&LOST, &format!("{queue} was never seen empty")),
             (_, Some(values)) => {
                 finding.not_tested(&LOST, &format!("a drain of unknown outcome may have taken {values}"))
@@ -420,6 +431,8 @@ impl Total {
             (Verdict::Unknown, why)
         } else if self.acknowledged == 0 {
             (Verdict::Vacuous, "no enqueue was ever acknowledged".to_owned())
+        } else if self.is_unfinished {
+            (Verdict::Vacuous, format!("{UNFINISHED} ({checked})"))
         } else if !self.undrained.is_empty() {
             let undrained = listed(&self.undrained, 5, ", ");
             (Verdict::Vacuous, format!("never seen empty: {undrained} ({checked})"))
@@ -496,4 +509,33 @@ fn flaw(queue: &Queue, wrong: Wrong, number: u32) -> Flaw {
         Wrong::Resurrected | Wrong::Unexpected | Wrong::Stale => {}
     }
     Flaw { value: content.value, ops }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::{Checker, History};
+    use serde_json::json;
+
+    use super::*;
+
+    /// The verdict on a value that is missing after these phases have begun.
+    fn verdict(phases: &[&str]) -> Verdict {
+        let mut steps = Vec::from_iter(phases.iter().map(|phase| json!(["nemesis", "info", "phase", phase])));
+        for (f, value) in [("enqueue", json!(1)), ("dequeue", Value::Null)] {
+            steps.extend(["invoke", "ok"].map(|kind| json!([0, kind, f, value])));
+        }
+        let lines = steps.iter().enumerate().map(|(index, it)| {
+            json!({ "index": index, "time": index, "process": it[0], "type": it[1], "f": it[2], "value": it[3] })
+                .to_string()
+        });
+        TotalQueue::default().check(&History::parse(&Vec::from_iter(lines).join("\n")).unwrap()).verdict
+    }
+
+    #[test]
+    fn a_run_must_reach_its_final_reads_to_show_a_loss() {
+        assert_eq!(verdict(&["load"]), Verdict::Vacuous);
+        assert_eq!(verdict(&["load", "heal", "settle"]), Verdict::Vacuous);
+        assert_eq!(verdict(&["load", "heal", "settle", "final-reads"]), Verdict::Invalid);
+        assert_eq!(verdict(&[]), Verdict::Invalid);
+    }
 }
