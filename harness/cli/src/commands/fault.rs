@@ -50,7 +50,11 @@ fn inside(args: &FaultTestArgs, mut trials: Vec<Trial>, dir: RunDir) -> anyhow::
         Settings { nodes: args.nodes.into(), rounds: args.rounds, pairs: args.pairs, seed: args.seed };
     let complain = |what: &str| eprint(&format!("ordeal: {what}"));
     let left = ordeal_trial::test(&settings, &mut trials, dir, this_program()?, &complain);
-    let left = runtime.block_on(left)?;
+    let Some(left) = runtime.block_on(signals::unless_interrupted(left))? else {
+        print("The test was interrupted.\n");
+        return Ok(Exit::Undecided);
+    };
+    let left = left?;
     print(&table(&trials));
     for what in &left {
         eprint(&format!("ordeal: left behind: {what}"));

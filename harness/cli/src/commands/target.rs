@@ -52,7 +52,7 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
     let config = resolved.config(dir.clone(), Arc::clone(&progress), interrupt)?;
-    runtime.block_on(async {
+    let checked = runtime.block_on(signals::unless_interrupted(async {
         let cluster = LiveCluster::create(config).await?;
         let watcher = Watcher::start(progress);
         let started = cluster.start().await;
@@ -73,6 +73,10 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         let (exit, rehearsed) = tried?;
         print_wrapped(&format!("{}\n", conclusion(exit, rehearsed)));
         Ok(exit)
+    }))?;
+    checked.unwrap_or_else(|| {
+        print("The check was interrupted.\n");
+        Ok(Exit::Undecided)
     })
 }
 

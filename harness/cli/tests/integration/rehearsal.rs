@@ -2,8 +2,9 @@
 //! a verdict after it.
 
 use std::fs;
+use std::process::{Command, Stdio};
 
-use crate::common::{Folder, need_sandbox};
+use crate::common::{Folder, Printed, need_sandbox, wait_for};
 use crate::user::need_disks;
 
 /// The service of `new target`, whose command is this script followed by its own.
@@ -31,6 +32,16 @@ fn a_sound_manifest_gets_no_warning_and_leaves_no_logs() {
     dir.call("target check ./mine --no-rehearsal").exits(0).prints("No restart or other fault was tried");
     add_key(&dir, "survives = 'pause'");
     dir.call("target check ./mine").exits(0).prints("does not claim to survive");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_signal_ends_the_check() {
+    let dir = service("touch {dir}/started; sleep 600");
+    let check = dir.command("target check ./mine").stdout(Stdio::piped()).spawn().unwrap();
+    wait_for("the node", || dir.path("mine/started").exists());
+    assert!(Command::new("kill").arg(check.id().to_string()).status().unwrap().success());
+    Printed::from(check.wait_with_output().unwrap()).exits(3).prints("interrupted");
 }
 
 #[test]

@@ -40,6 +40,18 @@ pub fn interrupted(on_signal: impl Fn(bool) + Send + 'static) -> Result<watch::R
     watch_signals(Box::new(on_signal))
 }
 
+/// Awaits this work; `None` if a signal comes first. Without this, the first process of a sandbox ignores signals.
+///
+/// # Errors
+/// If signals cannot be watched.
+pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> Result<Option<T>> {
+    let mut interrupt = interrupted(|_| ())?;
+    tokio::select! {
+        done = work => Ok(Some(done)),
+        _ = interrupt.wait_for(|interrupted| *interrupted) => Ok(None),
+    }
+}
+
 fn watch_signals(on_signal: Box<dyn Fn(bool) + Send>) -> Result<watch::Receiver<bool>> {
     let (interrupt, interrupted) = watch::channel(false);
     let on_signal = Arc::new(Mutex::new(on_signal));
