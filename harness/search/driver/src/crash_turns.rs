@@ -1,7 +1,8 @@
 //! When the crash test has its turns in a search. The budget is divided into rounds, and each ends with a turn.
 //!
 //! A turn needs the machine to itself, because only then does a slow start prove a hang. So the runs must end before
-//! each, and a search has few long turns.
+//! each, and a search has few long turns. Neither may starve the other: a run can wait minutes for a stuck node, and a
+//! turn can take minutes to confirm a hang.
 
 use std::time::Duration;
 
@@ -36,16 +37,35 @@ pub(crate) fn turn_time(budget: Duration) -> Duration {
     budget / rounds(budget) / ROUND_PARTS
 }
 
+/// The times at which the turns are scheduled.
+fn starts(budget: Duration) -> impl Iterator<Item = Duration> {
+    let rounds = rounds(budget);
+    (1..=rounds).map(move |number| budget / rounds * number - turn_time(budget))
+}
+
+/// The turn that replaces the one at `start`, once runs have kept that waiting for as long as it would have taken.
+pub(crate) fn postponed(start: Duration, budget: Duration, used: Duration) -> Option<Duration> {
+    if used < start + turn_time(budget) {
+        return None;
+    }
+    starts(budget).find(|later| *later > used)
+}
+
 impl CrashTurns {
     pub(crate) fn is_empty(&self) -> bool {
         self.from_s.is_empty()
     }
 
-    /// When the next turn is to begin. A turn is skipped if the time for the one after it has come too.
+    /// When the next turn is to begin. The first is skipped if the time for the one after it has come too. A later one is
+    /// skipped if the runs would have less time before it than a turn has.
     pub(crate) fn next(&self, budget: Duration, used: Duration) -> Option<Duration> {
         let round = budget.checked_div(rounds(budget))?;
-        let mut starts = (1..=rounds(budget)).map(|number| round * number - turn_time(budget));
-        starts.find(|start| start.as_secs() > self.scheduled_s && used < start.saturating_add(round))
+        if self.scheduled_s == 0 {
+            starts(budget).find(|start| used < start.saturating_add(round))
+        } else {
+            starts(budget)
+                .find(|start| start.as_secs() > self.scheduled_s && used + turn_time(budget) <= *start)
+        }
     }
 }
 
@@ -77,6 +97,22 @@ mod tests {
                 expected,
                 "{budget_s}, {used_s}"
             );
+        }
+    }
+
+    #[test]
+    fn a_turn_that_has_overrun_is_followed_by_runs() {
+        for (used_s, expected) in [(300, &[350, 550][..]), (430, &[550]), (520, &[])] {
+            let mut turns = CrashTurns { scheduled_s: 150, ..CrashTurns::default() };
+            assert_eq!(starts_s(&mut turns, 600, used_s), expected, "{used_s}");
+        }
+    }
+
+    #[test]
+    fn a_turn_that_waits_too_long_is_postponed_unless_it_is_the_last() {
+        let seconds = Duration::from_secs;
+        for (start_s, used_s, expected_s) in [(150, 199, None), (150, 200, Some(350)), (550, 610, None)] {
+            assert_eq!(postponed(seconds(start_s), seconds(600), seconds(used_s)), expected_s.map(seconds));
         }
     }
 

@@ -16,7 +16,7 @@ use ordeal_engine::quote::argument;
 
 use crate::crash_claim::CrashClaim;
 use crate::crash_plans;
-use crate::crash_turns::turn_time;
+use crate::crash_turns::{postponed, turn_time};
 use crate::reserve::overtime;
 use crate::state::{ROOM_MIN, Search};
 
@@ -56,7 +56,8 @@ impl Search<'_> {
         while let Some(start) = self.next_turn() {
             self.time_for_crashes = self.campaign.budget.total - start;
             let runs = self.make_runs();
-            self.time_for_crashes = Duration::ZERO;
+            // The runs may have postponed the turn.
+            let start = self.campaign.budget.total - std::mem::take(&mut self.time_for_crashes);
             if runs?.is_interrupted() {
                 return Ok(Completion::Interrupted);
             }
@@ -71,6 +72,15 @@ impl Search<'_> {
             }
         }
         Ok(Completion::Finished)
+    }
+
+    /// Gives the time until a later turn to new runs, if the runs in progress keep this one waiting. Returns whether it has.
+    pub(crate) fn postpone_overdue_turn(&mut self) -> bool {
+        let budget = &self.campaign.budget;
+        let start = budget.total - self.time_for_crashes;
+        let Some(later) = postponed(start, budget.total, budget.used()) else { return false };
+        self.time_for_crashes = budget.total - later;
+        true
     }
 
     /// Earlier releases had one crash test, after all runs.

@@ -76,7 +76,7 @@ impl ActiveRun {
 struct RunStage<'s, 'a> {
     search: &'s mut Search<'a>,
     has_announced_overtime: bool,
-    /// Whether a plan was too long for the time that was left. That time only gets shorter.
+    /// Whether a plan was too long for the time that was left. Only a postponed turn brings more time.
     is_out_of_room: bool,
 }
 
@@ -135,6 +135,9 @@ impl Stage for RunStage<'_, '_> {
     }
 
     fn poll(&mut self) -> Result<()> {
+        if self.search.postpone_overdue_turn() {
+            self.is_out_of_room = false;
+        }
         let search = &*self.search;
         let budget = &search.campaign.budget;
         let is_waiting = !search.uncounted.is_empty() || search.repetitions.has_attempt_in_progress();

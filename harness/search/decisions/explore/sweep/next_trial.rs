@@ -55,7 +55,7 @@ mod penalty {
     pub(super) const ORDINARY_PHASE: f64 = 3.0;
     /// The phase is another one with more data.
     pub(super) const LARGE_DATA: f64 = 1.0;
-    /// The call is a write or a sync.
+    /// The call is a write or a sync, but not the first write to its file.
     pub(super) const FREQUENT_CALL: f64 = 1.0;
     /// The file is created and removed but never written, such as a lock or a test of permissions.
     pub(super) const EMPTY_FILE: f64 = 2.0;
@@ -289,7 +289,7 @@ fn point_penalty(listed: &ListedPhase<'_>, point: &Point) -> f64 {
     if is_empty_file(listed.recording, pattern) {
         sum += penalty::EMPTY_FILE;
     }
-    if matches!(call, CallKind::Write | CallKind::Fsync) {
+    if matches!(call, CallKind::Write | CallKind::Fsync) && !is_first_write(listed, point) {
         sum += penalty::FREQUENT_CALL;
     }
     sum

@@ -177,12 +177,13 @@ fn a_hit_is_due_again_if_the_load_ends_before_the_epilogue_of_its_series() {
 }
 
 #[test]
-fn writes_and_syncs_get_an_error_first_if_crashes_are_derived() {
-    for (derives_crashes, expected) in [(false, "crash-point"), (true, "disk-error")] {
-        let runs = search(&mut Explorer::new(Space { derives_crashes, ..space(true, 3) }, None), 40);
-        let is_at_the_log = |step: &&FaultStep| step.args["path"] == "log" && step.fault != "bit-rot";
-        assert_eq!(injections(&runs).find(is_at_the_log).unwrap().fault, expected);
-    }
+fn writes_and_syncs_get_errors_sooner_if_crashes_are_derived() {
+    let errors_among_the_first = |derives_crashes| {
+        let runs = search(&mut Explorer::new(Space { derives_crashes, ..space(true, 3) }, None), 160);
+        let at_the_log = injections(&runs).filter(|step| step.args["path"] == "log");
+        at_the_log.take(20).filter(|step| step.fault == "disk-error").count()
+    };
+    assert!(errors_among_the_first(true) > errors_among_the_first(false));
 }
 
 #[test]
