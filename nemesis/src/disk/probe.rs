@@ -6,7 +6,7 @@
 //! their first call in the same way.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -66,6 +66,8 @@ struct State {
     points: Vec<Point>,
     sequence: CallSequence,
     has_seen_io_uring: bool,
+    /// The threads that have changed or synced a file. Each is looked up only once.
+    writers: BTreeSet<u32>,
     /// The kernel splits some writes. This is the last one, with its bytes so far.
     write: Option<(SystemCall, u64)>,
     hit: Option<(Hit, Instant)>,
@@ -243,7 +245,9 @@ impl Probe {
             Task::List | Task::Inject(_, Fault::Listed(_)) if arrival.is_mapped => None,
             Task::List => {
                 let point = state.count(arrival, (self.mark)());
-                state.has_seen_io_uring |= !arrival.call.only_reads() && is_io_uring_worker(arrival.thread);
+                if !arrival.call.only_reads() && state.writers.insert(arrival.thread) {
+                    state.has_seen_io_uring |= is_io_uring_worker(arrival.thread);
+                }
                 if state.points.len() < POINTS_MAX {
                     state.points.push(point);
                 }
