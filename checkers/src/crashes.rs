@@ -29,7 +29,7 @@ pub(crate) const ABOUT: About = About {
 const STAYS_UP: Rule = Rule {
     sentence: "No node crashes",
     anomalies: &["crash"],
-    cause: "an error is not handled; the node's log shows which",
+    cause: "an error is not handled; see the node's log",
     evidence: "",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);

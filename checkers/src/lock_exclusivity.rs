@@ -42,7 +42,7 @@ const TOKEN_REPEATED: &str = "token-repeated";
 const EXCLUSIVE: Rule = Rule {
     sentence: "A lock has one holder at a time",
     anomalies: &[TWO_HOLDERS],
-    cause: "the test and the grant are not atomic, or the holder is forgotten",
+    cause: "checking and granting the lock is not atomic, or the holder is forgotten",
     evidence: "holding(s)",
 };
 const TOKENS: Rule = Rule {

@@ -35,7 +35,7 @@ pub(crate) const ABOUT: About =
 const AGREE: Rule = Rule {
     sentence: "All reads of a log have the same entry at each position",
     anomalies: &["log-fork"],
-    cause: "recovery reorders the log, two leaders append, or uncommitted entries show",
+    cause: "recovery reorders the log, two leaders append, or uncommitted entries are served",
     evidence: "read(s)",
 };
 const PLACED: Rule = Rule {

@@ -19,7 +19,7 @@ const NAME: &str = "absences";
 const FOUND: Rule = Rule {
     sentence: "A change is not refused with 404 if all that it names exists",
     anomalies: &["refused-as-absent"],
-    cause: "a lookup that failed is taken for one that found nothing",
+    cause: "a lookup error is treated as a missing record",
     evidence: "change(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[FOUND]);

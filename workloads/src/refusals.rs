@@ -18,7 +18,7 @@ pub(crate) const NAME: &str = "refusals";
 const FOUNDED: Rule = Rule {
     sentence: "A refusal with 409 has a reason that the contract gives",
     anomalies: &["unfounded-refusal"],
-    cause: "a condition is wrong, or contention is answered with 409, not 429 or 503",
+    cause: "a precondition check is wrong, or contention gets 409 instead of 429 or 503",
     evidence: "",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[FOUNDED]);

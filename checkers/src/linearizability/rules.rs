@@ -19,7 +19,7 @@ pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(register)",
     &[Rule {
         sentence: "A read sees the latest write",
-        cause: "a write is lost or overwritten by an older one, or an old copy answers",
+        cause: "a write is lost or overwritten by an older one, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -28,7 +28,7 @@ pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(versioned-register)",
     &[Rule {
         sentence: "A read sees the latest write, and versions count the writes",
-        cause: "a write is lost, a `cas` is not atomic, or an old copy answers",
+        cause: "a write is lost, a `cas` is not atomic, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -37,7 +37,7 @@ pub(crate) const MULTI_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(multi-register)",
     &[Rule {
         sentence: "A transaction sees the latest writes, and is atomic",
-        cause: "a node answers from an old copy, or applies a part only",
+        cause: "a read is stale, or a transaction is only partly applied",
         ..ONE_ORDER
     }],
 );
@@ -46,7 +46,7 @@ pub(crate) const KV: CheckerRules = CheckerRules::new(
     "linearizable(kv)",
     &[Rule {
         sentence: "A get sees the effect of every earlier write",
-        cause: "a write is lost or overwritten by an older one, or an old copy answers",
+        cause: "a write is lost or overwritten by an older one, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -55,7 +55,7 @@ pub(crate) const GROW_SET: CheckerRules = CheckerRules::new(
     "linearizable(grow-set)",
     &[Rule {
         sentence: "A read shows exactly the elements added so far",
-        cause: "a write is lost or overwritten by an older one, or an old copy answers",
+        cause: "a write is lost or overwritten by an older one, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -64,7 +64,7 @@ pub(crate) const SET: CheckerRules = CheckerRules::new(
     "linearizable(set)",
     &[Rule {
         sentence: "Each answer reflects all earlier additions and removals",
-        cause: "a write is lost or overwritten by an older one, or an old copy answers",
+        cause: "a write is lost or overwritten by an older one, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -73,7 +73,7 @@ pub(crate) const LIST: CheckerRules = CheckerRules::new(
     "linearizable(list)",
     &[Rule {
         sentence: "A read shows all earlier appends, in one order",
-        cause: "an append is lost, two appends race, or an old copy answers",
+        cause: "an append is lost, two appends race, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -118,7 +118,7 @@ pub(crate) const COUNTER: CheckerRules = CheckerRules::new(
     "linearizable(counter)",
     &[Rule {
         sentence: "A read counts every earlier addition exactly once",
-        cause: "an addition is lost or retried, or a node reads an old copy",
+        cause: "an addition is lost or applied twice, or a read is stale",
         ..ONE_ORDER
     }],
 );
@@ -127,7 +127,7 @@ pub(crate) const LOCK: CheckerRules = CheckerRules::new(
     "linearizable(lock)",
     &[Rule {
         sentence: "A lock is acquired only if free, and released only if held",
-        cause: "the test and the grant are not atomic, or the holder is forgotten",
+        cause: "checking and granting the lock is not atomic, or the holder is forgotten",
         ..ONE_ORDER
     }],
 );
@@ -136,7 +136,7 @@ pub(crate) const FENCED_LOCK: CheckerRules = CheckerRules::new(
     "linearizable(fenced-lock)",
     &[Rule {
         sentence: "A lock has one holder at a time, and its tokens grow",
-        cause: "the test and the grant are not atomic, or the last token is forgotten",
+        cause: "checking and granting the lock is not atomic, or the last token is forgotten",
         ..ONE_ORDER
     }],
 );
@@ -145,7 +145,7 @@ pub(crate) const LEDGER: CheckerRules = CheckerRules::new(
     "linearizable(ledger)",
     &[Rule {
         sentence: "A read shows the balances after all earlier transfers",
-        cause: "a transfer is applied in part or twice, or a copy is old",
+        cause: "a transfer is applied partly or twice, or a read is stale",
         ..ONE_ORDER
     }],
 );

@@ -38,7 +38,7 @@ const COVERED: Rule = Rule {
 const ACCOUNTS: Rule = Rule {
     sentence: "A read shows each opened account with a balance, and no other",
     anomalies: &["missing-account", "unexpected-account", "no-number"],
-    cause: "an account is not durable, or a read sees it while it is rewritten",
+    cause: "an account is not durable, or is read halfway through an update",
     evidence: "read(s)",
 };
 pub(crate) const RULES: CheckerRules =

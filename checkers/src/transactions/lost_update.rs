@@ -29,7 +29,7 @@ pub(crate) const ABOUT: About = About {
 const ONE_UPDATER: Rule = Rule {
     sentence: "Only one transaction updates each version of a key",
     anomalies: &[ABOUT.name],
-    cause: "a commit does not check that what it read is unchanged",
+    cause: "a transaction commits without checking that its reads are still current",
     evidence: "update(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[ONE_UPDATER]);

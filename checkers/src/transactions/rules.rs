@@ -38,7 +38,7 @@ const ACYCLIC: Rule = Rule {
 pub(super) const MONOTONIC: Rule = Rule {
     sentence: "A transaction's reads never go back to older values",
     anomalies: &["non-monotonic-read"],
-    cause: "its reads go to copies that lag behind each other",
+    cause: "a transaction reads from several replicas, and one of them lags",
     evidence: "read(s)",
 };
 const ATOMIC: Rule = Rule {
@@ -62,7 +62,7 @@ const SNAPSHOT: Rule = Rule {
 const SERIAL: Rule = Rule {
     sentence: "Transactions take effect as if one at a time",
     anomalies: &["G2-item"],
-    cause: "a commit does not check that what it read is unchanged",
+    cause: "a transaction commits without checking that its reads are still current",
     evidence: "read(s)",
 };
 const SESSION_ORDER: Rule = Rule {

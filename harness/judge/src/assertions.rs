@@ -20,7 +20,7 @@ const DETAILS_CHARS: usize = 100;
 const HOLD: Rule = Rule {
     sentence: "The assertions in your programs hold",
     anomalies: &["failed-assertion-*"],
-    cause: "the code reaches a state that it rules out, or the assertion is too strict",
+    cause: "the code violates an invariant, or the assertion is too strict",
     evidence: "",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[HOLD]);

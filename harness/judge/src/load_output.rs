@@ -23,7 +23,7 @@ const LINE_CHARS_MAX: usize = 1_000;
 const SUCCEEDS: Rule = Rule {
     sentence: "The load command succeeds",
     anomalies: &[Plan::LOAD],
-    cause: "it has found a wrong result, or does not retry a request during a fault",
+    cause: "the command found a wrong result, or does not retry during a fault",
     evidence: "",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(Plan::LOAD, &[SUCCEEDS]);

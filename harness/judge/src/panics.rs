@@ -20,7 +20,7 @@ const SHOWN: usize = 100;
 const NO_PANIC: Rule = Rule {
     sentence: "No node logs a panic of Rust, Go or C",
     anomalies: &["panic"],
-    cause: "an error is not handled, or the code meets a state that it rules out",
+    cause: "an error is not handled, or the code violates an invariant",
     evidence: "node(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(finding_names::LOGS, &[NO_PANIC]);

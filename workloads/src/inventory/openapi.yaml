@@ -58,7 +58,7 @@ info:
     - A SKU has the `rule` that its name prescribes: `wrong-rule`
     - A vector only counts updates that may have succeeded: `unasked-update`
     - A sibling is a stock-take as it was accepted: `invented-sibling`
-    - A stock-take stays a sibling until another has seen it: `sibling-missing`
+    - A stock-take is kept until a node that knows it makes a new one: `sibling-missing`
     - A stock-take replaces those that it has seen: `sibling-outlived`
     - Concurrent stock-takes are reported as a conflict: `conflict-missed`
     - Only concurrent stock-takes are reported as a conflict: `false-conflict`, `invented-conflict`

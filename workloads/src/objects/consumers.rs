@@ -23,7 +23,7 @@ const STOPPED: &str = "stopped-consumer";
 const COMES_BACK: Rule = Rule {
     sentence: "Every consumer takes work again after a fault",
     anomalies: &[STOPPED],
-    cause: "an error ends its loop, or it does not subscribe again after reconnecting",
+    cause: "an error ends the consumer's loop, or it does not resubscribe after reconnecting",
     evidence: "",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules { checker: NAME, always: &[], optional: &[COMES_BACK] };

@@ -31,7 +31,7 @@ const SENT: Rule = Rule {
 const ONCE: Rule = Rule {
     sentence: "An entry is in its record only once",
     anomalies: &["duplicate-element"],
-    cause: "a retry is appended again, or the lists of replicas are joined as they are",
+    cause: "a retry is appended again, or replicas are merged without removing duplicates",
     evidence: "final read(s)",
 };
 /// A clinic answers from a quorum, so this says nothing about its own copy.

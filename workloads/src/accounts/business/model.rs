@@ -12,7 +12,7 @@ use crate::projected::{Part, Projected};
 const BALANCE: Rule = Rule {
     sentence: "A balance reflects every earlier transfer, once",
     anomalies: &["nonlinearizable"],
-    cause: "a transfer races, is lost or repeated, or takes effect although refused",
+    cause: "transfers race, or one is lost, repeated, or applied despite being refused",
     evidence: "operation(s), counted per account",
 };
 

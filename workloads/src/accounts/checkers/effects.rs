@@ -22,13 +22,13 @@ const NAME: &str = "effects";
 const DURABLE: Rule = Rule {
     sentence: "An acknowledged transfer is never lost",
     anomalies: &["lost-transfer"],
-    cause: "it is acknowledged before both accounts or the decision are on disk",
+    cause: "a transfer is acknowledged before both accounts or its commit record are on disk",
     evidence: "acknowledged transfer(s)",
 };
 const ATOMIC: Rule = Rule {
     sentence: "A transfer changes both accounts or neither",
     anomalies: &["half-transfer"],
-    cause: "a participant in doubt decides alone, or forgets its vote in a crash",
+    cause: "a two-phase commit participant decides alone, or forgets its vote in a crash",
     evidence: "transfer(s) of unknown outcome",
 };
 const ONCE: Rule = Rule {

@@ -58,7 +58,7 @@ const FORWARDS: Rule = Rule {
 const FEW_MOVES: Rule = Rule {
     sentence: "No more partitions move than balance needs",
     anomalies: &["moved-needlessly"],
-    cause: "all partitions are assigned anew when a node joins",
+    cause: "all partitions are reassigned when a node joins",
     evidence: "join(s)",
 };
 const BALANCED: Rule = Rule {

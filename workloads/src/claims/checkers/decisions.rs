@@ -30,7 +30,7 @@ pub(in crate::claims) const DECISIONS: Batch = Batch::new(NAME, check);
 const BY_TWO: Rule = Rule {
     sentence: "A claim is decided only by two departments that agree",
     anomalies: &["approved-without-two", "rejected-without-two"],
-    cause: "one verdict suffices, or a repeated, refused or opposite one is counted",
+    cause: "a single verdict decides, or a repeated, refused or opposing one is counted",
     evidence: "decided claim(s)",
 };
 const STAYS_DECIDED: Rule = Rule {
@@ -42,13 +42,13 @@ const STAYS_DECIDED: Rule = Rule {
 const ONE_DECISION: Rule = Rule {
     sentence: "A claim is never both approved and rejected",
     anomalies: &["approved-and-rejected"],
-    cause: "two nodes decide on their own, or a verdict is forgotten and given anew",
+    cause: "two nodes decide independently, or a verdict is lost and then given differently",
     evidence: "decided claim(s)",
 };
 const SENT: Rule = Rule {
     sentence: "A claim lists only verdicts that were sent and not refused",
     anomalies: &["invented-confirmation"],
-    cause: "a confirmation that may still be committed is refused as definite",
+    cause: "a confirmation gets a definite error although it may still commit",
     evidence: "response(s)",
 };
 const KEPT: Rule = Rule {

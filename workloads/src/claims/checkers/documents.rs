@@ -39,13 +39,13 @@ pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, UNCHANGED
 const SENT: Rule = Rule {
     sentence: "Only a document that was sent and not refused is listed",
     anomalies: &["unexpected-element", "resurrected-element"],
-    cause: "a document that some node has already stored is refused as definite",
+    cause: "a document gets a definite error although some node has stored it",
     evidence: "final read(s)",
 };
 const LISTED_ONCE: Rule = Rule {
     sentence: "A document is listed only once",
     anomalies: &["duplicate-element"],
-    cause: "a retry is stored again, or lists of several nodes are joined as they are",
+    cause: "a retry is stored again, or documents are merged without removing duplicates",
     evidence: "final read(s)",
 };
 

@@ -26,19 +26,19 @@ pub(in crate::claims) const PREMIUMS: Batch = Batch::new(NAME, check);
 const KEPT: Rule = Rule {
     sentence: "An acknowledged adjustment is never lost",
     anomalies: &["lost-adjustment"],
-    cause: "it is not durable, races with another, or reaches only some policies",
+    cause: "an adjustment is not durable, races with another, or reaches only some policies",
     evidence: "acknowledged adjustment(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "An adjustment is applied only once",
     anomalies: &["repeated-adjustment"],
-    cause: "a retry is applied again, or an old lease holder goes on without fencing",
+    cause: "a retry is applied again, or a former lease holder is not fenced off",
     evidence: "acknowledged adjustment(s)",
 };
 const ATOMIC: Rule = Rule {
     sentence: "An adjustment changes all its policies or none",
     anomalies: &["partial-adjustment"],
-    cause: "the policies are changed one by one, and a fault comes in between",
+    cause: "policies are updated one by one, and a fault interrupts the loop",
     evidence: "adjustment(s)",
 };
 const EXPLAINED: Rule = Rule {

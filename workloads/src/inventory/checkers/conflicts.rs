@@ -22,13 +22,13 @@ const NAME: &str = "conflicts";
 const REPORTED: Rule = Rule {
     sentence: "Concurrent stock-takes are reported as a conflict",
     anomalies: &["conflict-missed"],
-    cause: "one stock-take replaces another without a comparison of their vectors",
+    cause: "one stock-take replaces another without comparing their version vectors",
     evidence: "conflict(s)",
 };
 const ONLY_CONCURRENT: Rule = Rule {
     sentence: "Only concurrent stock-takes are reported as a conflict",
     anomalies: &["false-conflict", "invented-conflict"],
-    cause: "a conflict is recorded without a comparison of the vectors",
+    cause: "a conflict is recorded without comparing the version vectors",
     evidence: "stock-take(s)",
 };
 

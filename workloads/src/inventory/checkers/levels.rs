@@ -25,7 +25,7 @@ const NAME: &str = "levels";
 const DURABLE: Rule = Rule {
     sentence: "Every acknowledged update reaches every warehouse",
     anomalies: &["lost-update"],
-    cause: "it is acknowledged before it is on disk, or replication gives up",
+    cause: "an update is acknowledged before it is on disk, or replication stops retrying",
     evidence: "acknowledged update(s)",
 };
 const APPLIED_ONCE: Rule = Rule {
@@ -43,7 +43,7 @@ const OWN_NUMBER: Rule = Rule {
 const LEVEL: Rule = Rule {
     sentence: "The level follows from the updates in the vector",
     anomalies: &["wrong-level"],
-    cause: "a merge drops concurrent movements, or ignores the rule of the SKU",
+    cause: "a merge drops concurrent movements, or ignores the SKU's `rule`",
     evidence: "read(s)",
 };
 const ONE_STATE: Rule = Rule {
@@ -55,7 +55,7 @@ const ONE_STATE: Rule = Rule {
 const RESOLUTION: Rule = Rule {
     sentence: "A SKU has the `rule` that its name prescribes",
     anomalies: &["wrong-rule"],
-    cause: "the prefix `p` is ignored, or priority is not with the first warehouse",
+    cause: "the SKU prefix `p` is ignored, or the wrong warehouse gets priority",
     evidence: "read(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {

@@ -14,19 +14,19 @@ use crate::report::{Report, anomaly, answered};
 pub(super) const TRUE_SIBLING: Rule = Rule {
     sentence: "A sibling is a stock-take as it was accepted",
     anomalies: &["invented-sibling"],
-    cause: "a refused or retried stock-take is kept, or a merge changes a sibling",
+    cause: "a refused stock-take is stored, a retry is stored as new, or a merge alters one",
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_KEPT: Rule = Rule {
-    sentence: "A stock-take stays a sibling until another has seen it",
+    sentence: "A stock-take is kept until a node that knows it makes a new one",
     anomalies: &["sibling-missing"],
-    cause: "the later or the local stock-take wins, whatever their vectors say",
+    cause: "a merge keeps only the later or the local stock-take, ignoring version vectors",
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_REPLACED: Rule = Rule {
     sentence: "A stock-take replaces those that it has seen",
     anomalies: &["sibling-outlived"],
-    cause: "a merge adds siblings without dropping those that they have seen",
+    cause: "a merge keeps stock-takes that a newer one has superseded",
     evidence: "sibling(s)",
 };
 

@@ -23,13 +23,13 @@ const COMPLETE: Rule = Rule {
 const ONCE: Rule = Rule {
     sentence: "A consumer gets each event only once",
     anomalies: &["event-repeated"],
-    cause: "a page or a stream starts before the number that was asked for",
+    cause: "a page or a stream starts before the requested event number",
     evidence: "event(s)",
 };
 const IN_ORDER: Rule = Rule {
     sentence: "Events are in the order of the log",
     anomalies: &["event-disorder"],
-    cause: "events are numbered as they arrive, or again when the log is replayed",
+    cause: "events are numbered by arrival, or renumbered when the log is replayed",
     evidence: "event(s)",
 };
 const SAME_EVENT: Rule = Rule {

@@ -31,7 +31,7 @@ const SAME_LOG: Rule = Rule {
 const KEPT: Rule = Rule {
     sentence: "An acknowledged request is never lost from the log",
     anomalies: &["lost-transition"],
-    cause: "it is acknowledged before a majority has it on disk",
+    cause: "a request is acknowledged before a majority has it on disk",
     evidence: "acknowledged request(s)",
 };
 const ONCE: Rule = Rule {

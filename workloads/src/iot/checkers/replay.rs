@@ -17,7 +17,7 @@ pub(in crate::iot) const FAILED_REPLAYS: Batch = Batch::new(NAME, check);
 const REPORTED: Rule = Rule {
     sentence: "A node that cannot replay its log tells its operator",
     anomalies: &["damage-not-reported"],
-    cause: "the error of the replay is only logged, and the status does not follow it",
+    cause: "a replay error is only logged, and the status still says `serving`",
     evidence: "damaged node(s)",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[REPORTED]);

@@ -29,7 +29,7 @@ const DELIVERED: Rule = Rule {
 const REDELIVERED: Rule = Rule {
     sentence: "A job is delivered again until it is finished",
     anomalies: &["job-not-redelivered"],
-    cause: "a job is removed when it is taken, or its timeout is lost in a restart",
+    cause: "a job is deleted on delivery, or a restart loses its timeout",
     evidence: "abandoned job(s)",
 };
 const ONLY_PUT: Rule = Rule {

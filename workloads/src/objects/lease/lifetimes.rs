@@ -19,13 +19,13 @@ const PROMISED_PERCENT: u64 = 90;
 const LASTS: Rule = Rule {
     sentence: "A lease lasts for the time that was requested",
     anomalies: &["expired-early"],
-    cause: "a renewal is not replicated, or a new leader counts from an older time",
+    cause: "a renewal is not replicated, or a new leader uses an outdated start time",
     evidence: "observed lease(s)",
 };
 const STAYS_ENDED: Rule = Rule {
     sentence: "A lease that has ended stays ended",
     anomalies: &["revived-lease"],
-    cause: "an expiry is shown before it is stored, or a renewal creates the lease",
+    cause: "an expiry is visible before it is stored, or a renewal recreates the lease",
     evidence: "request(s) after an expiry",
 };
 const ONLY_GRANTED: Rule = Rule {

@@ -19,13 +19,13 @@ const NAME: &str = "deliveries";
 const NO_GAP: Rule = Rule {
     sentence: "A subscription skips no change",
     anomalies: &["missed-change"],
-    cause: "changes between the stored past and the live stream are dropped",
+    cause: "changes are dropped when switching from stored history to the live stream",
     evidence: "delivered change(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "A subscription delivers each change once",
     anomalies: &["replayed-change"],
-    cause: "after reconnecting, it resumes from an older revision",
+    cause: "a subscription resumes from an older revision after reconnecting",
     evidence: "delivered change(s)",
 };
 const IN_ORDER: Rule = Rule {
@@ -37,13 +37,13 @@ const IN_ORDER: Rule = Rule {
 const FROM_START: Rule = Rule {
     sentence: "A subscription begins at the requested revision",
     anomalies: &["premature-change"],
-    cause: "a revision that the node has not reached yet is taken to mean now",
+    cause: "a node that has not reached the requested revision starts from its current one",
     evidence: "delivered change(s)",
 };
 const CATCHES_UP: Rule = Rule {
     sentence: "After the healing, every node delivers the last change",
     anomalies: &["undelivered-change"],
-    cause: "a subscription stays open although its source has gone",
+    cause: "a subscription stays open after losing its source of changes",
     evidence: "final subscription(s)",
 };
 const AGREED: Rule = Rule {

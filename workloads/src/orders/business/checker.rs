@@ -32,7 +32,7 @@ const REJECTION: Rule = Rule {
 const COMPLETE: Rule = Rule {
     sentence: "Every accepted order is processed",
     anomalies: &["accepted-not-processed"],
-    cause: "buffered orders only move on when another event arrives",
+    cause: "buffered orders are only processed when another event arrives",
     evidence: "processed order(s)",
 };
 

@@ -25,13 +25,13 @@ const NAME: &str = "delays";
 const IN_TIME: Rule = Rule {
     sentence: "An order is processed once event time has passed it",
     anomalies: &["overdue"],
-    cause: "the buffer has lost the order, or is not emptied when the watermark moves",
+    cause: "the buffer loses the order, or is not drained when the watermark advances",
     evidence: "read(s) of an order",
 };
 const BOUNDED: Rule = Rule {
     sentence: "The buffer never exceeds its capacity",
     anomalies: &["buffer-over-capacity"],
-    cause: "the capacity is checked and the event added in two steps",
+    cause: "the capacity check and the insertion are not atomic",
     evidence: "status report(s)",
 };
 const DRAINED: Rule = Rule {

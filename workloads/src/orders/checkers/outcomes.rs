@@ -21,19 +21,19 @@ const NAME: &str = "outcomes";
 pub(in crate::orders) const PRICE: Rule = Rule {
     sentence: "An order has the price of the best promotion in force",
     anomalies: &["wrong-price"],
-    cause: "`until` is inclusive, the arrival time counts, or each piece is rounded",
+    cause: "`until` is treated as inclusive, arrival time is used, or rounding is per piece",
     evidence: "confirmed order(s)",
 };
 pub(in crate::orders) const NEVER_OVERSOLD: Rule = Rule {
     sentence: "No more is sold than is in stock",
     anomalies: &["oversold", "negative-stock"],
-    cause: "the stock is not checked, or not in one step with the sale",
+    cause: "the stock check is missing, or is not atomic with the sale",
     evidence: "confirmed order(s)",
 };
 const REJECTION: Rule = Rule {
     sentence: "Stock and dependencies decide whether an event is rejected",
     anomalies: &["wrong-outcome"],
-    cause: "`depends_on` is ignored, or the stock is that of another moment",
+    cause: "`depends_on` is ignored, or the stock is read at the wrong point in the sequence",
     evidence: "processed event(s)",
 };
 pub(in crate::orders) const LEVEL: Rule = Rule {

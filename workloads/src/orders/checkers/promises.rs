@@ -15,13 +15,13 @@ const NAME: &str = "promises";
 const ONE_RESPONSE: Rule = Rule {
     sentence: "An event has one response, also if it is retried",
     anomalies: &["answered-otherwise"],
-    cause: "a retry is decided anew, or the response precedes a durable decision",
+    cause: "a retry is decided again, or a node responds before its decision is durable",
     evidence: "answered event(s)",
 };
 const ONLY_LATE: Rule = Rule {
     sentence: "Only an event at or before the watermark is late",
     anomalies: &["late-without-reason"],
-    cause: "lateness is decided by another value than the watermark in the response",
+    cause: "lateness is not checked against the watermark that the response reports",
     evidence: "late event(s)",
 };
 const NOT_LATE: Rule = Rule {
@@ -33,7 +33,7 @@ const NOT_LATE: Rule = Rule {
 const WATERMARK: Rule = Rule {
     sentence: "The watermark never runs ahead of event time",
     anomalies: &["watermark-too-high"],
-    cause: "it follows a clock or a single source, or busy time counts as idle",
+    cause: "the watermark follows a clock or one source, or the idle timeout fires early",
     evidence: "watermark(s)",
 };
 

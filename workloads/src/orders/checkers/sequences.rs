@@ -22,7 +22,7 @@ const NAME: &str = "sequences";
 const IN_ORDER: Rule = Rule {
     sentence: "Events are processed by timestamp, after their dependencies",
     anomalies: &["out-of-order"],
-    cause: "the watermark or `depends_on` is not awaited, or ties are broken otherwise",
+    cause: "a node does not wait for the watermark or `depends_on`, or breaks ties wrongly",
     evidence: "processed event(s)",
 };
 const SAME: Rule = Rule {
@@ -34,13 +34,13 @@ const SAME: Rule = Rule {
 const STABLE: Rule = Rule {
     sentence: "A processed event keeps its position and its outcome",
     anomalies: &["sequence-changed"],
-    cause: "an event is shown before that is durable, or a replay has another order",
+    cause: "an event is shown before its outcome is durable, or a replay reorders events",
     evidence: "earlier read(s)",
 };
 const COMPLETE: Rule = Rule {
     sentence: "Every accepted event is processed",
     anomalies: &["accepted-not-processed"],
-    cause: "it is accepted before it is durable, or the buffer drops it",
+    cause: "an event is accepted before it is durable, or the buffer drops it",
     evidence: "accepted event(s)",
 };
 const ONCE: Rule = Rule {
@@ -52,7 +52,7 @@ const ONCE: Rule = Rule {
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "A refused or late event is never processed",
     anomalies: &["refused-yet-processed", "late-yet-processed"],
-    cause: "the event is buffered before it is clear whether it is accepted",
+    cause: "an event is buffered before the node decides whether to accept it",
     evidence: "refused or late event(s)",
 };
 const AS_SENT: Rule = Rule {

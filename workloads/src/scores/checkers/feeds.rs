@@ -30,13 +30,13 @@ const ONE_EVENT: Rule = Rule {
 const IMMUTABLE: Rule = Rule {
     sentence: "An event keeps its place and its score",
     anomalies: &["event-changed", "misplaced-goal", "score-not-in-stream"],
-    cause: "a place in the stream is given out before the event is on disk",
+    cause: "an event's position is exposed before the event is on disk",
     evidence: "event(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "The stream only has goals that were sent and not refused",
     anomalies: &["refused-goal", "unknown-goal"],
-    cause: "an error is called definite although the goal may still be written",
+    cause: "a goal gets a definite error although it may still be written",
     evidence: "event(s)",
 };
 const GAPLESS: Rule = Rule {

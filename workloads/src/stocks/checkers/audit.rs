@@ -33,13 +33,13 @@ const FENCED: Rule = Rule {
 const SENT: Rule = Rule {
     sentence: "An audit feed has only prices and tokens that were sent",
     anomalies: &["invented-price"],
-    cause: "a price is recorded under another token than that of its request",
+    cause: "a price is recorded under a different token than its request had",
     evidence: "audited price(s)",
 };
 const NOT_REFUSED: Rule = Rule {
     sentence: "A refused update is in no audit feed",
     anomalies: &["refused-yet-audited"],
-    cause: "an update that some replica has accepted is refused as definite",
+    cause: "an update gets a definite error although some replica has accepted it",
     evidence: "refused update(s)",
 };
 const ONCE: Rule = Rule {

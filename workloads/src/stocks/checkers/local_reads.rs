@@ -11,7 +11,7 @@ use crate::report::left_out;
 const WRITTEN: Rule = Rule {
     sentence: "A local read shows only what was sent and not refused",
     anomalies: &["unwritten-value", "resurrected-value", "read-from-the-future"],
-    cause: "a node keeps the price of an update that it then refuses as definite",
+    cause: "a node keeps a price although the update got a definite error",
     evidence: "local read(s)",
 };
 const FRESH: Rule = Rule {

@@ -23,7 +23,7 @@ const LOST_MIN: usize = 3;
 const KEPT: Rule = Rule {
     sentence: "A healthy holder keeps its lease",
     anomalies: &["lease-not-kept"],
-    cause: "a holder does not renew by itself, or a lease is granted while it is held",
+    cause: "a holder does not renew automatically, or a lease is granted while still held",
     evidence: "renewed lease(s)",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT]);

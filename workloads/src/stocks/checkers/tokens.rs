@@ -26,9 +26,9 @@ const FENCED: Rule = Rule {
     evidence: "accepted update(s)",
 };
 const CURRENT_HOLDER: Rule = Rule {
-    sentence: "Only the newest holder answers strong reads",
+    sentence: "Only the node with the newest lease answers strong reads",
     anomalies: &["older-holder-served"],
-    cause: "a holder that was paused or cut off trusts its own clock for its lease",
+    cause: "a holder that was paused or cut off assumes that its lease is still valid",
     evidence: "strong read(s)",
 };
 const NOT_RENEWED: Rule = Rule {

@@ -29,13 +29,13 @@ const ONCE: Rule = Rule {
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "A customer only has calls that were sent and not refused",
     anomalies: &["unasked-call"],
-    cause: "an error is called definite although the call may still be recorded",
+    cause: "a call gets a definite error although it may still be recorded",
     evidence: "read(s)",
 };
 const TOTALS: Rule = Rule {
     sentence: "Balance, plan and version follow from the calls",
     anomalies: &["wrong-record"],
-    cause: "a call is billed twice, or the totals change apart from the list of calls",
+    cause: "a call is billed twice, or totals and calls are not updated atomically",
     evidence: "read(s)",
 };
 

@@ -23,7 +23,7 @@ const SETTLEMENT: &str = "settlement";
 const MAJORITY: Rule = Rule {
     sentence: "A confirmed trade has the votes of a majority",
     anomalies: &["confirmed-without-majority"],
-    cause: "a vote is counted twice or for other details, or is lost in a restart",
+    cause: "a vote is counted twice, counted for different trade details, or lost on restart",
     evidence: "confirmed trade(s)",
 };
 const HIGH_WATER_MARK: Rule = Rule {

@@ -19,7 +19,7 @@ const NAME: &str = "ledgers";
 pub(super) const EXECUTED: Rule = Rule {
     sentence: "Every confirmed trade is in every ledger in the end",
     anomalies: &["not-executed"],
-    cause: "a trade is not booked if a node learns of it late, or crashes in between",
+    cause: "a node learns of a trade late and skips it, or crashes before booking it",
     evidence: "booking(s)",
 };
 pub(super) const EXECUTED_ONCE: Rule = Rule {
@@ -37,7 +37,7 @@ pub(super) const AS_CONFIRMED: Rule = Rule {
 pub(super) const POSITIONS: Rule = Rule {
     sentence: "A position is the sum of its counterparty's bookings",
     anomalies: &["wrong-position"],
-    cause: "a position is not updated together with its booking, or not restored",
+    cause: "a position is not updated atomically with its booking, or is lost on restart",
     evidence: "booking(s)",
 };
 

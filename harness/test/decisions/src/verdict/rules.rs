@@ -16,13 +16,13 @@ const RIGHT_ANSWERS: Rule = Rule {
 const WHOLE_WRITES: Rule = Rule {
     sentence: "A write that fails is completed or undone",
     anomalies: &["half-applied"],
-    cause: "one service commits, and nothing finishes or undoes that after an error",
+    cause: "one service commits, a later step fails, and nothing retries or rolls back",
     evidence: "fault(s) at calls",
 };
 const COMPLETED_WRITES: Rule = Rule {
     sentence: "A write that is answered is completed in time",
     anomalies: &["never-completed"],
-    cause: "work after the answer is not stored first, or is not retried",
+    cause: "background work is not stored before the response, or is not retried",
     evidence: "fault(s) at calls",
 };
 const RECOVERY: Rule = Rule {
