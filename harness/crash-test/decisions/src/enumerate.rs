@@ -145,7 +145,8 @@ impl Enumerator {
         }
         let disk = if loss == Loss::NOTHING { DiskModel::default() } else { pass.disk };
         if self.round == CLASS_ROUND {
-            let is_new_class = classes.insert(combine([class, disk as u64, self.group]));
+            // The hashes of two families can be made of the same parts.
+            let is_new_class = classes.insert(combine([class, pass.family as u64, disk as u64, self.group]));
             if !is_new_class {
                 return None;
             }
