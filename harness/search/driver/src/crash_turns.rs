@@ -43,9 +43,9 @@ fn starts(budget: Duration) -> impl Iterator<Item = Duration> {
     (1..=rounds).map(move |number| budget / rounds * number - turn_time(budget))
 }
 
-/// The turn that replaces the one at `start`, once runs have kept that waiting for as long as it would have taken.
-pub(crate) fn postponed(start: Duration, budget: Duration, used: Duration) -> Option<Duration> {
-    if used < start + turn_time(budget) {
+/// The start of a later turn, once runs have kept the one that is due waiting for as long as it would have taken.
+pub(crate) fn postponed(waiting_since: Duration, budget: Duration, used: Duration) -> Option<Duration> {
+    if used < waiting_since + turn_time(budget) {
         return None;
     }
     starts(budget).find(|later| *later > used)
@@ -56,16 +56,16 @@ impl CrashTurns {
         self.from_s.is_empty()
     }
 
-    /// When the next turn is to begin. The first is skipped if the time for the one after it has come too. A later one is
-    /// skipped if the runs would have less time before it than a turn has.
+    /// When the next turn is to begin. A turn is skipped if the time for the one after it has come too. A turn between
+    /// two others is also skipped if the runs would have less time before it than a turn has.
     pub(crate) fn next(&self, budget: Duration, used: Duration) -> Option<Duration> {
         let round = budget.checked_div(rounds(budget))?;
-        if self.scheduled_s == 0 {
-            starts(budget).find(|start| used < start.saturating_add(round))
-        } else {
-            starts(budget)
-                .find(|start| start.as_secs() > self.scheduled_s && used + turn_time(budget) <= *start)
-        }
+        let last = starts(budget).last()?;
+        let is_ahead =
+            |start: &Duration| start.as_secs() > self.scheduled_s && used < start.saturating_add(round);
+        let spares_the_runs =
+            |start: &Duration| self.scheduled_s == 0 || *start == last || used + turn_time(budget) <= *start;
+        starts(budget).filter(is_ahead).find(spares_the_runs)
     }
 }
 
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn a_turn_that_has_overrun_is_followed_by_runs() {
-        for (used_s, expected) in [(300, &[350, 550][..]), (430, &[550]), (520, &[])] {
+        for (used_s, expected) in [(300, &[350, 550][..]), (430, &[550]), (560, &[550])] {
             let mut turns = CrashTurns { scheduled_s: 150, ..CrashTurns::default() };
             assert_eq!(starts_s(&mut turns, 600, used_s), expected, "{used_s}");
         }

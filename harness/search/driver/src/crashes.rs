@@ -75,10 +75,11 @@ impl Search<'_> {
     }
 
     /// Gives the time until a later turn to new runs, if the runs in progress keep this one waiting. Returns whether it has.
-    pub(crate) fn postpone_overdue_turn(&mut self) -> bool {
+    /// A continued search may begin its runs when the turn is already due, so the wait counts from `runs_began` then.
+    pub(crate) fn postpone_overdue_turn(&mut self, runs_began: Duration) -> bool {
         let budget = &self.campaign.budget;
-        let start = budget.total - self.time_for_crashes;
-        let Some(later) = postponed(start, budget.total, budget.used()) else { return false };
+        let waiting_since = runs_began.max(budget.total - self.time_for_crashes);
+        let Some(later) = postponed(waiting_since, budget.total, budget.used()) else { return false };
         self.time_for_crashes = budget.total - later;
         true
     }

@@ -11,6 +11,7 @@
 //! In the last two cases, a run that has left a member stuck is also repeated.
 
 use std::path::Path;
+use std::time::Duration;
 
 use ordeal_campaign::explore::Tactic;
 use ordeal_campaign::internal::{KEPT_RUNS, Order};
@@ -75,6 +76,8 @@ impl ActiveRun {
 
 struct RunStage<'s, 'a> {
     search: &'s mut Search<'a>,
+    /// How much of the budget was used before it.
+    began: Duration,
     has_announced_overtime: bool,
     /// Whether a plan was too long for the time that was left. Only a postponed turn brings more time.
     is_out_of_room: bool,
@@ -135,7 +138,7 @@ impl Stage for RunStage<'_, '_> {
     }
 
     fn poll(&mut self) -> Result<()> {
-        if self.search.postpone_overdue_turn() {
+        if self.search.postpone_overdue_turn(self.began) {
             self.is_out_of_room = false;
         }
         let search = &*self.search;
@@ -165,7 +168,13 @@ impl Search<'_> {
     /// Makes runs until the time for them is used up and no repetition is due.
     pub(crate) fn make_runs(&mut self) -> Result<Completion> {
         let engine = self.engine;
-        engine.execute(&mut RunStage { search: self, has_announced_overtime: false, is_out_of_room: false })
+        let began = self.campaign.budget.used();
+        engine.execute(&mut RunStage {
+            search: self,
+            began,
+            has_announced_overtime: false,
+            is_out_of_room: false,
+        })
     }
 
     /// An attempt of a repetition that is due.
