@@ -95,7 +95,7 @@ info:
     - A read of an order shows what became of it: `read-otherwise`
     - A read shows at least what earlier responses showed: `went-back`
     - A response is about what was asked for: `answered-otherwise`
-    - An order is processed once event time has passed it: `overdue`
+    - An order does not stay buffered after its window has passed: `overdue`
     - The buffer never exceeds its capacity: `buffer-over-capacity`
     - In the end, the buffer is drained: `buffer-not-drained`
     - Every field of a response is as the contract says: `wrong-field`

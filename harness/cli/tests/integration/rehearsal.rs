@@ -2,9 +2,10 @@
 //! a verdict after it.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use crate::common::{Folder, Printed, need_sandbox, wait_for};
+use crate::common::{Folder, Printed, need_sandbox};
 use crate::user::need_disks;
 
 /// The service of `new target`, whose command is this script followed by its own.
@@ -37,9 +38,11 @@ fn a_sound_manifest_gets_no_warning_and_leaves_no_logs() {
 #[test]
 #[ignore = "long"]
 fn a_signal_ends_the_check() {
-    let dir = service("touch {dir}/started; sleep 600");
-    let check = dir.command("target check ./mine").stdout(Stdio::piped()).spawn().unwrap();
-    wait_for("the node", || dir.path("mine/started").exists());
+    let dir = service("sleep 600");
+    let mut command = dir.command("target check ./mine");
+    let mut check = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut progress = BufReader::new(check.stderr.take().unwrap()).lines();
+    assert!(progress.any(|line| line.unwrap().contains(" start")));
     assert!(Command::new("kill").arg(check.id().to_string()).status().unwrap().success());
     Printed::from(check.wait_with_output().unwrap()).exits(3).prints("interrupted");
 }

@@ -44,7 +44,7 @@ const ATOMIC: Rule = Rule {
 const EXPLAINED: Rule = Rule {
     sentence: "A premium changes only by adjustments that were not refused",
     anomalies: &["unexplained-premium"],
-    cause: "a refused adjustment is applied anyway, or several are lost or repeated",
+    cause: "a refused adjustment is applied anyway, or accepted ones are lost or repeated",
     evidence: "final premium(s)",
 };
 

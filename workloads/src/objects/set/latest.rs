@@ -36,7 +36,7 @@ const ONLY_ADDED: Rule = Rule {
     evidence: "read(s)",
 };
 const FRESH: Rule = Rule {
-    sentence: "A read sees what was acknowledged since the last crash",
+    sentence: "A read sees each acknowledged element, unless a crash came after it",
     anomalies: &["stale-element"],
     cause: "a read is served from a cache or a replica that lags",
     evidence: "read(s) during the load",

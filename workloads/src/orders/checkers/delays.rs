@@ -23,7 +23,7 @@ use crate::report::{Report, anomaly_of, answered, ended_ns, left_out, node};
 const NAME: &str = "delays";
 
 const IN_TIME: Rule = Rule {
-    sentence: "An order is processed once event time has passed it",
+    sentence: "An order does not stay buffered after its window has passed",
     anomalies: &["overdue"],
     cause: "the buffer loses the order, or is not drained when the watermark advances",
     evidence: "read(s) of an order",
