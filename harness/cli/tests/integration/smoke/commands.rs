@@ -42,7 +42,9 @@ fn with_example() -> Folder {
 /// Runs a shell script inside a cluster. It ends at the first command that fails.
 #[track_caller]
 fn in_cluster(script: &str) -> Printed {
-    Stack::new(&[]).ordeal("up", &format!("-- sh -ec '{script}'")).exits(0)
+    // Beside other tests, a sync can outlast the proxy's timeout. These scripts need no durable writes.
+    let without_syncs = ("server.py", "os.fsync(log.fileno())", "pass");
+    Stack::new(&[without_syncs]).ordeal("up", &format!("-- sh -ec '{script}'")).exits(0)
 }
 
 #[test]
