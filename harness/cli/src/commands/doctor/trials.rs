@@ -41,13 +41,8 @@ pub(super) fn try_all() -> anyhow::Result<Vec<Answer>> {
     let folder = folder.context("cannot create a directory for the trials; set TMPDIR to a writable one")?;
     std::fs::set_permissions(&folder, Permissions::from_mode(0o711))?;
     let runtime = signals::runtime()?;
-    runtime.block_on(async {
-        let mut interrupted = signals::interrupted(|_| ())?;
-        tokio::select! {
-            answers = try_all_in(folder.path()) => answers,
-            _ = interrupted.wait_for(|it| *it) => anyhow::bail!("interrupted"),
-        }
-    })
+    let answers = runtime.block_on(signals::unless_interrupted(try_all_in(folder.path())))?;
+    answers.context("interrupted")?
 }
 
 async fn try_all_in(folder: &Path) -> anyhow::Result<Vec<Answer>> {
