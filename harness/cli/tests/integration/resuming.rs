@@ -6,7 +6,7 @@ use crate::common::{Folder, Printed, need_sandbox};
 
 /// Front ends that forward to one store. Each flaw needs a request to the store that has failed.
 const SERVICE: &str = r#"#!/usr/bin/python3
-import json, socket, sys, threading, time, urllib.request
+import errno, json, socket, sys, threading, time, urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 own, store, flaw = sys.argv[1:]
@@ -53,7 +53,8 @@ def has_given_up():
     if flaw == "standby":
         with socket.socket() as probe:
             probe.settimeout(0.2)
-            return probe.connect_ex(("front-2", 7000)) == 0
+            # A timeout is no reason to take over: the partition may have just been healed.
+            return probe.connect_ex(("front-2", 7000)) != errno.ECONNREFUSED
     if flaw == "slow-to-rejoin":
         return time.time() < failed_at + 4
     return flaw == "deaf" or (flaw == "impatient" and longest_failure > 8)
