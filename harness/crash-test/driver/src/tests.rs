@@ -173,6 +173,18 @@ fn a_hang_is_repeated_alone_and_then_reported() {
 }
 
 #[test]
+fn the_deadline_of_a_search_cuts_off_a_trial() {
+    let bench = Bench::new(Flaw::None);
+    bench.program.slow_down();
+    let engine = bench.engine(bench.simulation());
+    let deadline = engine.clock().now() + RECORDING_TIME + Duration::from_secs(10);
+    let request = CrashTestRequest { deadline: Some(deadline), ..bench.request(AMPLE_BUDGET) };
+    let tested = run_campaign(&engine, &request, None).unwrap();
+    assert_eq!((tested.conclusion.exit, tested.found.states()), (Exit::Undecided, 0));
+    assert!(tested.found.notes.iter().any(|note| note.contains("cut off")), "{:?}", tested.found.notes);
+}
+
+#[test]
 fn a_start_that_is_only_slow_among_others_passes() {
     let bench = Bench::new(Flaw::IsSlowAmongOthers);
     let tested = bench.run(AMPLE_BUDGET);

@@ -277,8 +277,11 @@ fn the_next_turn_of_a_search_derives_states_from_the_phases() {
 #[ignore = "a long campaign"]
 fn the_end_of_a_search_cuts_off_a_trial() {
     let dir = store("before = [['sh', '-c', 'test ! -e {data_dir}/log || sleep 3600']]");
-    dir.call(&nearly_searched(&dir, 90, "--ready-timeout 5m")).prints("the crash test (it is undecided");
-    assert!(dir.read("s/crash-test/crash-test.json").contains("cut off when the time of the search was up"));
+    let search = nearly_searched(&dir, 3_600, "--ready-timeout 1h");
+    until(&dir, &search, "s/crash-test/trials/1");
+    // The open turn goes on with the recording that it has, and now has far less time than its first trial needs.
+    let is_undecided = || dir.read("s/search.json").contains("the crash test (it is undecided");
+    until_it_holds(&dir, &search.replace("3600s", "60s"), "the end of the turn", is_undecided);
 }
 
 #[test]
