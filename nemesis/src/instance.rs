@@ -16,7 +16,7 @@ use crate::erased::{AnyFault, AnyInjection};
 use crate::kinds::{Feature, Spec, Targets};
 use crate::nodes::check_examinable;
 use crate::selection::{self, Selection};
-use crate::typed::{FaultError, Request, Site};
+use crate::typed::{FaultError, Need, Request, Site};
 use crate::{FaultContext, Group, InForce, marks};
 
 pub(crate) struct Instance {
@@ -134,7 +134,8 @@ impl Nemesis for Instance {
             if self.spec.is(Feature::Adaptive) && step.marks.adaptive == Some(true) {
                 nodes = adaptive::aim(self.spec.name, &self.site(cluster), &mut step.marks, nodes).await?;
             }
-            let locks = nodes.iter().map(|&node| Lock::node(self.spec.resource(), node));
+            let action = self.fault.need(&step.args).and_then(Need::into_action);
+            let locks = nodes.iter().map(|&node| self.spec.lock(action.as_deref(), Some(node)));
             let locks = locks.chain(self.spec.queue.map(Lock::cluster)).collect();
             Selection::These(nodes.clone()).write(&mut step.args);
             Ok(Aimed { step, locks, effects, targets: nodes })

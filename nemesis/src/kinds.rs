@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{Applies, Effect, Fault};
+use ordeal_core::{Applies, Effect, Fault, Lock};
 
 use crate::FaultContext;
 
@@ -225,8 +225,10 @@ impl Spec {
         self.group == Group::Clock || self.is(Feature::ExaminesProcesses)
     }
 
-    /// What it locks on its nodes: its exclusion group, or else its own kind.
-    pub(crate) fn resource(&self) -> &'static str {
-        self.excludes.class().unwrap_or(self.name)
+    /// What it locks on a node, or on all: its exclusion group, or else its own kind. An action only excludes itself.
+    pub(crate) fn lock(&self, action: Option<&str>, node: Option<usize>) -> Lock {
+        let resource = self.excludes.class().unwrap_or(self.name);
+        let lock = node.map_or(Lock::cluster(resource), |node| Lock::node(resource, node));
+        action.map_or(lock, |action| lock.part(action))
     }
 }

@@ -213,6 +213,12 @@ pub enum Need {
     Version(String),
 }
 
+impl Need {
+    pub(crate) fn into_action(self) -> Option<String> {
+        if let Need::Action(action) = self { Some(action) } else { None }
+    }
+}
+
 /// A change to the arguments of a step.
 #[derive(Clone, Copy, Debug)]
 pub enum Change<'a> {

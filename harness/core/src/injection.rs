@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::Event;
+use crate::{Event, Rng};
 
 /// The number of an injection within its run: the field `id` of its events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -39,23 +39,33 @@ impl InjectionId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lock {
     resource: &'static str,
+    /// A hash of the name of the part, if it is only a part of the resource.
+    part: Option<u64>,
     pub(crate) node: Option<usize>,
 }
 
 impl Lock {
     /// A resource of one node.
     pub fn node(resource: &'static str, node: usize) -> Self {
-        Lock { resource, node: Some(node) }
+        Lock { resource, part: None, node: Some(node) }
     }
 
     /// A resource in the whole cluster.
     pub fn cluster(resource: &'static str) -> Self {
-        Lock { resource, node: None }
+        Lock { resource, part: None, node: None }
+    }
+
+    /// The same lock, but only on the part of the resource that has this name.
+    #[doc(hidden)]
+    pub fn part(self, name: &str) -> Self {
+        Lock { part: Some(Rng::fork(0, name).next_u64()), ..self }
     }
 
     /// Whether two injections cannot hold these locks at the same time.
     pub fn conflicts(&self, other: &Lock) -> bool {
-        self.resource == other.resource && self.node.zip(other.node).is_none_or(|(a, b)| a == b)
+        let shares_part = self.part.zip(other.part).is_none_or(|(a, b)| a == b);
+        let shares_node = self.node.zip(other.node).is_none_or(|(a, b)| a == b);
+        self.resource == other.resource && shares_part && shares_node
     }
 }
 

@@ -6,6 +6,7 @@ use ordeal_core::{FaultStep, Lock};
 use crate::Excludes;
 use crate::registry::Registry;
 use crate::selection::Selection;
+use crate::typed::Need;
 
 /// How long, at most, before the nodes go down a fault begins if [`find_alive`] moves it.
 const LEAD_MS: u64 = 500;
@@ -36,11 +37,12 @@ pub(super) fn exclude(drawn: &FaultStep, other: &FaultStep) -> bool {
 /// the run, and the injection waits for its nodes then.
 fn planned_locks(step: &FaultStep) -> Vec<Lock> {
     let Some(spec) = crate::find(&step.fault).map(crate::Kind::spec) else { return Vec::new() };
+    let action = Registry::BUILT_IN.need(step).and_then(Need::into_action);
     match Registry::BUILT_IN.subject(step) {
         _ if spec.queue.is_some() => vec![Lock::cluster(spec.name)],
-        Some(Selection::All) => vec![Lock::cluster(spec.resource())],
+        Some(Selection::All) => vec![spec.lock(action.as_deref(), None)],
         Some(Selection::These(nodes)) => {
-            nodes.into_iter().map(|node| Lock::node(spec.resource(), node)).collect()
+            nodes.into_iter().map(|node| spec.lock(action.as_deref(), Some(node))).collect()
         }
         _ => Vec::new(),
     }

@@ -12,6 +12,7 @@ const ADVICE_ON_ACTIONS: &str = "The manifest has no actions. To reach the phase
                                  `[actions.NAME]` for each compaction, backup or failover that an operator can start.";
 const ADVICE_ON_THRESHOLDS: &str = "The manifest has no thresholds, so short runs may never reach a snapshot or a \
                                     rotation. Add an `[options.NAME]` for each such limit, with a small value in `vary`.";
+const NAMED_PHASES_MAX: usize = 3;
 
 /// What a manifest would need for the search to reach more phases.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -49,7 +50,7 @@ impl ManifestGaps {
 
 /// How far the sweep has got; `None` if the search has no sweep.
 pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
-    let SweepProgress { recipes, recorded, phases, trials, hits, overlaps, counts_classes } = sweep;
+    let SweepProgress { recipes, recorded, phases, trials, hits, overlaps, counts_classes, .. } = sweep;
     if *recipes == 0 {
         return None;
     }
@@ -80,6 +81,17 @@ pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
         }
     }
     Some(text)
+}
+
+/// The phases that no run has led a node through, for the list of what was not tested.
+pub(crate) fn unrecorded_phases(sweep: &SweepProgress) -> Option<String> {
+    let all = &sweep.unrecorded;
+    if all.is_empty() {
+        return None;
+    }
+    let such_as = if all.len() > NAMED_PHASES_MAX { ", such as" } else { "" };
+    let named = all[..all.len().min(NAMED_PHASES_MAX)].join("; ");
+    Some(format!("{}{such_as}: {named} (not recorded yet; raise --budget)", count(all.len() as u64, "phase")))
 }
 
 /// What the scenarios of a search by an earlier version have covered.

@@ -88,9 +88,7 @@ pub(crate) fn of_violation(cause: &Cause<'_>, explored: &Exploration, dir: &Path
     if let Some(shrunk) = shrunk {
         section.facts.push(shrunk.summary.clone());
     } else {
-        let faults = count(smallest.faults, "fault");
-        let load_s = smallest.load_ms as f64 / 1e3;
-        section.facts.push(format!("The smallest plan has {faults} and {load_s:.1} s of load."));
+        section.facts.push(format!("The smallest plan has {}.", count(smallest.faults, "fault")));
         add_command(&mut section, "find cause", format!("ordeal shrink {shown_path}"));
     }
     Preconditions::of(cause, shrunk).add_to(&mut section, explored);

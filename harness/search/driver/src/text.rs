@@ -9,7 +9,7 @@ use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
 use ordeal_report::count;
 
-use crate::coverage::sweep_text;
+use crate::coverage::{sweep_text, unrecorded_phases};
 use crate::findings;
 use crate::repetitions::Repetition;
 use crate::results::{Exploration, RunsOfKind, SearchResults};
@@ -22,6 +22,7 @@ impl Results for SearchResults {
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(count(runs, "run"), self.summary(causes.len()), exit);
         report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what)));
+        report.left_out.extend(unrecorded_phases(&explored.sweep));
         report.findings.extend(causes.iter().map(|cause| findings::of_violation(cause, explored, dir)));
         let mut rules = explored.rules.results("run");
         if explored.judged_runs == 0 && violations.runs > 0 {
@@ -221,6 +222,22 @@ mod tests {
             conclusion(&results).left_out,
             ["fill (no disk)", "loss (idle), in 3 of 10 runs", "pause (why)"]
         );
+    }
+
+    #[test]
+    fn phases_that_no_part_has_recorded_are_listed_as_not_tested() {
+        let part = |unrecorded: &[&str]| {
+            let mut results = SearchResults::default();
+            results.explored.sweep.unrecorded = unrecorded.iter().map(|&phase| phase.to_owned()).collect();
+            results
+        };
+        let mut results = part(&["a", "b", "c", "d"]);
+        assert_eq!(
+            conclusion(&results).left_out,
+            ["4 phases, such as: a; b; c (not recorded yet; raise --budget)"]
+        );
+        results.merge(part(&["b", "e"]));
+        assert_eq!(conclusion(&results).left_out, ["1 phase: b (not recorded yet; raise --budget)"]);
     }
 
     #[test]

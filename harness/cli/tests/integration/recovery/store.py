@@ -38,7 +38,7 @@ def perform(op):
         return {"type": "ok", "value": invented + [value for key, value in records if key == op["key"]]}
     if op["f"] == "compact":
         rewrite(in_place=flaw == "compaction")
-    else:
+    elif op["f"] != "backup":
         try:
             write("log", "a", json.dumps([op["key"], op["value"]]) + "\n", sync=flaw != "no-sync")
         except OSError:
@@ -48,6 +48,16 @@ def perform(op):
     return {"type": "ok"}
 
 
+def back_up():
+    """It uses the same temporary file as a compaction, and takes no lock."""
+    try:
+        write("log.new", "w", json.dumps(records))
+        os.rename("log.new", "backup")
+    except FileNotFoundError:
+        print("fatal: log.new is gone", file=sys.stderr, flush=True)
+        os._exit(1)
+
+
 def serve(connection):
     with open(connection, "rb") as stream:
         for line in stream:
@@ -55,6 +65,8 @@ def serve(connection):
                 length = int(line.split(b":")[1])
             elif line == b"\r\n":
                 op = json.loads(stream.read(length))
+                if op["f"] == "backup":
+                    back_up()
                 with lock:
                     answer = json.dumps(perform(op)).encode()
                 os.write(connection, b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%s" % (len(answer), answer))

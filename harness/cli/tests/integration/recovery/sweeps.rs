@@ -89,6 +89,21 @@ fn a_sweep_strikes_within_an_action() {
 
 #[test]
 #[ignore = "long"]
+fn a_sweep_holds_one_action_while_another_runs() {
+    let dir = store(&format!("{COMPACT}{}", COMPACT.replace("compact", "backup")));
+    let arguments = "--target ./store --faults 'disk-error, slow-disk, compact, backup' --";
+    let overlaps_actions = |trial: &Value| {
+        let recipes = [&trial[0]["phase"]["recipe"], &trial[0]["fault"][1]["hold"]];
+        trial[1] == "struck" && recipes.iter().all(|recipe| recipe["action"].is_string())
+    };
+    let has_crashed = |run: &Value| run["anomalies"].to_string().contains("log.new is gone");
+    let shows_it = |run: &Value| has_crashed(run) && trials(run).iter().any(overlaps_actions);
+    let (_, said) = search_until(&dir, arguments, shows_it);
+    assert!(said.contains("log.new is gone") && said.contains("held one phase"), "{said}");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_sweep_makes_writes_fail_and_accuses_no_store_that_exits_then() {
     let dir = store("");
     let has_failed_write = |run: &Value| {

@@ -4,7 +4,7 @@
 //! While a rename or a deletion is held, the kernel keeps its directory locked, and the other phase may only wait for
 //! that. So a phase that has made the file is also held a little earlier, at its first sync of it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_nemesis::internal::disk::{CallKind, CallPoint};
 
@@ -24,14 +24,16 @@ pub(super) struct Overlap {
     pub(super) both_replace: bool,
 }
 
-/// Each call is held in the first phase that has it.
+/// Each call is held in the first phase that has it. Two actions may make the same call for different ends, so it is held
+/// in both.
 pub(super) fn list_overlaps(sweep: &Sweep) -> Vec<Overlap> {
     let phases = Vec::from_iter(sweep.recorded_phases().filter(|(phase, _)| keeps_its_node_running(phase)));
-    let mut seen = BTreeSet::new();
+    let mut first_phases = BTreeMap::new();
     let mut overlaps = Vec::new();
     for &(held, recording) in &phases {
         for call in replacing_calls(recording) {
-            if !seen.insert((&held.subject, call.clone())) {
+            let first = *first_phases.entry((&held.subject, call.clone())).or_insert(held);
+            if first != held && !(is_action(first) && is_action(held)) {
                 continue;
             }
             let files = files_of(&call, recording);
@@ -63,10 +65,13 @@ fn keeps_its_node_running(phase: &Phase) -> bool {
     }
 }
 
-/// Exactly one of the two must be an action: a node runs one action at a time, and cannot serve while it is cut off.
+/// At least one of the two must be an action, because a node cannot serve while it is cut off.
 fn can_overlap(a: &Phase, b: &Phase) -> bool {
-    let is_action = |phase: &Phase| matches!(phase.recipe, Recipe::Action(_));
-    a.subject == b.subject && is_action(a) != is_action(b)
+    a != b && a.subject == b.subject && (is_action(a) || is_action(b))
+}
+
+fn is_action(phase: &Phase) -> bool {
+    matches!(phase.recipe, Recipe::Action(_))
 }
 
 /// The first occurrence of each call that renames, deletes or truncates.

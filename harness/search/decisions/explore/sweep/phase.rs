@@ -268,10 +268,10 @@ fn variants(phases: &[Phase], space: &Space) -> Vec<Phase> {
     variants
 }
 
-/// The further ways to lose the primary, in a system that promises to replace it.
+/// The further ways to lose the primary.
 fn failover_recipes(space: &Space, role: &Role) -> Vec<Recipe> {
     let mut recipes = Vec::new();
-    if space.failover_ms.is_none() || role.nodes.len() < 3 {
+    if role.nodes.len() < 3 {
         return recipes;
     }
     if Absence::Isolated.is_possible(space) {

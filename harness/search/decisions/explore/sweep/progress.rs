@@ -15,6 +15,8 @@ pub struct SweepProgress {
     pub recipes: usize,
     /// The number of phases that it has recorded.
     pub recorded: usize,
+    /// The other phases, in words.
+    pub unrecorded: Vec<String>,
     /// The recorded phases that have classes of points of their own.
     pub phases: Vec<PhaseProgress>,
     /// The number of trials with a fault.
@@ -43,9 +45,11 @@ pub struct PhaseProgress {
 
 impl SweepProgress {
     pub(in crate::search::explore) fn of(sweep: &Sweep, space: &Space) -> Self {
+        let unrecorded = sweep.phases.iter().filter(|phase| !sweep.recordings.contains_key(phase));
         let mut progress = SweepProgress {
             recipes: sweep.phases.len(),
             recorded: sweep.recordings.len(),
+            unrecorded: unrecorded.map(ToString::to_string).collect(),
             counts_classes: true,
             ..SweepProgress::default()
         };
@@ -81,6 +85,7 @@ impl SweepProgress {
     pub fn merge(&mut self, other: SweepProgress) {
         self.recipes = self.recipes.max(other.recipes);
         self.recorded = self.recorded.max(other.recorded);
+        self.unrecorded.retain(|phase| other.unrecorded.contains(phase));
         self.trials = self.trials.saturating_add(other.trials);
         self.hits = self.hits.saturating_add(other.hits);
         self.overlaps = self.overlaps.saturating_add(other.overlaps);

@@ -206,7 +206,7 @@ fn an_action_is_held_before_it_replaces_a_file_while_its_node_installs_a_snapsho
 
 #[test]
 fn the_primary_is_cut_off_one_way_with_and_without_a_delay_and_its_successor_is_lost_too() {
-    let mut space = space(true, 3);
+    let mut space = Space { failover_ms: None, ..space(true, 3) };
     let mut delay = FaultKind::of(&step("delay", 0));
     delay.is_free = true;
     space.kinds.push(delay);

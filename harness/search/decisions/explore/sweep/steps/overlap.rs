@@ -10,12 +10,12 @@ use crate::explore::sweep::phase::Recipe;
 const LEAD_MS: u64 = 300;
 
 impl Scenario<'_, '_> {
-    /// One of the two phases is an action, and the other is the load or a rejoin.
+    /// One of the two phases is an action, and the other is the load, a rejoin or another action.
     pub(super) fn overlap(&mut self, other: &Recipe) -> Option<()> {
         let trial = self.trial;
         match (&trial.phase.recipe, other) {
-            (Recipe::Action(name), other) => self.hold_action(name, other),
             (held, Recipe::Action(name)) => self.hold_during_action(held, name),
+            (Recipe::Action(name), other) => self.hold_action(name, other),
             _ => None,
         }
     }
@@ -45,9 +45,13 @@ impl Scenario<'_, '_> {
             away = Some(self.go_away(*absence, meanwhile)?);
         }
         let hold = self.begin_main_step()?;
+        let mut held_action = None;
         if let Some(away) = away {
             self.layout.end(away);
             self.set_end_of_phase(hold, EndOfPhase::Ready, REJOIN_MS);
+        } else if let Recipe::Action(held) = held {
+            held_action = Some(self.begin_busy_action(held)?);
+            self.set_end_of_phase(hold, EndOfPhase::Now, LOCAL_MS);
         } else {
             self.set_end_of_phase(hold, EndOfPhase::Writes(2 * BURST), LOCAL_MS);
         }
@@ -56,6 +60,9 @@ impl Scenario<'_, '_> {
         self.set_part(action, TrialPart::Epilogue);
         self.layout.pause(LOCAL_MS);
         self.release(hold, action);
+        if let Some(held_action) = held_action {
+            self.layout.end(held_action);
+        }
         Some(())
     }
 
