@@ -8,9 +8,6 @@ use nix::sys::statfs::{FUSE_SUPER_MAGIC, statfs};
 
 use crate::beneath;
 
-/// The most entries that are looked at.
-const ENTRIES_MAX: usize = 20_000;
-
 /// What changes when a file is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileVersion {
@@ -31,13 +28,18 @@ pub struct Snapshot {
 impl Snapshot {
     /// Blocks. What is deleted meanwhile is left out.
     pub fn of(root: &Path) -> Self {
+        Snapshot::of_at_most(root, usize::MAX)
+    }
+
+    /// The same, but it stops after this many files and folders.
+    pub fn of_at_most(root: &Path, entries_max: usize) -> Self {
         let mut snapshot = Snapshot::default();
         let mut folders = vec![root.to_owned()];
         let mut entries = 0;
         while let Some(folder) = folders.pop() {
             for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
                 entries += 1;
-                if entries > ENTRIES_MAX {
+                if entries > entries_max {
                     return Snapshot { is_partial: true, ..snapshot };
                 }
                 let Ok(metadata) = entry.metadata() else { continue };
@@ -128,5 +130,6 @@ mod tests {
         let now = Snapshot::of(dir.path());
         let changed = Vec::from_iter(now.changed_since(&before).map(|(path, _)| path.to_owned()));
         assert_eq!(changed, [path("db/written"), path("new")]);
+        assert!(!now.is_partial() && Snapshot::of_at_most(dir.path(), 3).is_partial());
     }
 }

@@ -14,6 +14,8 @@ use ordeal_os::text::without_colours;
 
 use super::lines::{LogLines, is_complaint, without_times};
 
+/// The most files and folders that are looked at.
+const ENTRIES_MAX: usize = 20_000;
 /// How much of what was appended to a file is read at a time.
 const TAIL_BYTES: u64 = 64 << 10;
 /// A larger file that was overwritten counts as changed without being read.
@@ -65,7 +67,7 @@ impl Files {
             log
         };
         Files {
-            snapshot: Snapshot::of(&data),
+            snapshot: Snapshot::of_at_most(&data, ENTRIES_MAX),
             data,
             digests: HashMap::new(),
             known_lines: HashSet::new(),
@@ -84,7 +86,7 @@ impl Files {
             changes.line = log.advance().unwrap_or_default().or(changes.line);
         }
         let before = std::mem::take(&mut self.snapshot);
-        let now = Snapshot::of(&self.data);
+        let now = Snapshot::of_at_most(&self.data, ENTRIES_MAX);
         for (path, version) in now.changed_since(&before) {
             let is_log = self.logs.iter().any(|log| log.path == path);
             if !is_log && self.has_new_contents(path, before.version(path), version).unwrap_or(false) {
