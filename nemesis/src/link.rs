@@ -67,6 +67,17 @@ pub(crate) struct SetRule {
     sockets: Option<Arc<Sockets>>,
 }
 
+impl<P> LinkKind<P> {
+    fn check_clients(&self, links: &Which) -> Result<(), ArgsError> {
+        if !self.clients && links.has_clients() {
+            let why = "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
+                       could give a client correct answers";
+            return Err(ArgsError::Refused(why.to_owned()));
+        }
+        Ok(())
+    }
+}
+
 impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for LinkKind<P> {
     type Args = Args<P>;
     type Injection = SetRule;
@@ -103,6 +114,7 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
             port.map_or(links, |_| Which::Word(if self.clients { Word::Everywhere } else { Word::All }));
         let links = which::read(&mut words, draw.rng, draw.nodes, draw.has_primary)?.unwrap_or(links);
         words.finish(&format!("{}; {}", self.words, which::WORDS))?;
+        self.check_clients(&links)?;
         Ok(Args { links, port, parameters })
     }
 
@@ -119,6 +131,7 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
     }
 
     fn check(&self, args: &Args<P>, _: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+        self.check_clients(&args.links)?;
         // Any node can stand for the primary here.
         Ok(args.links.resolve(&[0], nodes).map(drop)?)
     }
@@ -154,12 +167,8 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
     async fn apply(&self, site: &Site<'_>, request: Request<Args<P>>, set: &mut SetRule) -> Installed {
         let Request { args, nodes: primaries, .. } = request;
         let rule = (self.rule)(&args.parameters)?;
+        self.check_clients(&args.links)?;
         let links = args.links.resolve(&primaries, site.cluster.spec().nodes.len())?;
-        if !self.clients && args.links.has_clients() {
-            let why = "this fault cannot affect client links: only the kernel's checksum protects them, so no system \
-                       could give a client correct answers";
-            return Err(ArgsError::Refused(why.to_owned()).into());
-        }
         let (_, owner) = *set.owner.get_or_insert_with(|| (self.detector(), site.in_force.unique(self.name)));
         site.in_force.set(self.name, links.iter().copied().filter(|_| args.port.is_none()), &rule);
         // Even after an error, the rule may be set on some links, including those of an injection that was never

@@ -58,6 +58,7 @@ fn a_refusal_names_what_was_meant() {
         ("test --duration=5s -- true", "with `--for`"),
         ("search claims --duration 5s", "with `--budget`"),
         ("search claims --for 5s", "with `--budget`"),
+        ("run claims --dry-run --faults 'corrupt-undetected(5%, clients)'", "cannot affect client links"),
         ("list runs", "`ordeal show`"),
         ("audti", "did you mean `audit`?"),
     ] {
