@@ -131,10 +131,8 @@ impl List {
         for target in ordeal_targets::TARGETS {
             for bug in target.bugs {
                 self.row(&format!("{} --bug {}", target.name, bug.name), bug.about);
-                self.row(
-                    &format!("    --faults {}", bug.faults),
-                    &format!("seen as {}", bug.anomalies.join(", ")),
-                );
+                self.row("    seen as", &bug.anomalies.join(", "));
+                self.row("    with", &format!("--faults {}", bug.faults));
                 let fields =
                     json!({ "target": target.name, "faults": bug.faults, "anomalies": bug.anomalies });
                 self.entry(bug.name, bug.about, fields);
