@@ -1,17 +1,28 @@
-#!/usr/bin/python3
-"""Succeeds if the server considers itself the primary: primary.py ADDRESS"""
+#!/usr/bin/python3 -S
+"""Succeeds if the server considers itself the primary: primary.py ADDRESS
+
+It is called often, and importing the driver would take many times as long as the question.
+"""
+import socket
+import struct
 import sys
-from typing import Any
 
-import pymongo  # type: ignore[import-not-found, import-untyped, unused-ignore]
+LIMIT_S = 1
+OP_MSG = 2013
+# The BSON documents {hello: 1, $db: "admin"} and, as a part of the answer, {isWritablePrimary: true}.
+FIELDS = b"\x10hello\0" + struct.pack("<i", 1) + b"\x02$db\0" + struct.pack("<i", 6) + b"admin\0"
+HELLO = struct.pack("<i", len(FIELDS) + 5) + FIELDS + b"\0"
+IS_PRIMARY = b"\x08isWritablePrimary\0\x01"
 
-LIMIT_MS = 1000
-
-server: Any = pymongo.MongoClient(
-    sys.argv[1], directConnection=True, serverSelectionTimeoutMS=LIMIT_MS, socketTimeoutMS=LIMIT_MS
-)
+host, port = sys.argv[1].rsplit(":", 1)
+# No flags, and one section with the command.
+body = struct.pack("<IB", 0, 0) + HELLO
 try:
-    hello = server.admin.command("hello")
-except pymongo.errors.PyMongoError as error:
+    with socket.create_connection((host, int(port)), LIMIT_S) as server:
+        server.sendall(struct.pack("<iiii", 16 + len(body), 1, 0, OP_MSG) + body)
+        stream = server.makefile("rb")
+        length = int.from_bytes(stream.read(4), "little")
+        answer = stream.read(max(length - 4, 0))
+except OSError as error:
     sys.exit(str(error))
-sys.exit(0 if hello["isWritablePrimary"] else 1)
+sys.exit(0 if IS_PRIMARY in answer else 1)
