@@ -96,7 +96,9 @@ impl<Id> Pool<'_, Id> {
             let fitting = cap.as_ref().map_or(usize::MAX, |cap| cap.runs);
             let limit = match self.jobs {
                 Some(jobs) => usize::from(jobs),
-                None => self.governor.limit().max(stage.parallel_min()).min(fitting),
+                None => {
+                    self.governor.limit().max(stage.parallel_min()).min(stage.parallel_max()).min(fitting)
+                }
             };
             while !interrupted && self.active.iter().filter(|job| job.is_wanted()).count() < limit {
                 let Some(job) = stage.next()? else { break };

@@ -36,6 +36,11 @@ pub trait Stage {
         1
     }
 
+    /// The most parallel jobs, unless the user has chosen a number.
+    fn parallel_max(&self) -> usize {
+        usize::MAX
+    }
+
     /// Whether `next` has only returned nothing so as not to block, and should be called again at once.
     fn is_busy(&self) -> bool {
         false

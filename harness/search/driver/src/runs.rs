@@ -17,6 +17,7 @@ use ordeal_campaign::explore::Tactic;
 use ordeal_campaign::internal::{KEPT_RUNS, Order};
 use ordeal_core::Verdict;
 use ordeal_engine::error::Result;
+use ordeal_engine::pool::limits::cores;
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::pool::stage::{Completion, Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::{RunOutcome, beside, discard, log};
@@ -27,6 +28,9 @@ use crate::repetitions::{AttemptResult, Reason, RepetitionId};
 use crate::reserve::overtime;
 use crate::state::Search;
 use crate::stuck;
+
+/// The most parallel runs for each core, until one of them has ended.
+const FIRST_RUNS_PER_CORE: usize = 2;
 
 /// Without names, a run stops at any anomaly.
 const ANY_ANOMALY: &[&str] = &[];
@@ -81,6 +85,7 @@ struct RunStage<'s, 'a> {
     has_announced_overtime: bool,
     /// Whether a plan was too long for the time that was left. Only a postponed turn brings more time.
     is_out_of_room: bool,
+    has_job_ended: bool,
 }
 
 impl RunStage<'_, '_> {
@@ -130,11 +135,18 @@ impl Stage for RunStage<'_, '_> {
     }
 
     fn ended(&mut self, run: ActiveRun, ended: Ended<'_>) -> Result<()> {
+        self.has_job_ended = true;
         self.search.end_run(run, &ended)?;
         if ended.out.exists() {
             self.search.limit_folder();
         }
         Ok(())
+    }
+
+    /// The first runs start together, and their clusters may all idle until a first election. That says nothing about
+    /// what they need under load.
+    fn parallel_max(&self) -> usize {
+        if self.has_job_ended { usize::MAX } else { FIRST_RUNS_PER_CORE * cores() }
     }
 
     fn poll(&mut self) -> Result<()> {
@@ -174,6 +186,7 @@ impl Search<'_> {
             began,
             has_announced_overtime: false,
             is_out_of_room: false,
+            has_job_ended: false,
         })
     }
 
