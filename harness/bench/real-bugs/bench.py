@@ -28,8 +28,8 @@ OVERTIME_S = 5
 CONTROL_OVERTIME_S = 900
 # Valid, invalid and undecided. Any other exit code means that the search did not work.
 VERDICT_CODES = (0, 1, 3)
-# On the disk `strict`, a new etcd loses its whole log with the power. That looks like the symptoms of most of its rows.
-TARGET_SETTINGS = {"etcd": ["--disk", "ext4"]}
+# On the disk `strict`, these lose their whole log with the power. That looks like the symptoms of their rows.
+TARGET_SETTINGS = {"etcd": ["--disk", "ext4"], "zookeeper": ["--disk", "ext4"]}
 UNITS_S = {"s": 1, "m": 60, "h": 3600}
 
 
