@@ -119,7 +119,8 @@ impl CallGroup {
         }
     }
 
-    /// Whether both are violations at one file, and after errors also at one kind of call.
+    /// Whether both are violations at one file, or the same violation at a file of their own each. After errors, they
+    /// must also be at one kind of call.
     pub(crate) fn has_cause_of(&self, other: &CallGroup) -> bool {
         let are_confirmed = self.status == TrialStatus::Failed && other.status == TrialStatus::Failed;
         let is_same_call = self.fault.point.call == other.fault.point.call;
@@ -130,7 +131,21 @@ impl CallGroup {
             }
             _ => false,
         };
-        are_confirmed && calls_fit && self.files().any(|file| other.files().any(|theirs| theirs == file))
+        let is_same_file = self.files().any(|file| other.files().any(|theirs| theirs == file));
+        are_confirmed && calls_fit && (is_same_file || self.differs_only_in_files(other))
+    }
+
+    /// Whether the symptoms have the same words, except where each names a file at which its own faults have come.
+    fn differs_only_in_files(&self, other: &CallGroup) -> bool {
+        let ours = Vec::from_iter(words(&self.symptom));
+        let theirs = Vec::from_iter(words(&other.symptom));
+        let fits = |(our, their): (&&str, &&str)| our == their || (self.names(our) && other.names(their));
+        ours.len() == theirs.len() && ours.iter().zip(&theirs).all(fits)
+    }
+
+    /// Whether this word is part of the path of one of its files.
+    fn names(&self, word: &str) -> bool {
+        self.patterns.iter().flat_map(|pattern| words(pattern)).any(|own| own == word)
     }
 
     /// The patterns of the files at which the first and the last fault of the kept load have come.
@@ -155,9 +170,18 @@ impl CallGroup {
     }
 }
 
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty())
+}
+
 impl CallResults {
     pub(crate) fn tried(&self) -> u64 {
         [self.passed, self.failed, self.undecided, self.not_reached].into_iter().fold(0, u64::saturating_add)
+    }
+
+    /// In how many loads the call has come at which the fault was aimed.
+    pub(crate) fn reached(&self) -> u64 {
+        self.tried() - self.not_reached
     }
 
     pub(crate) fn total(&self) -> u64 {
@@ -222,6 +246,52 @@ impl CallResults {
                 Some(known) => known.absorb(group),
                 None => self.groups.push(group),
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_nemesis::internal::disk::{CallFailure, CallKind};
+
+    use super::*;
+
+    fn interrupted_at(path: &str, symptom: &str) -> CallGroup {
+        let point = Point {
+            disk: 0,
+            call: CallKind::Write,
+            path: path.to_owned(),
+            occurrence: 1,
+            position: 1,
+            needs_space: false,
+            can_be_short: false,
+            mark: 0,
+        };
+        CallGroup {
+            status: TrialStatus::Failed,
+            injection: None,
+            symptom: symptom.to_owned(),
+            detail: String::new(),
+            saved: PathBuf::new(),
+            loads: 1,
+            has_left_damage: false,
+            is_rare: false,
+            patterns: [point.pattern()].into(),
+            span: [(0, point.clone()), (0, point.clone())],
+            fault: CallFault { point, failure: CallFailure::Interrupt, persists: false, power_loss: None },
+        }
+    }
+
+    #[test]
+    fn the_same_failure_at_two_files_has_one_cause() {
+        let first = interrupted_at("a", "exit code 1: not a file: 'a.gz'");
+        for (symptom, is_same) in [
+            ("exit code 1: not a file: 'b.gz'", true),
+            ("exit code 1: not a file: 'index.gz'", false),
+            ("exit code 1: not a number: 'b.gz'", false),
+            ("exit code 1: not a file: 'b.gz' is damaged", false),
+        ] {
+            assert_eq!(first.has_cause_of(&interrupted_at("b", symptom)), is_same, "{symptom}");
         }
     }
 }
