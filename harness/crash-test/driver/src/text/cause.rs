@@ -135,7 +135,7 @@ fn to_sync(call: &CitedCall, cause: &Cause) -> String {
     if is_only_file { "the file".to_owned() } else { format!("`{}`", call.path) }
 }
 
-/// Says which kind of crash it takes.
+/// Says which kind of crash leaves the traced state. Another state may show the same defect after a lesser crash.
 pub(super) fn needed_crash(cause: &Cause) -> String {
     let lacks_stores = matches!(&cause.until, SpanEnd::After(call) if call.is_mapped);
     let loses_something = !cause.lost.is_empty() || lacks_stores;
@@ -143,8 +143,8 @@ pub(super) fn needed_crash(cause: &Cause) -> String {
     let crash = match cause.disk {
         None => "A kill is enough",
         Some(_) if may_be_kill => "A power loss does it, and `--crash kill` shows whether a kill is enough",
-        Some(DiskModel::Ext4) => "It takes a power loss",
-        Some(DiskModel::Strict) => "It takes a power loss with `--disk strict`",
+        Some(DiskModel::Ext4) => "This state takes a power loss",
+        Some(DiskModel::Strict) => "This state takes a power loss with `--disk strict`",
     };
     let second = if cause.crash.hits_recovery() {
         ", and two crashes: these are calls of the recovery from the first"

@@ -66,7 +66,8 @@ impl CrashResults {
 
     fn cause_finding(&self, failure: &TracedFailure, dir: &Path) -> Finding {
         let TracedFailure { cause, states, symptom, detail, saved, .. } = failure;
-        let mut extent = format!("{} It was traced from {}.", needed_crash(cause), count(*states, "state"));
+        let mut extent =
+            format!("{} The cause was traced from {}.", needed_crash(cause), count(*states, "state"));
         let other_symptoms = cause.symptoms.iter().filter(|other| *other != symptom);
         let others = listed(other_symptoms.map(|other| format!("\"{other}\"")));
         if !others.is_empty() {

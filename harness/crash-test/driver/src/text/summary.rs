@@ -59,8 +59,11 @@ impl CrashResults {
         };
         let calls = &self.failing_calls;
         if calls.total() > 0 {
-            tried +=
-                &format!(", and {} of {}", thousands(calls.tried()), count(calls.total(), self.call_unit()));
+            tried += &format!(
+                ", and {} of {}",
+                thousands(calls.reached()),
+                count(calls.total(), self.call_unit())
+            );
         }
         tried
     }
@@ -77,7 +80,7 @@ impl CrashResults {
 
     fn headline(&self) -> String {
         let calls = &self.failing_calls;
-        let reached = count(calls.tried() - calls.not_reached, self.call_unit());
+        let reached = count(calls.reached(), self.call_unit());
         let has_violation = self.has_failing_state() || self.has(TrialStatus::Recorded);
         if calls.has(TrialStatus::Failed) {
             let of_states = if has_violation { self.headline_of_states() + " " } else { String::new() };
@@ -294,6 +297,14 @@ impl CrashResults {
 mod tests {
     use super::*;
     use crate::results::calls::CallResults;
+
+    #[test]
+    fn a_call_that_was_not_reached_does_not_count_as_tried() {
+        let failing_calls =
+            CallResults { has_errors: true, passed: 2, not_reached: 6, left: 2, ..CallResults::default() };
+        let tried = CrashResults { failing_calls, ..CrashResults::default() }.tried();
+        assert!(tried.ends_with("and 2 of 10 failing calls"), "{tried}");
+    }
 
     #[test]
     fn what_the_budget_left_out_is_named_by_its_kind() {
