@@ -21,6 +21,8 @@ struct Preconditions {
     /// The beginning of a sentence about them, which says how certain they are.
     introduction: &'static str,
     faults: BTreeSet<String>,
+    /// Whether it is confirmed that the violation needs each of them.
+    needs_each: bool,
     disk: Option<DiskModel>,
 }
 
@@ -30,19 +32,29 @@ impl Preconditions {
             return Preconditions {
                 introduction: "Every failing run had",
                 faults: cause.faults(),
+                needs_each: false,
                 disk: cause.disk(),
             };
         };
         let introduction =
             if shrunk.is_confirmed { "It needs" } else { "It is not confirmed, but was seen with" };
-        Preconditions { introduction, faults: shrunk.faults.clone(), disk: shrunk.disk.min(cause.disk()) }
+        Preconditions {
+            introduction,
+            faults: shrunk.faults.clone(),
+            needs_each: shrunk.is_confirmed,
+            disk: shrunk.disk.min(cause.disk()),
+        }
     }
 
     fn add_to(self, section: &mut Section, explored: &Exploration) {
         let introduction = self.introduction;
         if !self.faults.is_empty() {
-            let faults = Vec::from_iter(self.faults);
+            let mut faults = Vec::from_iter(self.faults);
             section.facts.push(format!("{introduction} {}.", faults.join(", ")));
+            if self.needs_each {
+                // It is enough to leave out one, and the rarest takes the least from the search.
+                faults = Vec::from_iter(faults.into_iter().min_by_key(|kind| explored.kinds.get(kind)));
+            }
             // A search without any fault would pass, and say nothing.
             if explored.kinds.keys().any(|kind| !faults.contains(kind)) {
                 let others = faults_without(&explored.schedule, &faults);
@@ -139,21 +151,31 @@ fn also_kept<'a>(runs: impl Iterator<Item = &'a String>, dir: &Path) -> Option<S
 mod tests {
     use super::*;
 
+    /// The command to search without a violation with these faults, after so many runs with each kind.
+    fn suggested(faults: &[&str], needs_each: bool, kinds: &[(&str, u32)]) -> Option<String> {
+        let explored = Exploration {
+            schedule: "all".to_owned(),
+            kinds: kinds.iter().map(|(kind, runs)| ((*kind).to_owned(), *runs)).collect(),
+            ..Exploration::default()
+        };
+        let faults = faults.iter().map(|kind| (*kind).to_owned()).collect();
+        let mut section = Section::default();
+        Preconditions { introduction: "", faults, needs_each, disk: None }.add_to(&mut section, &explored);
+        section.commands.pop().map(|(_, command)| command)
+    }
+
     #[test]
     fn a_search_without_the_needed_faults_is_only_suggested_if_others_remain() {
-        let suggested = |kinds: &[&str]| {
-            let explored = Exploration {
-                schedule: kinds.join(","),
-                kinds: kinds.iter().map(|kind| ((*kind).to_owned(), 1)).collect(),
-                ..Exploration::default()
-            };
-            let needed =
-                Preconditions { introduction: "It needs", faults: ["kill".to_owned()].into(), disk: None };
-            let mut section = Section::default();
-            needed.add_to(&mut section, &explored);
-            section.commands.pop().map(|(_, command)| command)
-        };
-        assert_eq!(suggested(&["kill", "pause"]).as_deref(), Some("--faults 'kill,pause; -kill'"));
-        assert_eq!(suggested(&["kill"]), None);
+        let command = suggested(&["kill"], true, &[("kill", 1), ("pause", 1)]);
+        assert_eq!(command.as_deref(), Some("--faults 'all; -kill'"));
+        assert_eq!(suggested(&["kill"], true, &[("kill", 1)]), None);
+    }
+
+    #[test]
+    fn of_several_faults_that_are_all_needed_only_the_rarest_is_left_out() {
+        let command =
+            |needs_each| suggested(&["kill", "pause"], needs_each, &[("kill", 9), ("loss", 1), ("pause", 2)]);
+        assert_eq!(command(true).as_deref(), Some("--faults 'all; -pause'"));
+        assert_eq!(command(false).as_deref(), Some("--faults 'all; -kill, -pause'"));
     }
 }
