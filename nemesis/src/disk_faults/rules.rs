@@ -163,7 +163,7 @@ impl Injection for SetRules {
             }
         }
         if !probe.proved {
-            probe.seen["error"] = json!("the nodes made no access to their files that it affects");
+            probe.seen["error"] = json!("it affected no file call of the nodes while Ordeal waited for one");
         } else if !active.is_full && !active.is_met().await {
             probe.proved = false;
             probe.seen["error"] = json!("Ordeal's own call on the disk did not meet the fault");
