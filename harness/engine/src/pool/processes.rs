@@ -194,6 +194,50 @@ for _ in $(seq 600); do [ "${3##*/}" = 1 ] && [ -d "${3%/*}/2" ] && exit; sleep 
         }
     }
 
+    /// Wants to run all its jobs at once, but allows only one.
+    #[derive(Default)]
+    struct Capped {
+        outs: Vec<PathBuf>,
+        running: usize,
+        most_running: usize,
+    }
+
+    impl Stage for Capped {
+        type Id = ();
+
+        fn next(&mut self) -> Result<Option<Job<()>>> {
+            let Some(out) = self.outs.pop() else { return Ok(None) };
+            self.running += 1;
+            self.most_running = self.most_running.max(self.running);
+            Ok(Some(Job::new((), Run::of_arguments([""; 0]), out)))
+        }
+
+        fn ended(&mut self, (): (), _: Ended<'_>) -> Result<()> {
+            self.running -= 1;
+            Ok(())
+        }
+
+        fn parallel_min(&self) -> usize {
+            3
+        }
+
+        fn parallel_max(&self) -> usize {
+            1
+        }
+    }
+
+    #[test]
+    fn a_stage_limits_its_parallel_jobs_unless_the_user_has_chosen_a_number() {
+        for (jobs, expected) in [(None, 1), (Some(2), 2)] {
+            let dir = tempfile::tempdir().unwrap();
+            let outs = Vec::from(["1", "2", "3"].map(|name| dir.path().join(name)));
+            let mut stage = Capped { outs, ..Capped::default() };
+            let ended = execute(&mut stage, Path::new("/bin/true"), jobs, &Events::new(|_| {})).unwrap();
+            assert!(!ended.is_interrupted());
+            assert_eq!(stage.most_running, expected, "{jobs:?}");
+        }
+    }
+
     #[test]
     fn after_an_error_the_other_runs_end_in_order_and_are_discarded() {
         let dir = tempfile::tempdir().unwrap();
