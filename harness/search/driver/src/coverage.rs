@@ -55,11 +55,6 @@ pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
         return None;
     }
     let sum = |part: fn(&PhaseProgress) -> usize| phases.iter().map(part).fold(0, usize::saturating_add);
-    let counted = |points: usize| match points {
-        _ if !counts_classes => count(points as u64, "moment"),
-        1 => "1 class".to_owned(),
-        _ => format!("{points} classes"),
-    };
     let mut text = format!("Recorded {recorded} of {} of a node's life.", count(*recipes as u64, "phase"));
     if !phases.is_empty() {
         text +=
@@ -70,12 +65,12 @@ pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
         text += &format!(
             ". That covers {} of {}{}:",
             sum(|phase| phase.hit),
-            counted(sum(|phase| phase.points)),
+            counted(sweep, sum(|phase| phase.points)),
             if *counts_classes { " of such moments" } else { "" },
         );
     }
     for PhaseProgress { name, points, hit, missed } in phases {
-        text += &format!("\n   {name}: {hit} of {}", counted(*points));
+        text += &format!("\n   {name}: {hit} of {}", counted(sweep, *points));
         if *missed > 0 {
             text += &format!(", {missed} more not reached");
         }
@@ -83,8 +78,38 @@ pub(crate) fn sweep_text(sweep: &SweepProgress) -> Option<String> {
     Some(text)
 }
 
-/// The phases that no run has led a node through, for the list of what was not tested.
-pub(crate) fn unrecorded_phases(sweep: &SweepProgress) -> Option<String> {
+/// What the sweep has not got to, for the list of what was not tested.
+pub(crate) fn left_by_sweep(sweep: &SweepProgress) -> impl Iterator<Item = String> {
+    [unrecorded_phases(sweep), untried_trials(sweep)].into_iter().flatten()
+}
+
+fn untried_trials(sweep: &SweepProgress) -> Option<String> {
+    let untried = |phase: &PhaseProgress| phase.points.saturating_sub(phase.hit).saturating_sub(phase.missed);
+    let points = sweep.phases.iter().map(untried).fold(0, usize::saturating_add);
+    let mut parts = Vec::new();
+    if points > 0 {
+        parts.push(format!("faults at {} of the sweep", counted(sweep, points)));
+    }
+    if sweep.untried_overlaps > 0 {
+        parts.push(format!("{} of two phases", count(sweep.untried_overlaps, "overlap")));
+    }
+    if parts.is_empty() {
+        return None;
+    }
+    Some(format!("{} (not tried yet; raise --budget)", parts.join(", and ")))
+}
+
+/// A number of points, in the unit of this sweep.
+fn counted(sweep: &SweepProgress, points: usize) -> String {
+    match points {
+        _ if !sweep.counts_classes => count(points as u64, "moment"),
+        1 => "1 class".to_owned(),
+        _ => format!("{points} classes"),
+    }
+}
+
+/// The phases that no run has led a node through.
+fn unrecorded_phases(sweep: &SweepProgress) -> Option<String> {
     let all = &sweep.unrecorded;
     if all.is_empty() {
         return None;

@@ -3,16 +3,21 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Share;
+use ordeal_crash_test::CrashKind;
 use ordeal_engine::campaign::report::{Report, UNRECORDED};
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
 use ordeal_report::count;
 
-use crate::coverage::{sweep_text, unrecorded_phases};
+use crate::coverage::{left_by_sweep, sweep_text};
 use crate::findings;
 use crate::repetitions::Repetition;
 use crate::results::{Exploration, RunsOfKind, SearchResults};
+
+/// What a crash test leaves out although the runs have power losses.
+const ONLY_KILLS: &str = "power losses in the crash test (it tried only kills; it needs both `power-loss` and \
+                          `torn-write` in --faults, without a choice of nodes)";
 
 impl Results for SearchResults {
     fn report(&self, dir: &Path) -> Report {
@@ -22,7 +27,7 @@ impl Results for SearchResults {
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(count(runs, "run"), self.summary(causes.len()), exit);
         report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what)));
-        report.left_out.extend(unrecorded_phases(&explored.sweep));
+        report.left_out.extend(left_by_sweep(&explored.sweep));
         report.findings.extend(causes.iter().map(|cause| findings::of_violation(cause, explored, dir)));
         let mut rules = explored.rules.results("run");
         if explored.judged_runs == 0 && violations.runs > 0 {
@@ -32,6 +37,9 @@ impl Results for SearchResults {
             rules.extend(crashes.own_rules());
             add_crash_test(&mut report, crashes.report(dir));
             report.remarks.extend(crashes.lone_starts.remark());
+            if crashes.crash == CrashKind::Kill && explored.kinds.contains_key("power-loss") {
+                report.left_out.insert(ONLY_KILLS.to_owned());
+            }
         }
         report.rules = Some(rules);
         report.findings.extend(explored.undecided.values().map(|runs| findings::of_undecided(runs, dir)));
@@ -168,6 +176,7 @@ impl Exploration {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_campaign::internal::PhaseProgress;
     use ordeal_engine::exit::Conclusion;
 
     use super::*;
@@ -238,6 +247,35 @@ mod tests {
         );
         results.merge(part(&["b", "e"]));
         assert_eq!(conclusion(&results).left_out, ["1 phase: b (not recorded yet; raise --budget)"]);
+    }
+
+    #[test]
+    fn classes_and_overlaps_without_a_trial_are_listed_as_not_tested() {
+        let mut results = SearchResults::default();
+        let sweep = &mut results.explored.sweep;
+        sweep.counts_classes = true;
+        sweep.phases.push(PhaseProgress { points: 9, hit: 3, missed: 1, ..PhaseProgress::default() });
+        sweep.untried_overlaps = 2;
+        assert_eq!(
+            conclusion(&results).left_out,
+            [
+                "faults at 5 classes of the sweep, and 2 overlaps of two phases (not tried yet; raise --budget)"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_crash_test_without_the_power_losses_of_the_runs_says_so() {
+        for (crash, kind, is_listed) in [
+            (CrashKind::Kill, "power-loss", true),
+            (CrashKind::Kill, "kill", false),
+            (CrashKind::Power, "power-loss", false),
+        ] {
+            let mut results = SearchResults::default();
+            results.explored.kinds.insert(kind.to_owned(), 1);
+            results.explored.crashes.get_or_insert_default().crash = crash;
+            assert_eq!(conclusion(&results).left_out.iter().any(|it| it == ONLY_KILLS), is_listed, "{kind}");
+        }
     }
 
     #[test]

@@ -243,13 +243,9 @@ fn points_of_shard(sweep: &Sweep, listed: &ListedPhase<'_>) -> BTreeMap<Point, u
     points
 }
 
-/// The overlaps of this shard, if the search can hold a call.
 fn rank_overlaps(sweep: &Sweep, space: &Space) -> Vec<RankedTrial> {
     let mut ranked = BTreeMap::new();
-    for Overlap { trial, both_replace } in list_overlaps(sweep) {
-        if trial.main_kind(space).is_none() || !sweep.is_of_shard(&trial) {
-            continue;
-        }
+    for Overlap { trial, both_replace } in list_overlaps(sweep, space) {
         let mut rank = jitter(&trial) + penalty::MISS * f64::from(sweep.attempts_of(&trial).missed);
         if !both_replace {
             rank += penalty::OVERLAP_WITH_WRITES;

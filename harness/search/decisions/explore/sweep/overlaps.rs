@@ -14,6 +14,7 @@ use super::recording::Recording;
 use super::state::Sweep;
 use super::trial::{Injection, Trial};
 use crate::explore::events::Event;
+use crate::explore::system::Space;
 
 /// The calls after which a file is gone, or is another one.
 const REPLACING: [CallKind; 3] = [CallKind::Rename, CallKind::Unlink, CallKind::Truncate];
@@ -24,9 +25,9 @@ pub(super) struct Overlap {
     pub(super) both_replace: bool,
 }
 
-/// Each call is held in the first phase that has it. Two actions may make the same call for different ends, so it is held
-/// in both.
-pub(super) fn list_overlaps(sweep: &Sweep) -> Vec<Overlap> {
+/// The overlaps of this shard, if the search can hold a call. Each call is held in the first phase that has it. Two
+/// actions may make the same call for different ends, so it is held in both.
+pub(super) fn list_overlaps(sweep: &Sweep, space: &Space) -> Vec<Overlap> {
     let phases = Vec::from_iter(sweep.recorded_phases().filter(|(phase, _)| keeps_its_node_running(phase)));
     let mut first_phases = BTreeMap::new();
     let mut overlaps = Vec::new();
@@ -53,6 +54,7 @@ pub(super) fn list_overlaps(sweep: &Sweep) -> Vec<Overlap> {
             }
         }
     }
+    overlaps.retain(|Overlap { trial, .. }| trial.main_kind(space).is_some() && sweep.is_of_shard(trial));
     overlaps
 }
 

@@ -1,8 +1,11 @@
 //! How far a sweep has got, for the results of a search.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::listing::list_phases;
+use super::overlaps::list_overlaps;
 use super::state::Sweep;
 use super::trial::Injection;
 use crate::explore::system::Space;
@@ -25,6 +28,8 @@ pub struct SweepProgress {
     pub hits: u64,
     /// The number of hits that have held one phase while another ran.
     pub overlaps: u64,
+    /// The number of overlaps of the recorded phases that no run has tried.
+    pub untried_overlaps: u64,
     /// Whether the phases count classes of points. In the results of earlier versions, they count single points.
     pub counts_classes: bool,
 }
@@ -46,10 +51,13 @@ pub struct PhaseProgress {
 impl SweepProgress {
     pub(in crate::search::explore) fn of(sweep: &Sweep, space: &Space) -> Self {
         let unrecorded = sweep.phases.iter().filter(|phase| !sweep.recordings.contains_key(phase));
+        let overlaps = BTreeSet::from_iter(list_overlaps(sweep, space).into_iter().map(|it| it.trial));
+        let attempts = overlaps.iter().map(|trial| sweep.attempts_of(trial));
         let mut progress = SweepProgress {
             recipes: sweep.phases.len(),
             recorded: sweep.recordings.len(),
             unrecorded: unrecorded.map(ToString::to_string).collect(),
+            untried_overlaps: attempts.filter(|it| it.done + it.missed == 0).count() as u64,
             counts_classes: true,
             ..SweepProgress::default()
         };
@@ -89,6 +97,7 @@ impl SweepProgress {
         self.trials = self.trials.saturating_add(other.trials);
         self.hits = self.hits.saturating_add(other.hits);
         self.overlaps = self.overlaps.saturating_add(other.overlaps);
+        self.untried_overlaps = self.untried_overlaps.saturating_add(other.untried_overlaps);
         self.counts_classes |= other.counts_classes;
         for theirs in other.phases {
             let Some(ours) = self.phases.iter_mut().find(|ours| ours.name == theirs.name) else {

@@ -59,6 +59,18 @@ fn it_keeps_the_phases_with_a_new_class_tries_each_class_in_each_way_and_ends() 
 }
 
 #[test]
+fn overlaps_count_as_untried_from_the_recording_of_their_phases_until_their_trials() {
+    let mut explorer = explorer();
+    let mut untried = Vec::new();
+    for seed in 1..=160 {
+        search_one(&mut explorer, seed, &|_| false);
+        untried.push(explorer.sweep_progress().untried_overlaps);
+    }
+    assert!(untried.iter().any(|overlaps| *overlaps > 0));
+    assert_eq!(untried.last(), Some(&0));
+}
+
+#[test]
 fn the_last_occurrence_of_a_call_is_tried_although_its_class_has_an_earlier_one() {
     let runs = search(&mut explorer(), 160);
     let writes = injections(&runs).filter(|step| step.args["call"] == "write");
