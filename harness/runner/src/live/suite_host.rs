@@ -1,9 +1,11 @@
 //! Where a test suite runs, on the host or in a node, and the sockets at which its connections to the nodes arrive.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
-use std::path::PathBuf;
+use std::os::fd::AsRawFd;
+use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
@@ -201,12 +203,25 @@ impl SuiteHost {
         // Test runners search the project, which may contain the run. They would trip over copies of their tests, and over
         // links that only work in a node.
         let hidden = [dir.path().join("nodes"), dir.path().join(Container::SHARED), dir.checks()];
-        let stacks = dir.path().parent().filter(|it| it.ends_with(STACKS) && it.join(STACKS_FILE).is_file());
-        for folder in hidden.iter().map(PathBuf::as_path).chain(stacks).filter(|folder| folder.is_dir()) {
+        for folder in hidden.iter().filter(|folder| folder.is_dir()) {
             mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::MS_RDONLY, None::<&str>)?;
         }
-        Ok(())
+        let stacks = dir.path().parent().filter(|it| it.ends_with(STACKS) && it.join(STACKS_FILE).is_file());
+        match stacks {
+            // The suite loads its plugins from there.
+            Some(stacks) => hide_except(stacks, &dir.path().join("suite")),
+            None => Ok(()),
+        }
     }
+}
+
+/// Hides what is in a folder from this mount namespace, except for one folder below it.
+fn hide_except(folder: &Path, visible: &Path) -> io::Result<()> {
+    let opened = File::open(visible)?;
+    mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::empty(), None::<&str>)?;
+    std::fs::create_dir_all(visible)?;
+    let source = format!("/proc/self/fd/{}", opened.as_raw_fd());
+    Ok(mount(Some(source.as_str()), visible, None::<&str>, MsFlags::MS_BIND, None::<&str>)?)
 }
 
 fn write_hosts(cluster: &LiveCluster, mirror: &Mirror) -> io::Result<()> {

@@ -48,3 +48,18 @@ fn a_violation_is_found_with_one_test_and_its_plan_names_the_call_in_the_suite()
     assert_eq!(dir.json_lines("run/suite/faults.jsonl")[0]["steps"][0]["args"]["placement"]["point"], point);
     assert!(!dir.path("run/suite/.plugins").exists());
 }
+
+#[test]
+#[ignore = "long"]
+fn the_suite_of_one_of_several_stacks_sees_its_plugins_but_no_other_stack() {
+    let dir = stack();
+    let script = "plugins=${PYTHONPATH##*:}
+echo $(ls $plugins | grep jest) $(ls $plugins/../../.. | wc -l) >> seen
+exec python3 -S tests/run.py pays
+";
+    dir.write("suite.sh", script);
+    let options = "--faults lose-response --completes-within 300ms -o flaw=drops-work";
+    dir.call(&format!("test {options} --for 1m --jobs 2 --out run sh suite.sh")).exits(1);
+    let seen = dir.read("seen");
+    assert!(!seen.is_empty() && seen.lines().all(|line| line == "jest.cjs 1"), "{seen}");
+}
