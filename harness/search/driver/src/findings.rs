@@ -154,7 +154,7 @@ mod tests {
     /// The command to search without a violation with these faults, after so many runs with each kind.
     fn suggested(faults: &[&str], needs_each: bool, kinds: &[(&str, u32)]) -> Option<String> {
         let explored = Exploration {
-            schedule: "all".to_owned(),
+            schedule: Vec::from_iter(kinds.iter().map(|(kind, _)| *kind)).join(","),
             kinds: kinds.iter().map(|(kind, runs)| ((*kind).to_owned(), *runs)).collect(),
             ..Exploration::default()
         };
@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn a_search_without_the_needed_faults_is_only_suggested_if_others_remain() {
         let command = suggested(&["kill"], true, &[("kill", 1), ("pause", 1)]);
-        assert_eq!(command.as_deref(), Some("--faults 'all; -kill'"));
+        assert_eq!(command.as_deref(), Some("--faults 'kill,pause; -kill'"));
         assert_eq!(suggested(&["kill"], true, &[("kill", 1)]), None);
     }
 
@@ -175,7 +175,7 @@ mod tests {
     fn of_several_faults_that_are_all_needed_only_the_rarest_is_left_out() {
         let command =
             |needs_each| suggested(&["kill", "pause"], needs_each, &[("kill", 9), ("loss", 1), ("pause", 2)]);
-        assert_eq!(command(true).as_deref(), Some("--faults 'all; -pause'"));
-        assert_eq!(command(false).as_deref(), Some("--faults 'all; -kill, -pause'"));
+        assert_eq!(command(true).as_deref(), Some("--faults 'kill,loss,pause; -pause'"));
+        assert_eq!(command(false).as_deref(), Some("--faults 'kill,loss,pause; -kill, -pause'"));
     }
 }
