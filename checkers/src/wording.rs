@@ -4,6 +4,7 @@
 //! Tests pass every anomaly that they see to [`first_sentence`].
 
 use ordeal_core::Anomaly;
+use ordeal_core::internal::words;
 
 /// The greatest length in characters, not counting the key, which may have any length.
 pub(crate) const LONGEST: usize = 220;
@@ -29,7 +30,7 @@ pub fn first_sentence(anomaly: &Anomaly) -> Result<&str, String> {
     if sentence.matches('`').count() % 2 == 1 {
         return wrong("it ends within a quotation");
     }
-    let words: Vec<&str> = sentence.split(|c: char| !c.is_alphanumeric()).filter(|w| !w.is_empty()).collect();
+    let words: Vec<&str> = words(sentence).collect();
     let of_name: Vec<&str> = anomaly.name.split('-').collect();
     if words.iter().filter(|word| !of_name.contains(word)).count() < FEWEST_WORDS {
         return wrong("it says little more than the name");

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io::IsTerminal;
 
 use ordeal_core::Event;
-use ordeal_core::internal::NodeNames;
+use ordeal_core::internal::{NodeNames, words};
 use ordeal_engine::stored::{file, saved};
 use ordeal_judge::OPTIONS;
 use ordeal_report::internal::{Transcript, TranscriptOptions, history_line};
@@ -143,8 +143,7 @@ fn logs(dir: &RunDir, request: &HistoryRequest<'_>, chosen: &Chosen<'_>) -> Vec<
     // A number could be anything.
     let key = excerpt.key.as_deref().filter(|key| key.parse::<i64>().is_err());
     let lines = lines_where(dir, |node, time_ns, text| {
-        let has_key =
-            key.is_some_and(|key| text.split(|c: char| !c.is_alphanumeric()).any(|word| word == key));
+        let has_key = key.is_some_and(|key| words(text).any(|word| word == key));
         chosen.has_node(node)
             && excerpt.has_time(time_ns)
             && request.has_time(time_ns)

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use ordeal_core::internal::words;
+
 use crate::json::{Json, unsigned};
 use crate::source::{EXAMINED_BYTES, Source};
 use crate::{ReadError, fastlin, interval, jepsen_text};
@@ -96,7 +98,7 @@ pub(crate) fn is_own(source: &mut Source) -> Result<bool, ReadError> {
     let bytes = source.look(EXAMINED_BYTES)?;
     let first = bytes[..bytes.len().min(EXAMINED_BYTES)].split(|byte| *byte == b'}').next();
     let first = String::from_utf8_lossy(first.unwrap_or_default());
-    let words = Vec::from_iter(first.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()));
+    let words = Vec::from_iter(words(&first));
     Ok(START.chunks(2).all(|field| words.windows(2).any(|pair| pair == field)))
 }
 

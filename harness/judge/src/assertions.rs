@@ -6,6 +6,7 @@ use ordeal_checkers::format::{count, cut, listed, quoted};
 use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::assertions::{Assertion, Demand};
 use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
+use ordeal_core::internal::words;
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
 
 const NAME: &str = "assertions";
@@ -79,8 +80,7 @@ pub(crate) fn finding(history: &History) -> Option<Finding> {
 
 /// Each assertion has its own anomaly, so that a search tells them apart.
 fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, event: &Event) -> Anomaly {
-    let words: Vec<&str> =
-        message.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> = words(message).collect();
     let name: String = words.join("-").to_lowercase().chars().take(NAME_CHARS).collect();
     let what = if *demand == Demand::Unreachable { "reached" } else { "violated" };
     let place = if place.is_empty() {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use ordeal_core::internal::words;
 use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
 use ordeal_nemesis::internal::disk::{CallFault, Point, masked};
 use serde::{Deserialize, Serialize};
@@ -168,10 +169,6 @@ impl CallGroup {
             *our_last = last;
         }
     }
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
 impl CallResults {
