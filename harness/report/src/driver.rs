@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::suite::{is_suite, plan_file};
+use ordeal_core::internal::suite::{SUITE_FOLDER, is_suite, plan_file};
 use ordeal_core::internal::{TestEvent, TestOutcome};
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 use serde::Deserialize;
@@ -19,8 +19,6 @@ pub const SESSION_COMMAND: &str = "command";
 pub const SESSION_TEST: &str = "test";
 /// The output of `--load` in the run directory.
 pub const LOAD_LOG: &str = "checks/load.log";
-/// The folder with the output of a suite.
-const SUITE_LOGS: &str = "suite/";
 /// The longest command in a title.
 const COMMAND_CHARS_MAX: usize = 60;
 
@@ -129,12 +127,12 @@ pub(crate) fn output<'j>(judged: &Judged<'j>) -> Option<&'j str> {
     let mut anomalies = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
     let of_violation =
         anomalies.find_map(|it| it.details["output"].as_str().filter(|file| is_suite_log(file)));
-    let file = if is_suite(plan) { of_violation.unwrap_or(SUITE_LOGS) } else { LOAD_LOG };
+    let file = if is_suite(plan) { of_violation.unwrap_or(SUITE_FOLDER) } else { LOAD_LOG };
     judged.dir?.join(file).exists().then_some(file)
 }
 
 /// Whether a page may link to this path from a history, which may be somebody else's.
 pub(crate) fn is_suite_log(path: &str) -> bool {
-    let number = path.strip_prefix(SUITE_LOGS).and_then(|file| file.strip_suffix(".log"));
+    let number = path.strip_prefix(SUITE_FOLDER).and_then(|file| file.strip_suffix(".log"));
     number.is_some_and(|number| number.parse::<u32>().is_ok())
 }

@@ -21,6 +21,8 @@ pub const NOT_COUNTED: &str = "failures_not_counted";
 pub const CAVEATS: &str = "caveats";
 /// The measurement that lists what is worth knowing, but no violation.
 pub const NOTES: &str = "notes";
+/// The folder of a run that has the output and the other files of its suite. A file's name can follow directly.
+pub const SUITE_FOLDER: &str = "suite/";
 /// The folder of a run that has the runs of its other stacks, and the file in it that describes them.
 pub const STACKS: &str = "stacks";
 /// See [`STACKS`].
@@ -28,7 +30,7 @@ pub const STACKS_FILE: &str = "test.json";
 
 /// The file in a run with the plan that repeats the failure of this repetition.
 pub fn plan_file(repetition: u32) -> String {
-    format!("suite/{repetition}.plan.json")
+    format!("{SUITE_FOLDER}{repetition}.plan.json")
 }
 
 /// Whether this plan repeats a test suite.

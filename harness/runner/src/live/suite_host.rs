@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
-use ordeal_core::internal::suite::{IDLE, STACKS, STACKS_FILE};
+use ordeal_core::internal::suite::{IDLE, STACKS, STACKS_FILE, SUITE_FOLDER};
 use ordeal_core::{Cluster, Container};
 use ordeal_os::mutex::lock;
 use ordeal_os::tcp;
@@ -28,7 +28,7 @@ use crate::sandbox::variables::{LIST_ENTRIES, ListEntry};
 use crate::sandbox::{AS_ROOT, HOSTS, KEEP_NETWORK, OWN_FILES, dns, node_ip};
 
 /// The file in the run directory that a suite on the host sees as `/etc/hosts`.
-const HOSTS_FILE: &str = "suite/hosts";
+const HOSTS_FILE: &str = "hosts";
 /// The most ports that are mirrored, because each needs open files.
 const PORTS_MAX: usize = 400;
 
@@ -195,9 +195,13 @@ impl SuiteHost {
         unshare(CloneFlags::CLONE_NEWNS)?;
         // Nothing can be mounted on the sandbox's own file, which has no name any more.
         let _ = umount2(HOSTS, MntFlags::MNT_DETACH);
-        if let Err(error) =
-            mount(Some(&dir.path().join(HOSTS_FILE)), HOSTS, None::<&str>, MsFlags::MS_BIND, None::<&str>)
-        {
+        if let Err(error) = mount(
+            Some(&dir.path().join(SUITE_FOLDER).join(HOSTS_FILE)),
+            HOSTS,
+            None::<&str>,
+            MsFlags::MS_BIND,
+            None::<&str>,
+        ) {
             tracing::warn!(%error, "connections to the names of services are not seen");
         }
         // Test runners search the project, which may contain the run. They would trip over copies of their tests, and over
@@ -209,7 +213,7 @@ impl SuiteHost {
         let stacks = dir.path().parent().filter(|it| it.ends_with(STACKS) && it.join(STACKS_FILE).is_file());
         match stacks {
             // The suite loads its plugins from there.
-            Some(stacks) => hide_except(stacks, &dir.path().join("suite")),
+            Some(stacks) => hide_except(stacks, &dir.path().join(SUITE_FOLDER)),
             None => Ok(()),
         }
     }
@@ -220,6 +224,7 @@ fn hide_except(folder: &Path, visible: &Path) -> io::Result<()> {
     let opened = File::open(visible)?;
     mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::empty(), None::<&str>)?;
     std::fs::create_dir_all(visible)?;
+    mount(None::<&str>, folder, None::<&str>, MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY, None::<&str>)?;
     let source = format!("/proc/self/fd/{}", opened.as_raw_fd());
     Ok(mount(Some(source.as_str()), visible, None::<&str>, MsFlags::MS_BIND, None::<&str>)?)
 }
@@ -230,7 +235,7 @@ fn write_hosts(cluster: &LiveCluster, mirror: &Mirror) -> io::Result<()> {
         hosts = hosts.replace(&format!("\n{} ", node.ip), &format!("\n{} ", mirror.address(node.ip)));
     }
     let root = cluster.config.dir.path();
-    let file = root.join(HOSTS_FILE);
+    let file = root.join(SUITE_FOLDER).join(HOSTS_FILE);
     ordeal_os::beneath::create_dir_all(root, file.parent().unwrap_or(root))?;
     ordeal_os::beneath::replace(root, &file, hosts.as_bytes())
 }

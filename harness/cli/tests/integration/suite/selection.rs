@@ -54,6 +54,7 @@ fn a_violation_is_found_with_one_test_and_its_plan_names_the_call_in_the_suite()
 fn the_suite_of_one_of_several_stacks_sees_its_plugins_but_no_other_stack() {
     let dir = stack();
     let script = "plugins=${PYTHONPATH##*:}
+touch $plugins/../../../stray 2>/dev/null
 echo $(ls $plugins | grep jest) $(ls $plugins/../../.. | wc -l) >> seen
 exec python3 -S tests/run.py pays
 ";

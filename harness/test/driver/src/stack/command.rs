@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ordeal_core::Plan;
+use ordeal_core::internal::suite::SUITE_FOLDER;
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
@@ -17,8 +18,6 @@ use tokio::process::{Child, Command};
 use super::fault_log;
 use super::plugins::Plugins;
 
-/// The folder in the run directory.
-const FOLDER: &str = "suite";
 /// How much of the end of the output is kept.
 const OUTPUT_BYTES_MAX: usize = 1 << 20;
 /// How long output may still arrive after the suite has exited.
@@ -147,7 +146,7 @@ pub(super) fn save(
     ran: Observation,
 ) -> Result<Observation, RunError> {
     let (exit_code, output) = exit.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
-    let ran = Observation { exit_code, output, file: format!("{FOLDER}/{number}.log"), ..ran };
+    let ran = Observation { exit_code, output, file: format!("{SUITE_FOLDER}{number}.log"), ..ran };
     write_files(dir.path(), number, script, &ran)
         .map_err(|e| RunError::Harness(format!("cannot write {}: {e}", ran.file)))?;
     Ok(ran)
@@ -157,7 +156,7 @@ fn write_files(run: &Path, number: u32, script: &Script, ran: &Observation) -> i
     let requests = ran.requests.iter().map(|request| serde_json::json!(request));
     let connections = ran.connections.iter().map(|connection| serde_json::json!(connection));
     let traffic: String = requests.chain(connections).map(|line| format!("{line}\n")).collect();
-    let folder = run.join(FOLDER);
+    let folder = run.join(SUITE_FOLDER);
     beneath::create_dir_all(run, &folder)?;
     let traffic_file = folder.join(format!("{number}.requests.jsonl"));
     beneath::replace(run, &traffic_file, secrets::mask(&traffic).as_bytes())?;

@@ -8,12 +8,13 @@ use std::path::Path;
 
 use ordeal_core::FaultStep;
 use ordeal_core::internal::Marks;
+use ordeal_core::internal::suite::SUITE_FOLDER;
 use ordeal_engine::stored::folder::STATE_BYTES_MAX;
 use ordeal_os::beneath;
 use ordeal_test_decisions::PlacedFault;
 use serde::{Deserialize, Serialize};
 
-const FILE: &str = "suite/faults.jsonl";
+const FILE: &str = "faults.jsonl";
 
 #[derive(Serialize, Deserialize)]
 struct Line {
@@ -28,7 +29,7 @@ pub(crate) fn append(run: &Path, repetition: u32, faults: &[PlacedFault]) -> io:
     }
     let line = Line { repetition, steps: faults.iter().map(step_with_placement).collect() };
     let text = serde_json::to_string(&line)? + "\n";
-    beneath::append(run, &run.join(FILE))?.write_all(text.as_bytes())
+    beneath::append(run, &run.join(SUITE_FOLDER).join(FILE))?.write_all(text.as_bytes())
 }
 
 fn step_with_placement(fault: &PlacedFault) -> FaultStep {
@@ -39,7 +40,8 @@ fn step_with_placement(fault: &PlacedFault) -> FaultStep {
 
 /// Returns the steps by repetition. Runs of earlier releases have none, and a line that was cut off is ignored.
 pub(crate) fn read(run: &Path) -> BTreeMap<u32, Vec<FaultStep>> {
-    let text = beneath::read_to_string(run, &run.join(FILE), STATE_BYTES_MAX).unwrap_or_default();
+    let text =
+        beneath::read_to_string(run, &run.join(SUITE_FOLDER).join(FILE), STATE_BYTES_MAX).unwrap_or_default();
     let lines = text.lines().filter_map(|line| serde_json::from_str::<Line>(line).ok());
     lines.map(|line| (line.repetition, line.steps)).collect()
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::Repetition;
+use ordeal_core::internal::suite::{Repetition, SUITE_FOLDER};
 use ordeal_engine::stored::folder::STATE_BYTES_MAX;
 use ordeal_os::beneath;
 use ordeal_test_decisions::sharing::{Answer, FurtherRepetition, Link, Report};
@@ -17,7 +17,7 @@ const OUTPUT: &str = "log";
 const ENDINGS: [&str; 2] = [OUTPUT, "requests.jsonl"];
 
 fn file(repetition: u32, ending: &str) -> String {
-    format!("suite/{repetition}.{ending}")
+    format!("{SUITE_FOLDER}{repetition}.{ending}")
 }
 
 pub(crate) struct SocketLink {

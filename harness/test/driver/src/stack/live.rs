@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{Point, Purpose, Repetition, SuiteEvent, plan_file};
+use ordeal_core::internal::suite::{Point, Purpose, Repetition, SUITE_FOLDER, SuiteEvent, plan_file};
 use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
 use ordeal_engine::error::Result;
@@ -37,7 +37,7 @@ use super::{command, progress};
 use crate::observer::{Observer, Reading, Tracer};
 use crate::reply::Refusal;
 
-const CALLS_FILE: &str = "suite/calls.jsonl";
+const CALLS_FILE: &str = "calls.jsonl";
 /// The longest time of a repetition without faults.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A later one may take this many times as long as they did, and this much more, and the time of its faults.
@@ -343,8 +343,8 @@ impl Stack for LiveStack<'_> {
     fn save_calls(&mut self, calls: Vec<&Point>) -> Result<(), StackError> {
         let root = self.cluster.config().dir.path();
         let lines: String = calls.iter().map(|call| format!("{}\n", serde_json::json!(call))).collect();
-        let saved = beneath::replace(root, &root.join(CALLS_FILE), lines.as_bytes());
-        Ok(saved.map_err(|e| RunError::Harness(format!("cannot write {CALLS_FILE}: {e}")))?)
+        let saved = beneath::replace(root, &root.join(SUITE_FOLDER).join(CALLS_FILE), lines.as_bytes());
+        Ok(saved.map_err(|e| RunError::Harness(format!("cannot write {SUITE_FOLDER}{CALLS_FILE}: {e}")))?)
     }
 
     async fn sleep(&mut self, ms: u64) {

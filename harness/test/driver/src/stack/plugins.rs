@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::internal::suite::Purpose;
+use ordeal_core::internal::suite::{Purpose, SUITE_FOLDER};
 use ordeal_os::{beneath, secrets};
 use ordeal_runner::RunDir;
 use ordeal_runner::internal::{ListEntry, SuiteHost};
@@ -62,7 +62,7 @@ impl Plugins {
             Plugins { folder: root.join(&folder), root, seen_as: format!("/{folder}") }
         } else {
             // The run may lie in the project, where test runners skip hidden folders.
-            let folder = std::path::absolute(dir.path()).ok()?.join("suite/.plugins");
+            let folder = std::path::absolute(dir.path()).ok()?.join(SUITE_FOLDER).join(".plugins");
             let root = folder.ancestors().nth(2)?.to_owned();
             Plugins { root, seen_as: folder.to_str()?.to_owned(), folder }
         };
