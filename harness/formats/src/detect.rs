@@ -1,8 +1,7 @@
 //! The formats, and how they are detected from the first bytes of a file.
 
-use serde_json::Value;
-
 use ordeal_core::internal::words;
+use serde_json::Value;
 
 use crate::json::{Json, unsigned};
 use crate::source::{EXAMINED_BYTES, Source};

@@ -27,7 +27,7 @@ use crate::sandbox::mirror::{Mirror, open_in};
 use crate::sandbox::variables::{LIST_ENTRIES, ListEntry};
 use crate::sandbox::{AS_ROOT, HOSTS, KEEP_NETWORK, OWN_FILES, dns, node_ip};
 
-/// The file in the run directory that a suite on the host sees as `/etc/hosts`.
+/// The file in [`SUITE_FOLDER`] that a suite on the host sees as `/etc/hosts`.
 const HOSTS_FILE: &str = "hosts";
 /// The most ports that are mirrored, because each needs open files.
 const PORTS_MAX: usize = 400;
