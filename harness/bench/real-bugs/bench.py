@@ -103,7 +103,9 @@ class Search:
 
     def run(self, progress: TextIO, sharing: list["Search"]) -> None:
         """Starts or resumes the search, until all rows that share it are detected or the budget ends."""
-        if all(search.detection() for search in sharing):
+        # A search that was stopped at its deadline would otherwise continue.
+        spent = self.folder / f"spent-{self.options.budget}s"
+        if spent.exists() or all(search.detection() for search in sharing):
             return
         command = self.command(self.deployment(progress))
         log = Path(f"{self.folder}.log")
@@ -127,6 +129,8 @@ class Search:
             raise Unusable(f"the search ended with code {process.returncode}, see {log}")
         if not self.has_decided():
             raise Unusable(f"no run was decided, see {log}")
+        if time.monotonic() >= deadline:
+            spent.touch()
 
     def result(self) -> str:
         run = self.detection()

@@ -200,6 +200,11 @@ class Benchmark(unittest.TestCase):
         self.assertEqual(first, second)
         self.assertEqual(self.lines("installations"), ["db==1.0"])
 
+    def test_a_search_that_was_stopped_at_its_deadline_does_not_resume(self) -> None:
+        self.assertIn("not found", self.bench("A --budget 1s", run(1), end="wait"))
+        self.assertIn("not found", self.bench("A --budget 1s", run(1, "panic")))
+        self.assertEqual(len(self.lines("calls")), 1)
+
     def test_a_line_that_a_crash_has_cut_off_is_ignored(self) -> None:
         self.assertIn("after 50 s (seed 7) | 1 |", self.bench("A", run(20)[:30] + "\n", run(50, "panic")))
 

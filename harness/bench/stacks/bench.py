@@ -49,7 +49,7 @@ def test(stack: str, variant: str, out: Path, options: str) -> Any:
 
 
 def of_suite(verdict: Any) -> Any:
-    return next(finding for finding in verdict["findings"] if finding["checker"] == "suite")
+    return next((finding for finding in verdict["findings"] if finding["checker"] == "suite"), {})
 
 
 def bug(stack: str, variant: str, out: Path, options: str, repeats: int) -> None:
@@ -69,11 +69,12 @@ def correct(stack: str, out: Path, options: str) -> Counter[str]:
     counts: Counter[str] = Counter()
     for file in [out / "verdict.json", *out.glob("stacks/*/verdict.json")]:
         verdict = json.loads(file.read_text())
-        measurements = of_suite(verdict)["measurements"]
-        counts["trials"] += measurements["repetitions"]
+        # A stack that made no repetition has no counts.
+        measurements = of_suite(verdict).get("measurements", {})
+        counts["trials"] += measurements.get("repetitions", 0)
         counts["accusations"] += sum(len(finding.get("anomalies", [])) for finding in verdict["findings"])
-        counts["undecided"] += "undecided" in measurements
-        counts.update({f"calls.{name}": count for name, count in measurements["calls"].items()})
+        counts["undecided"] += verdict["verdict"] not in ("valid", "invalid")
+        counts.update({f"calls.{name}": count for name, count in measurements.get("calls", {}).items()})
     print(out.name, dict(counts), flush=True)
     return counts
 
