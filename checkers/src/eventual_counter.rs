@@ -40,7 +40,7 @@ const CONVERGES: Rule = Rule {
     evidence: "final read(s)",
 };
 const POSSIBLE: Rule = Rule {
-    sentence: "A counter stays within what its additions can make",
+    sentence: "A counter stays within the range that its additions allow",
     anomalies: &[IMPOSSIBLE_SUM],
     cause: "a retry or a merge counts an addition twice",
     evidence: "earlier read(s)",

@@ -43,7 +43,7 @@ const COMPLETE: Rule = Rule {
     evidence: "poll(s)",
 };
 const ORDERED: Rule = Rule {
-    sentence: "A poll returns growing offsets, from the requested one",
+    sentence: "A poll returns increasing offsets, none below the requested one",
     anomalies: &[DISORDERED],
     cause: "entries are returned unsorted, or from the wrong offset",
     evidence: "poll(s)",

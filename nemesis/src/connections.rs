@@ -32,18 +32,19 @@ impl TypedFault for ConnectionFault {
         let (name, about) = match self {
             Self::End => (
                 "end-connections",
-                "reset the TCP connections on some links, also idle ones: at once, or after a number of bytes",
+                "reset the TCP connections on some links, even idle ones: at once, or after a number of bytes",
             ),
             Self::Silence => (
                 "silence-connections",
                 "let the existing TCP connections on some links go silent, while new ones work",
             ),
-            Self::LoseResponse => {
-                ("lose-response", "deliver a request over TCP, and lose its response with its connection")
-            }
+            Self::LoseResponse => (
+                "lose-response",
+                "deliver a request over TCP, then lose both the response and the connection",
+            ),
             Self::Hold => (
                 "hold-connection",
-                "hold back the data of one TCP connection, and deliver it at the healing or at a trigger",
+                "hold back the data of one TCP connection until the fault is healed or a trigger fires",
             ),
         };
         Spec {

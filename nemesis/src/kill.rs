@@ -79,7 +79,8 @@ impl TypedFault for Kill {
     type Injection = KilledNodes;
 
     fn spec(&self) -> Spec {
-        let about = "kill nodes, mostly with SIGKILL, and restart them with their data on heal or at once";
+        let about =
+            "kill nodes, usually with SIGKILL; they keep their data, and restart at once or when healed";
         let features = &[Feature::Frequent, Feature::Crash, Feature::FailsOver];
         Spec { features, ..Spec::new(NAME, about, Group::Process, &[Effect::Stopped]) }
     }

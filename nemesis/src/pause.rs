@@ -34,7 +34,7 @@ impl TypedFault for Pause {
     type Injection = Paused;
 
     fn spec(&self) -> Spec {
-        let about = "suspend nodes with SIGSTOP and resume them on heal";
+        let about = "suspend nodes with SIGSTOP until the fault is healed";
         Spec {
             features: &[Feature::FailsOver, Feature::ExaminesProcesses],
             ..Spec::new("pause", about, Group::Process, &[Effect::Suspended])

@@ -74,7 +74,7 @@ impl TypedFault for RestartWith {
     type Injection = Relaunched;
 
     fn spec(&self) -> Spec {
-        let about = "restart nodes one by one with another program, arguments or environment; undone on heal";
+        let about = "restart nodes one by one with another program, arguments or environment, until healed";
         let spec = Spec::new(NAME, about, Group::Process, &[Effect::Stopped, Effect::Restarted]);
         Spec {
             features: &[Feature::ExaminesProcesses],

@@ -74,7 +74,7 @@ impl TypedFault for Upgrade {
     type Injection = Upgraded;
 
     fn spec(&self) -> Spec {
-        let about = "restart nodes one by one in another version of the system, and keep it";
+        let about = "restart nodes one by one with another version of the system, which they keep";
         Spec {
             excludes: Excludes::LIFECYCLE_QUEUED,
             severity: Severity::OnRequest,

@@ -35,7 +35,7 @@ impl TypedFault for Wipe {
     type Injection = Wiped;
 
     fn spec(&self) -> Spec {
-        let about = "kill nodes, and restart them with an empty disk on heal";
+        let about = "kill nodes; healing restarts them with an empty disk";
         let effects = &[Effect::Stopped, Effect::DataDamaged, Effect::MayExit];
         let features = &[Feature::EmptiesDisk];
         Spec { severity: Severity::Damaging, features, ..Spec::new("wipe", about, Group::Process, effects) }

@@ -17,7 +17,7 @@ use crate::report::{Report, anomaly, which};
 const NAME: &str = "absences";
 
 const FOUND: Rule = Rule {
-    sentence: "A change is not refused with 404 if all that it names exists",
+    sentence: "A write gets 404 only if it refers to a missing record",
     anomalies: &["refused-as-absent"],
     cause: "a lookup error is treated as a missing record",
     evidence: "change(s)",

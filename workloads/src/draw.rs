@@ -18,7 +18,7 @@ const MIXES: &[&str] = &["usual", "writes", "reads"];
 pub(crate) const MIX: Setting = Setting {
     promise: Promise {
         name: "mix",
-        about: "`usual`: every second client only reads; `writes`: none does; `reads`: the others write less, too",
+        about: "`usual`: about half the clients only read; `writes`: all write; `reads`: the writers mostly read too",
         default: MIXES[0],
         check: |text| one_of(text, MIXES),
     },

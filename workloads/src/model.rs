@@ -35,7 +35,7 @@ const REPEATED_FOR_VIOLATION: usize = 100_000;
 const REPETITION: Duration = Duration::from_secs(10);
 
 const ALLOWED: Rule = Rule {
-    sentence: "In some order, your model allows every result",
+    sentence: "Your model explains all results in some real-time order",
     anomalies: &["nonlinearizable"],
     cause: "a read is stale, an update is lost or repeated, or the model is wrong",
     evidence: "operation(s)",

@@ -16,7 +16,7 @@ pub(crate) const PATTERN: Promise = Promise {
 /// Whether a use case may send a request again.
 pub(crate) const IDEMPOTENCY_KEYS: Promise = Promise {
     name: "idempotency-keys",
-    about: "`true`: a request that is sent again has one effect; `false`: no request is sent again",
+    about: "`true`: a retried request takes effect only once; `false`: Ordeal never resends a request",
     default: "true",
     check: |text| one_of(text, &["true", "false"]),
 };
@@ -44,7 +44,7 @@ pub(crate) fn stated(plan: &Plan, promise: &Promise) -> Option<u64> {
 /// When a system whose promise allows it may deliver something again.
 pub(crate) const REPEATS: Promise = Promise {
     name: "repeats",
-    about: "`after-faults`: a repeated delivery, if allowed, needs a fault, a timeout or a restart; `any-time`: it does not",
+    about: "when redelivery, if allowed, may happen: `after-faults` (including timeouts and restarts) or `any-time`",
     default: "after-faults",
     check: |text| one_of(text, &["after-faults", "any-time"]),
 };

@@ -7,7 +7,7 @@ pub(super) const NAME: &str = "nonlinearizable";
 
 /// The rule for any model.
 pub(super) const ONE_ORDER: Rule = Rule {
-    sentence: "Each answer fits one order of all operations in real time",
+    sentence: "One real-time order of the operations explains all answers",
     anomalies: &[NAME],
     cause: "a node answers from an old copy, or a write is lost or repeated",
     evidence: "operation(s)",
@@ -27,7 +27,7 @@ pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
 pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(versioned-register)",
     &[Rule {
-        sentence: "A read sees the latest write, and versions count the writes",
+        sentence: "A read sees the latest write; versions, if any, count the writes",
         cause: "a write is lost, a `cas` is not atomic, or a read is stale",
         ..ONE_ORDER
     }],

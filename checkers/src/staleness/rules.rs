@@ -27,7 +27,7 @@ pub(super) const IN_VERSIONS: Rule = Rule {
     evidence: "read(s)",
 };
 pub(super) const IN_TIME: Rule = Rule {
-    sentence: "A replaced value is read no longer than allowed",
+    sentence: "Reads stop returning an overwritten value within the time limit",
     anomalies: &["stale-too-long", "not-in-time"],
     cause: "a node keeps answering while it is cut off, or a cache lasts too long",
     evidence: "read(s)",

@@ -69,7 +69,7 @@ const WRITES_IN_ORDER: Rule = Rule {
     evidence: "read(s)",
 };
 const WRITES_AFTER_READS: Rule = Rule {
-    sentence: "A write becomes visible only after what its client had read",
+    sentence: "Whoever sees a write also sees what the writer had read before",
     anomalies: &[WRITES_FOLLOW_READS],
     cause: "a copy applies a write before those that it depends on",
     evidence: "read(s)",

@@ -33,7 +33,7 @@ use crate::responses::with_shared_checkers;
 use crate::typed_op::{client_with, perform};
 
 const OWN_UPDATES: Rule = Rule {
-    sentence: "A warehouse knows its own updates",
+    sentence: "A warehouse's stock level reflects its own updates",
     anomalies: &["nonlinearizable"],
     cause: "an update is lost, applied twice, or applied although it was refused",
     evidence: "operation(s)",

@@ -49,7 +49,7 @@ pub const CALLS: &[Call] = &[
 
 const DELIVERY: Promise = Promise {
     name: "delivery",
-    about: "`exactly-once`: no value is delivered twice; `at-least-once`: values may be, see `repeats`",
+    about: "`exactly-once`: no value is delivered twice; `at-least-once`: redelivery is allowed, see `repeats`",
     default: "at-least-once",
     check: |text| one_of(text, &["exactly-once", "at-least-once"]),
 };

@@ -46,8 +46,8 @@ pub const CALLS: &[Call] = &[
 /// Whether a read may miss an element that was acknowledged, or returned by another read, before it began.
 const READS: Promise = Promise {
     name: "reads",
-    about: "`linearizable`: a read returns every element that was there before it began; `after-write`: every one \
-            that was acknowledged by then; `stale`: it may miss some",
+    about: "`linearizable`: a read returns every element acknowledged or read before it began; \
+            `after-write`: at least the acknowledged ones; `stale`: it may miss some",
     default: "stale",
     check: |text| one_of(text, &["linearizable", "after-write", "stale"]),
 };
@@ -55,7 +55,7 @@ const READS: Promise = Promise {
 /// Whether an element whose addition has an unknown outcome must stay once a read has shown it.
 const UNACKNOWLEDGED: Promise = Promise {
     name: "unacknowledged",
-    about: "`stays`: an element that a read has shown stays; `may-vanish`: not if it was never acknowledged",
+    about: "what happens to an unacknowledged element once a read has shown it: `stays` or `may-vanish`",
     default: "stays",
     check: |text| one_of(text, &["stays", "may-vanish"]),
 };
@@ -63,7 +63,7 @@ const UNACKNOWLEDGED: Promise = Promise {
 /// Which acknowledged elements a crash may lose.
 const LOSS: Promise = Promise {
     name: "loss",
-    about: "`none`: acknowledged elements stay; `latest`: a crash may lose some, but then all later ones too",
+    about: "`none`: acknowledged elements are never lost; `latest`: a crash may lose only the most recent ones",
     default: "none",
     check: |text| one_of(text, &["none", "latest"]),
 };

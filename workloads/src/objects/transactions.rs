@@ -25,7 +25,7 @@ pub(super) const PROMISE: Promise = Promise {
 /// Whether they promise that committed writes stay.
 pub(super) const DURABILITY: Promise = Promise {
     name: "durability",
-    about: "at which levels all nodes show the committed writes in the end: all, from-snapshot-isolation or none",
+    about: "the isolation levels at which a lost commit is a violation: `all`, `from-snapshot-isolation` or `none`",
     default: "all",
     check: |text| one_of(text, &["all", "from-snapshot-isolation", "none"]),
 };
@@ -34,7 +34,7 @@ pub(super) const DURABILITY: Promise = Promise {
 pub(super) const KEY_WRITES: Setting = Setting {
     promise: Promise {
         name: "key-writes",
-        about: "how often a key is written before a new one replaces it",
+        about: "how many writes a key gets before a new key replaces it",
         default: "32",
         check: positive,
     },

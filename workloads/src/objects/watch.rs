@@ -79,7 +79,7 @@ pub const CALLS: &[Call] = &[
 
 const REVISIONS: Promise = Promise {
     name: "revisions",
-    about: "`shared`: one sequence numbers the changes of all entries; `per-key`: each entry has its own",
+    about: "`shared`: all entries use one revision counter; `per-key`: each entry has its own",
     default: "shared",
     check: |text| one_of(text, &["shared", "per-key"]),
 };

@@ -16,7 +16,7 @@ const BEHIND: &str = "copy-behind";
 const ENTRIES_MAX: usize = 3;
 
 const PROPAGATED: Rule = Rule {
-    sentence: "Every update reaches every clinic, also if nobody reads it",
+    sentence: "Every update reaches every clinic, even if nobody reads it",
     anomalies: &[BEHIND],
     cause: "only reads repair a replica, or nothing fetches what a clinic has missed",
     evidence: "clinic(s)",

@@ -7,13 +7,13 @@ use super::copies;
 const ENTRIES: Rule = Rule {
     sentence: "A read sees every earlier entry, and none that was refused",
     anomalies: &["nonlinearizable"],
-    cause: "read and write quorums do not overlap, or a read does not write back",
+    cause: "read and write quorums do not overlap, or read repair is missing",
     evidence: "operation(s)",
 };
 const SUMMARY: Rule = Rule {
     sentence: "A read sees the latest summary",
     anomalies: &["nonlinearizable"],
-    cause: "quorums do not overlap, a read does not write back, or clocks order writes",
+    cause: "quorums do not overlap, read repair is missing, or writes are ordered by clocks",
     evidence: "operation(s)",
 };
 const KEPT: Rule = Rule {

@@ -9,7 +9,7 @@ use crate::use_case::DefaultFaults;
 
 pub(super) const LEASE: Promise = Promise {
     name: "lease-ms",
-    about: "how long a cache that is cut off serves its copies; the default faults outlast it, no checker uses it",
+    about: "how long an isolated cache keeps serving; this is not checked, but the default faults last longer",
     default: "1000",
     check: positive,
 };

@@ -10,7 +10,7 @@ use crate::promises::stated;
 
 pub(super) const PROMISE: Promise = Promise {
     name: COORDINATORS,
-    about: "of the nodes with clients, those that serve only `lookup`: `2` for the first two, or `n1,n4`",
+    about: "which client-facing nodes serve only `lookup`: a list (`n1,n4`), or `2` for the first two",
     default: "0",
     check: |text| match parse(text) {
         Some(_) => Ok(()),

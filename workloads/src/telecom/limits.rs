@@ -9,14 +9,14 @@ pub(super) const WITHOUT_SHARDS: &str = "a service that moves no shards needs `-
 
 pub(super) const DATA_NODES: Promise = Promise {
     name: "data-nodes",
-    about: "how many nodes own shards, with those that join; `auto`: those of the role `data`, or else all",
+    about: "how many nodes own shards, including any that join; `auto`: those with the role `data`, or else all",
     default: "auto",
     check: auto_or_positive,
 };
 
 pub(super) const BALANCE_MS: Promise = Promise {
     name: "balance-ms",
-    about: "how long a steady load may take to be balanced; `auto`: 2250 for each data node, at least 9000",
+    about: "the time limit for balancing a steady load; `auto`: 2250 per data node, at least 9000",
     default: "auto",
     check: auto_or_positive,
 };
@@ -30,7 +30,7 @@ pub(super) const IMBALANCE_PERCENT: Promise = Promise {
 
 pub(super) const MOVE_MS: Promise = Promise {
     name: "move-ms",
-    about: "how long a split or move may take without faults, or an interrupted one after the healing",
+    about: "the time limit for a shard split or move; after a fault, it counts from the healing",
     default: "5000",
     check: positive,
 };

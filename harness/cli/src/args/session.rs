@@ -37,12 +37,12 @@ impl UpArgs {
 /// The commands that work inside `ordeal up` and in the command of `ordeal run --load`.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum SessionCommand {
-    /// Inside a cluster: inject a fault, and return when it is proved
+    /// Inside a cluster: inject a fault, and wait until it takes effect
     Inject {
         /// One fault as for `--faults`, without a time, e.g. `partition(primary)` or `kill(one, api)`
         fault: String,
     },
-    /// Inside a cluster: heal faults, and return when that is proved
+    /// Inside a cluster: heal faults, and wait until they are gone
     Heal {
         /// The number that `inject` printed [default: all faults that it injected]
         id: Option<u64>,

@@ -38,13 +38,13 @@ const ONCE: Rule = Rule {
     evidence: "retried transfer(s)",
 };
 const ONE_VERSION: Rule = Rule {
-    sentence: "A version of an account has one balance and one transfer",
+    sentence: "Each account version has one balance, and comes from one transfer",
     anomalies: &["two-balances", "version-made-twice"],
     cause: "an account is not locked during a transfer, or a commit was undone",
     evidence: "version(s)",
 };
 const EXPLAINED: Rule = Rule {
-    sentence: "Only a successful transfer changes an account, by its amount",
+    sentence: "A balance changes only by the amounts of successful transfers",
     anomalies: &["unexplained-balance", "version-skipped"],
     cause: "a refused or retried transfer is applied, or one overwrites another",
     evidence: "version(s)",

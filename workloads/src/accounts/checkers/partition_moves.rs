@@ -26,7 +26,7 @@ use crate::report::{Report, anomaly_of, answered, ended_ns, left_out, parsed, wh
 const NAME: &str = "partitions";
 
 const WHOLE: Rule = Rule {
-    sentence: "The map has each partition once, with a member as owner",
+    sentence: "Each data partition is listed once, and a cluster member owns it",
     anomalies: &["partition-missing", "unknown-owner"],
     cause: "members and owners are not changed in one step",
     evidence: "partition map(s)",
@@ -52,11 +52,11 @@ const ONE_OWNER: Rule = Rule {
 const FORWARDS: Rule = Rule {
     sentence: "The epoch of a partition never goes back",
     anomalies: &["epoch-went-back"],
-    cause: "a node answers from an old copy of the map",
+    cause: "a node answers from an old partition map",
     evidence: "partition map(s)",
 };
 const FEW_MOVES: Rule = Rule {
-    sentence: "No more partitions move than balance needs",
+    sentence: "Rebalancing moves no more partitions than necessary",
     anomalies: &["moved-needlessly"],
     cause: "all partitions are reassigned when a node joins",
     evidence: "join(s)",

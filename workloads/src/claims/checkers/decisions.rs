@@ -30,31 +30,31 @@ pub(in crate::claims) const DECISIONS: Batch = Batch::new(NAME, check);
 const BY_TWO: Rule = Rule {
     sentence: "A claim is decided only by two departments that agree",
     anomalies: &["approved-without-two", "rejected-without-two"],
-    cause: "a single verdict decides, or a repeated, refused or opposing one is counted",
+    cause: "one department decides alone, or a repeated, refused or opposing vote is counted",
     evidence: "decided claim(s)",
 };
 const STAYS_DECIDED: Rule = Rule {
     sentence: "Once two departments agree, the claim shows their decision",
     anomalies: &["decision-forgotten"],
-    cause: "a verdict is lost in a restart or a race, or a node answers from old state",
+    cause: "a vote is lost in a restart or a race, or a node answers from old state",
     evidence: "response(s) after a decision",
 };
 const ONE_DECISION: Rule = Rule {
     sentence: "A claim is never both approved and rejected",
     anomalies: &["approved-and-rejected"],
-    cause: "two nodes decide independently, or a verdict is lost and then given differently",
+    cause: "two nodes decide independently, or a vote is lost and then cast differently",
     evidence: "decided claim(s)",
 };
 const SENT: Rule = Rule {
-    sentence: "A claim lists only verdicts that were sent and not refused",
+    sentence: "A claim lists only votes that were sent and not refused",
     anomalies: &["invented-confirmation"],
-    cause: "a confirmation gets a definite error although it may still commit",
+    cause: "a vote gets a definite error although it may still commit",
     evidence: "response(s)",
 };
 const KEPT: Rule = Rule {
-    sentence: "A claim keeps every verdict that it was given",
+    sentence: "A claim never loses a department's vote",
     anomalies: &["lost-confirmation"],
-    cause: "a verdict is not part of the durable state, or a later one overwrites it",
+    cause: "a vote is not stored durably, or a later one overwrites it",
     evidence: "response(s)",
 };
 

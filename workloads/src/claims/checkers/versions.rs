@@ -20,7 +20,7 @@ const NAME: &str = "core-versions";
 pub(in crate::claims) const CORE_VERSIONS: Batch = Batch::new(NAME, check);
 
 const SAME_POLICY: Rule = Rule {
-    sentence: "All nodes show the same policy at a core version",
+    sentence: "Nodes at the same core version show the same policy",
     anomalies: &["contradicts-core"],
     cause: "a data node skips a change, or the core loses one that it had committed",
     evidence: "response(s) with a policy",
@@ -32,9 +32,9 @@ const CORE_IS_CURRENT: Rule = Rule {
     evidence: "response(s) of the core",
 };
 const ONE_CHANGE: Rule = Rule {
-    sentence: "Each core version is made by one change",
+    sentence: "No two changes get the same core version",
     anomalies: &["version-reused"],
-    cause: "two leaders number changes, or a change is acknowledged before it is durable",
+    cause: "two leaders assign versions, or a change is acknowledged before it is durable",
     evidence: "change(s)",
 };
 const WAITS: Rule = Rule {

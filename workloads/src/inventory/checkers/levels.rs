@@ -41,25 +41,25 @@ const OWN_NUMBER: Rule = Rule {
     evidence: "acknowledged update(s)",
 };
 const LEVEL: Rule = Rule {
-    sentence: "The level follows from the updates in the vector",
+    sentence: "The stock level matches the updates in its version vector",
     anomalies: &["wrong-level"],
     cause: "a merge drops concurrent movements, or ignores the SKU's `rule`",
     evidence: "read(s)",
 };
 const ONE_STATE: Rule = Rule {
-    sentence: "Equal vectors mean equal levels and siblings",
+    sentence: "Equal version vectors mean equal stock levels and siblings",
     anomalies: &["one-vector-two-states"],
     cause: "a merge depends on the order of arrival, or does not update the vector",
     evidence: "read(s)",
 };
 const RESOLUTION: Rule = Rule {
-    sentence: "A SKU has the `rule` that its name prescribes",
+    sentence: "A SKU's name determines its `rule` for conflicts",
     anomalies: &["wrong-rule"],
     cause: "the SKU prefix `p` is ignored, or the wrong warehouse gets priority",
     evidence: "read(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
-    sentence: "A vector only counts updates that may have succeeded",
+    sentence: "A version vector counts only updates that may have succeeded",
     anomalies: &["unasked-update"],
     cause: "a refused or retried request is applied, or numbers are skipped",
     evidence: "read(s)",

@@ -12,19 +12,19 @@ use crate::inventory::op::with_quantity;
 use crate::report::{Report, anomaly, answered};
 
 pub(super) const TRUE_SIBLING: Rule = Rule {
-    sentence: "A sibling is a stock-take as it was accepted",
+    sentence: "Every sibling matches a stock-take that may have succeeded",
     anomalies: &["invented-sibling"],
     cause: "a refused stock-take is stored, a retry is stored as new, or a merge alters one",
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_KEPT: Rule = Rule {
-    sentence: "A stock-take is kept until a node that knows it makes a new one",
+    sentence: "Only a warehouse that has seen a stock-take can replace it",
     anomalies: &["sibling-missing"],
     cause: "a merge keeps only the later or the local stock-take, ignoring version vectors",
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_REPLACED: Rule = Rule {
-    sentence: "A stock-take replaces those that it has seen",
+    sentence: "A stock-take replaces those that its warehouse has seen",
     anomalies: &["sibling-outlived"],
     cause: "a merge keeps stock-takes that a newer one has superseded",
     evidence: "sibling(s)",

@@ -32,13 +32,13 @@ const SAME_RESPONSE: Rule = Rule {
     evidence: "retried request(s)",
 };
 const CURRENT: Rule = Rule {
-    sentence: "A response about a machine is never older than an earlier one",
+    sentence: "Responses never go back to an outdated state of a machine",
     anomalies: &["stale-answer"],
     cause: "a follower or a deposed leader answers, or a committed entry was lost",
     evidence: "response(s)",
 };
 const STAYS_DOWN: Rule = Rule {
-    sentence: "A machine stays shut down until a reset that is not refused",
+    sentence: "A machine that has shut down stays down until it is reset",
     anomalies: &["shutdown-forgotten"],
     cause: "a node that is behind answers, or the shutdown was lost in a failover",
     evidence: "response(s) with a shutdown",

@@ -33,7 +33,7 @@ const IN_ORDER: Rule = Rule {
     evidence: "event(s)",
 };
 const SAME_EVENT: Rule = Rule {
-    sentence: "A number means the same event at every node and time",
+    sentence: "An event number always means the same event on all nodes",
     anomalies: &["event-fork"],
     cause: "each node numbers events itself, or publishes them before the commit",
     evidence: "event(s)",

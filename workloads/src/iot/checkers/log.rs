@@ -47,7 +47,7 @@ const SENT: Rule = Rule {
     evidence: "transition(s)",
 };
 const AS_ANSWERED: Rule = Rule {
-    sentence: "The log has a request as its response described it",
+    sentence: "A request's log entry matches its response",
     anomalies: &["contradicted-answer"],
     cause: "a node responds before the commit, or with the result of another entry",
     evidence: "acknowledged request(s)",

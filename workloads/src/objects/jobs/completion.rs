@@ -21,7 +21,7 @@ const NAME: &str = "job-completion";
 const QUIET_NS: u64 = 5_000_000_000;
 
 const DELIVERED: Rule = Rule {
-    sentence: "A job that was put is delivered",
+    sentence: "Every job whose `put` succeeded is delivered",
     anomalies: &["lost-job"],
     cause: "a put is not stored, a job is removed too early, or a consumer never reconnects",
     evidence: "stored job(s)",
@@ -33,13 +33,13 @@ const REDELIVERED: Rule = Rule {
     evidence: "abandoned job(s)",
 };
 const ONLY_PUT: Rule = Rule {
-    sentence: "A job comes from a put that was not refused",
+    sentence: "Every job comes from a `put` that was not refused",
     anomalies: &["unexpected-job"],
     cause: "an error is reported as definite although the job was stored",
     evidence: "delivered job(s)",
 };
 const STAYS_FINISHED: Rule = Rule {
-    sentence: "A finished job returns only if `acks` allows it",
+    sentence: "A finished job is redelivered only if the promise `acks` allows it",
     anomalies: &["finished-job-delivered"],
     cause: "an `ack` succeeds before it is stored, or after the job has timed out",
     evidence: "finished job(s)",

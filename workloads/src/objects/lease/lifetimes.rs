@@ -29,7 +29,7 @@ const STAYS_ENDED: Rule = Rule {
     evidence: "request(s) after an expiry",
 };
 const ONLY_GRANTED: Rule = Rule {
-    sentence: "A lease comes from a grant that was not refused",
+    sentence: "A lease exists only if it was requested and not refused",
     anomalies: &["unexpected-lease"],
     cause: "an error is reported as definite although the lease was granted",
     evidence: "existing lease(s)",

@@ -30,7 +30,7 @@ const ONLY_LATEST: Rule = Rule {
     evidence: "element(s) before a crash",
 };
 const ONLY_ADDED: Rule = Rule {
-    sentence: "An element comes from an addition that was not refused",
+    sentence: "Every element comes from an addition that was not refused",
     anomalies: &["unexpected-element"],
     cause: "an error is reported as definite although the element was added",
     evidence: "read(s)",

@@ -59,7 +59,7 @@ const APPLIED_ONCE: Rule = Rule {
     evidence: "delivered change(s)",
 };
 const ONLY_WRITTEN: Rule = Rule {
-    sentence: "A change comes from a write that was not refused",
+    sentence: "Every change comes from a write that was not refused",
     anomalies: &["unexpected-change"],
     cause: "an error is reported as definite although the write took effect",
     evidence: "delivered change(s)",

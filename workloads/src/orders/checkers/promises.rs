@@ -13,7 +13,7 @@ use crate::report::{Report, anomaly_of, answered, ended_ns, which};
 const NAME: &str = "promises";
 
 const ONE_RESPONSE: Rule = Rule {
-    sentence: "An event has one response, also if it is retried",
+    sentence: "A retried event gets the same response",
     anomalies: &["answered-otherwise"],
     cause: "a retry is decided again, or a node responds before its decision is durable",
     evidence: "answered event(s)",

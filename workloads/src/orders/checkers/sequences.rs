@@ -44,7 +44,7 @@ const COMPLETE: Rule = Rule {
     evidence: "accepted event(s)",
 };
 const ONCE: Rule = Rule {
-    sentence: "An event is processed once, also if it is retried",
+    sentence: "An event is processed once, even if it is retried",
     anomalies: &["processed-twice"],
     cause: "the ids of earlier events are not stored, or not looked up",
     evidence: "processed event(s)",

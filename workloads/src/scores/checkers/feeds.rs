@@ -22,7 +22,7 @@ const DURABLE: Rule = Rule {
     evidence: "acknowledged goal(s)",
 };
 const ONE_EVENT: Rule = Rule {
-    sentence: "A goal becomes one event, also if it is retried",
+    sentence: "A goal becomes one event, even if it is retried",
     anomalies: &["repeated-goal"],
     cause: "the request id is not stored with the event, or not looked up",
     evidence: "event(s)",

@@ -20,7 +20,7 @@ const NAME: &str = "fencing-tokens";
 pub(in super::super) const FENCING_TOKENS: Batch = Batch::new(NAME, check);
 
 const FENCED: Rule = Rule {
-    sentence: "No price is accepted under an older token",
+    sentence: "No price is accepted with an outdated fencing token",
     anomalies: &["older-token-accepted"],
     cause: "a holder trusts its own lease, and the replicas do not check the token",
     evidence: "accepted update(s)",
@@ -32,7 +32,7 @@ const CURRENT_HOLDER: Rule = Rule {
     evidence: "strong read(s)",
 };
 const NOT_RENEWED: Rule = Rule {
-    sentence: "A lease that was granted anew is not renewed for its old token",
+    sentence: "An outdated token cannot renew a lease",
     anomalies: &["lost-lease-renewed"],
     cause: "a renewal does not compare its token with that of the current lease",
     evidence: "renewal(s)",

@@ -15,13 +15,13 @@ use crate::report::{Report, anomaly_of, answered, place_at, which};
 const NAME: &str = "records";
 
 pub(super) const DURABLE: Rule = Rule {
-    sentence: "A customer keeps all acknowledged calls, in one order",
+    sentence: "A customer's record keeps all acknowledged phone calls, in one order",
     anomalies: &["lost-call"],
     cause: "a restart or a move loses a call, or a retry changes the order",
     evidence: "read(s)",
 };
 const ONCE: Rule = Rule {
-    sentence: "A call is recorded once, also if it is retried",
+    sentence: "A phone call is recorded once, even if its request is retried",
     anomalies: &["call-recorded-twice", "retry-done-again"],
     cause: "a retry gets a new id, or ids are not stored and moved with the calls",
     evidence: "acknowledged call(s)",

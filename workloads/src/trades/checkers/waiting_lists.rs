@@ -31,7 +31,7 @@ const EMPTY_AT_END: Rule = Rule {
     evidence: "final waiting list(s)",
 };
 const REQUESTED: Rule = Rule {
-    sentence: "A waiting list has only trades that clients have named",
+    sentence: "A waiting list has only trades from clients' requests",
     anomalies: &["invented-entry"],
     cause: "an entry has an internal id in place of the correlation id",
     evidence: "waiting request(s)",
