@@ -394,7 +394,7 @@ pub(crate) struct BenchSearchArgs {
     /// The seed of the first run; further runs use the next ones
     #[arg(long, default_value = "1")]
     pub(crate) seed: u64,
-    /// Number of parallel runs [default: as many as processors and memory allow]
+    /// Number of parallel runs [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
 }

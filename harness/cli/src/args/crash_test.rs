@@ -75,7 +75,7 @@ pub(crate) struct CrashTestArgs {
     /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the results
     #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
-    /// Number of states to try in parallel [default: as many as processors and memory allow]
+    /// Number of states to try in parallel [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     #[command(flatten)]

@@ -78,7 +78,7 @@ pub(crate) struct AuditArgs {
     /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the tables
     #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
-    /// Number of parallel runs [default: as many as processors and memory allow]
+    /// Number of parallel runs [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) jobs: Option<u16>,
     #[command(flatten)]
@@ -107,7 +107,7 @@ pub(crate) struct RepeatArgs {
     /// Count the runs that fail with this anomaly [default: the anomalies of the recorded run]
     #[arg(long, value_name = "ANOMALY")]
     pub(crate) anomaly: Option<String>,
-    /// Number of parallel runs [default: as many as processors and memory allow]
+    /// Number of parallel runs [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     /// Make one part of the runs, e.g. 3/20 or `auto`, as for `ordeal search`
@@ -142,7 +142,7 @@ pub(crate) struct ShrinkArgs {
     /// The time limit for shrinking
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub(crate) budget: Duration,
-    /// Number of parallel runs [default: as many as processors and memory allow]
+    /// Number of parallel runs [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     /// The directory for the result; an earlier search there continues [default: results/shrink/TIME]
@@ -188,7 +188,7 @@ pub(crate) struct SearchArgs {
     /// Slurm, Kubernetes or a parallel CI job. `ordeal merge` combines the results
     #[arg(long, value_name = "PART/PARTS", value_parser = shard::argument)]
     pub(crate) shard: Option<Shard>,
-    /// Number of parallel runs [default: as many as processors and memory allow]
+    /// Number of parallel runs [default: as many as CPUs and memory allow]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     pub(crate) jobs: Option<u16>,
     /// Use all of the budget for searching, and none for confirming and shrinking violations
