@@ -32,7 +32,7 @@ pub const CALLS: &[Call] = &[
     Call { f: "put", about: "add a job to the queue `key`", value: "42", mutates: true, answer: DONE },
     Call {
         f: "take",
-        about: "take a job from the queue `key`, to which it returns after a timeout; null if there is none",
+        about: "take a job from the queue `key`, or null if there is none; the job is requeued after a timeout",
         value: "null",
         mutates: true,
         answer: TAKEN,

@@ -64,8 +64,8 @@ pub const CALLS: &[Call] = &[
     },
     Call {
         f: "watch",
-        about: "return the changes of the entry `key` that its subscription has delivered since the last call, \
-                expecting the revision `value` next; null stands for a deletion",
+        about: "return the changes that the subscription to `key` has delivered since the last call; \
+                `value` is the next expected revision; null stands for a deletion",
         value: "17",
         mutates: false,
         answer: Answer {
