@@ -50,30 +50,33 @@ info:
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
-    - An acknowledged transfer is never lost: `lost-transfer`
-    - A transfer changes both accounts or neither: `half-transfer`
-    - A retried transfer has one effect and one receipt: `repeated-transfer`
-    - A version of an account has one balance and one transfer: `two-balances`, `version-made-twice`
-    - Only a successful transfer changes an account, by its amount: `unexplained-balance`, `version-skipped`
-    - An open account never disappears: `missing-account`
-    - A response is about what was asked for: `other-account`, `other-receipt`
     - Every snapshot has the same total: `wrong-total`
     - No account is overdrawn: `negative-value`
     - A snapshot has a balance for each account, and no others: `missing-account`, `no-number`, `unexpected-account`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+    - A write gets 404 only if it refers to a missing record: `refused-as-absent`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+
+    It also lists these rules, unless you set `pattern=false`:
+
+    - An acknowledged transfer is never lost: `lost-transfer`
+    - A transfer changes both accounts or neither: `half-transfer`
+    - A retried transfer has one effect and one receipt: `repeated-transfer`
+    - Each account version has one balance, and comes from one transfer: `two-balances`, `version-made-twice`
+    - A balance changes only by the amounts of successful transfers: `unexplained-balance`, `version-skipped`
+    - An open account never disappears: `missing-account`
+    - A response is about what was asked for: `other-account`, `other-receipt`
     - All transfers and reads fit into one order: `not-serializable`
-    - The map has each partition once, with a member as owner: `partition-missing`, `unknown-owner`
+    - Each data partition is listed once, and a cluster member owns it: `partition-missing`, `unknown-owner`
     - A node stays a member until it leaves: `member-lost`
     - An account stays in its partition: `partition-changed`
     - A partition has one owner in an epoch: `two-owners`
     - The epoch of a partition never goes back: `epoch-went-back`
-    - No more partitions move than balance needs: `moved-needlessly`
+    - Rebalancing moves no more partitions than necessary: `moved-needlessly`
     - In the end, the partitions are spread evenly: `unbalanced`
-    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
-    - A change is not refused with 404 if all that it names exists: `refused-as-absent`
-    - Every field of a response is as the contract says: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
 
-    The business core has those that need nothing of the pattern, and these:
+    With `pattern=false`, it adds these rules or anomalies:
 
     - A balance reflects every earlier transfer, once: `nonlinearizable`
 

@@ -50,30 +50,33 @@ info:
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
-    - Every acknowledged update reaches every warehouse: `lost-update`
-    - A retried update is applied once: `applied-twice`
-    - A warehouse gives each update its own number: `number-used-twice`
-    - The level follows from the updates in the vector: `wrong-level`
-    - Equal vectors mean equal levels and siblings: `one-vector-two-states`
-    - A SKU has the `rule` that its name prescribes: `wrong-rule`
-    - A vector only counts updates that may have succeeded: `unasked-update`
-    - A sibling is a stock-take as it was accepted: `invented-sibling`
-    - A stock-take is kept until a node that knows it makes a new one: `sibling-missing`
-    - A stock-take replaces those that it has seen: `sibling-outlived`
-    - Concurrent stock-takes are reported as a conflict: `conflict-missed`
-    - Only concurrent stock-takes are reported as a conflict: `false-conflict`, `invented-conflict`
-    - A warehouse never forgets an update that it has seen: `monotonic-reads`, `monotonic-writes`, `read-your-writes`,
-      `vector-went-back`, `writes-follow-reads`
     - In the end, all warehouses agree: `divergence`
-    - A warehouse accepts updates during a partition: `stopped-accepting`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
-    The business core has those that need nothing of the pattern, and these:
+    It also lists these rules, unless you set `pattern=false`:
+
+    - Every acknowledged update reaches every warehouse: `lost-update`
+    - A retried update is applied once: `applied-twice`
+    - A warehouse gives each update its own number: `number-used-twice`
+    - The stock level matches the updates in its version vector: `wrong-level`
+    - Equal version vectors mean equal stock levels and siblings: `one-vector-two-states`
+    - A SKU's name determines its `rule` for conflicts: `wrong-rule`
+    - A version vector counts only updates that may have succeeded: `unasked-update`
+    - Every sibling matches a stock-take that may have succeeded: `invented-sibling`
+    - Only a warehouse that has seen a stock-take can replace it: `sibling-missing`
+    - A stock-take replaces those that its warehouse has seen: `sibling-outlived`
+    - Concurrent stock-takes are reported as a conflict: `conflict-missed`
+    - Only concurrent stock-takes are reported as a conflict: `false-conflict`, `invented-conflict`
+    - A warehouse never forgets an update that it has seen: `monotonic-reads`, `monotonic-writes`, `read-your-writes`,
+      `vector-went-back`, `writes-follow-reads`
+    - A warehouse accepts updates during a partition: `stopped-accepting`
+
+    With `pattern=false`, it adds these rules or anomalies:
 
     - In the end, the level is the sum of the movements: `wrong-total`
-    - A warehouse knows its own updates: `nonlinearizable`
+    - A warehouse's stock level reflects its own updates: `nonlinearizable`
 
     <!-- rules: end -->
 servers:

@@ -42,11 +42,18 @@ info:
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
+    - A machine's state follows from all earlier readings and resets: `nonlinearizable`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+
+    It also lists these rules, unless you set `pattern=false`:
+
     - All nodes have the same transition at each index: `log-fork`
     - An acknowledged request is never lost from the log: `lost-transition`
     - A request is in the log only once: `applied-twice`
     - The log has only what was sent and not refused: `invented-transition`
-    - The log has a request as its response described it: `contradicted-answer`
+    - A request's log entry matches its response: `contradicted-answer`
     - A transition follows from the last state and the thresholds: `wrong-transition`
     - A page of the log has increasing indices within its range: `log-disorder`
     - A node's log never shrinks, even across restarts: `log-shrunk`
@@ -54,18 +61,14 @@ info:
     - All nodes end with the same log: `unequal-end`
     - All responses agree on the state after a transition: `conflicting-action`
     - A retry returns the transition of the first attempt: `retry-answered-differently`
-    - A response about a machine is never older than an earlier one: `stale-answer`
-    - A machine stays shut down until a reset that is not refused: `shutdown-forgotten`
+    - Responses never go back to an outdated state of a machine: `stale-answer`
+    - A machine that has shut down stays down until it is reset: `shutdown-forgotten`
     - The stream has every change of state, without gaps: `event-gap`
     - A consumer gets each event only once: `event-repeated`
     - Events are in the order of the log: `event-disorder`
-    - A number means the same event at every node and time: `event-fork`
+    - An event number always means the same event on all nodes: `event-fork`
     - Every event is a change of state in the log: `event-invented`
-    - A machine's state follows from all earlier readings and resets: `nonlinearizable`
     - A node that cannot replay its log tells its operator: `damage-not-reported`
-    - Every field of a response is as the contract says: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
-    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:

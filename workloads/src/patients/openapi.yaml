@@ -53,10 +53,13 @@ info:
     - A record has only entries that were sent and not refused: `resurrected-element`, `unexpected-element`
     - An entry is in its record only once: `duplicate-element`
     - In the end, a read gets the same answer at every clinic: `divergence`
-    - Every update reaches every clinic, also if nobody reads it: `copy-behind`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+
+    It also lists these rules, unless you set `pattern=false`:
+
+    - Every update reaches every clinic, even if nobody reads it: `copy-behind`
 
     <!-- rules: end -->
 servers:

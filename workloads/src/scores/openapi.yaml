@@ -41,15 +41,18 @@ info:
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
     - An acknowledged goal stays in the stream: `lost-goal`
-    - A goal becomes one event, also if it is retried: `repeated-goal`
+    - A goal becomes one event, even if it is retried: `repeated-goal`
     - An event keeps its place and its score: `event-changed`, `misplaced-goal`, `score-not-in-stream`
     - The stream only has goals that were sent and not refused: `refused-goal`, `unknown-goal`
-    - Events are numbered without gaps: `event-gap`
     - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
-    - In the end, all nodes show the same scores and events: `divergence`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+
+    It also lists these rules, unless you set `pattern=false`:
+
+    - Events are numbered without gaps: `event-gap`
+    - In the end, all nodes show the same scores and events: `divergence`
 
     <!-- rules: end -->
 servers:

@@ -56,10 +56,16 @@ info:
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
-    - A customer keeps all acknowledged calls, in one order: `lost-call`, `nonlinearizable`
-    - A call is recorded once, also if it is retried: `call-recorded-twice`, `retry-done-again`
+    - A customer's record keeps all acknowledged phone calls, in one order: `lost-call`, `nonlinearizable`
+    - A phone call is recorded once, even if its request is retried: `call-recorded-twice`, `retry-done-again`
     - A customer only has calls that were sent and not refused: `unasked-call`
     - Balance, plan and version follow from the calls: `wrong-record`
+    - Every field of a response is as the contract says: `wrong-field`
+    - Responses agree on what never changes: `contradictory-responses`
+    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+
+    It also lists these rules, unless you set `pattern=false`:
+
     - A shard has one owner in an epoch: `two-owners`
     - A customer is never served at an older epoch: `old-epoch-served`
     - The routing table has each customer in exactly one shard: `customers-with-two-owners`, `customers-without-owner`
@@ -67,9 +73,6 @@ info:
     - In the end, the load is balanced: `uneven-load`
     - In the end, every customer is served: `customer-unreachable`
     - In the end, the nodes' shards match the routing table: `leftover-copy`, `orphan-shard`
-    - Every field of a response is as the contract says: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
-    - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     <!-- rules: end -->
 servers:

@@ -56,21 +56,24 @@ info:
     - Only a submission that was sent and not refused is confirmed: `confirmed-unasked`
     - A read sees every earlier decision and settlement: `went-back`
     - Each client gets the response to its own request: `swapped-reply`
-    - A confirmed trade has the votes of a majority: `confirmed-without-majority`
-    - A settlement waits for every settlement node: `settled-below-high-water-mark`
-    - All copies of a trade have the same decision: `copies-disagree`
-    - Every node ends up with each confirmed trade and its details: `confirmed-trade-missing`
     - A request that was answered with 202 is completed in the end: `accepted-then-forgotten`
     - Every confirmed trade is in every ledger in the end: `not-executed`
     - A trade is executed only once: `executed-twice`
     - A ledger has only confirmed trades, with their details: `executed-otherwise`
     - A position is the sum of its counterparty's bookings: `wrong-position`
-    - No request waits longer than `expiry_ms`: `entry-too-old`
-    - The waiting lists are empty in the end: `entry-leaked`
-    - A waiting list has only trades that clients have named: `invented-entry`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
+
+    It also lists these rules, unless you set `pattern=false`:
+
+    - A confirmed trade has the votes of a majority: `confirmed-without-majority`
+    - A settlement waits for every settlement node: `settled-below-high-water-mark`
+    - All copies of a trade have the same decision: `copies-disagree`
+    - Every node ends up with each confirmed trade and its details: `confirmed-trade-missing`
+    - No request waits longer than `expiry_ms`: `entry-too-old`
+    - The waiting lists are empty in the end: `entry-leaked`
+    - A waiting list has only trades from clients' requests: `invented-entry`
 
     <!-- rules: end -->
 servers:

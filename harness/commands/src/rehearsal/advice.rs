@@ -122,7 +122,7 @@ impl Advice {
                     (lacks_thresholds, "[options] whose `vary` has small thresholds, such as for snapshots"),
                 ];
                 let lacks = Vec::from_iter(lacks.into_iter().filter(|(is_lacking, _)| **is_lacking).map(|(_, it)| it));
-                format!("A search would lack {}.", lacks.join(", and "))
+                format!("Optional: to let `ordeal search` reach more code, add {}.", lacks.join(", and "))
             }
         }
     }

@@ -162,16 +162,14 @@ fn the_page_of_checks_has_every_rule() {
 #[test]
 fn each_contract_lists_its_rules() {
     for pattern in PATTERNS {
+        let core = of_use_case(pattern, false);
+        let is_of_core = |row: &Row| core.iter().any(|it| it.sentence == row.sentence);
+        let (common, only_of_pattern) = of_use_case(pattern, true).into_iter().partition(is_of_core);
         let mut lines = Vec::new();
         for (title, rows) in [
-            (
-                "**Rules.** A verdict lists these rules, and names the anomalies that break them:",
-                of_use_case(pattern, true),
-            ),
-            (
-                "The business core has those that need nothing of the pattern, and these:",
-                only_of_core(pattern),
-            ),
+            ("**Rules.** A verdict lists these rules, and names the anomalies that break them:", common),
+            ("It also lists these rules, unless you set `pattern=false`:", only_of_pattern),
+            ("With `pattern=false`, it adds these rules or anomalies:", only_of_core(pattern)),
         ] {
             if rows.is_empty() {
                 continue;

@@ -60,7 +60,7 @@ fn describe_result(repetition: &Repetition) -> String {
             format!("failed; {reason} after the healing")
         }
         Some(reason @ InconclusiveReason::Polling { .. }) => format!("failed; {reason}"),
-        Some(reason) => format!("failed, but that does not count, because {reason}"),
+        Some(reason) => format!("failed, but that alone does not count, because {reason}"),
     }
 }
 
