@@ -13,7 +13,7 @@ const SPARE_MAX: u64 = 1_000;
 
 pub(crate) static KIND: LimitKind = LimitKind {
     name: "fd-limit",
-    about: "cap each node's open files and connections slightly above their current number",
+    about: "cap some nodes' open files and connections slightly above their current number",
     resource: Resource::FileDescriptors,
     expected: r#"{"nodes": …, "spare": 0 to 1000}"#,
     words: "spare=2",

@@ -15,7 +15,7 @@ const MB: u64 = 1 << 20;
 
 pub(crate) static KIND: LimitKind = LimitKind {
     name: "memory-limit",
-    about: "cap each node's memory slightly above its current use",
+    about: "cap some nodes' memory slightly above their current use",
     resource: Resource::AddressSpace,
     expected: r#"{"nodes": …, "headroom_mb": 0 to 1000000}"#,
     words: "headroom=16mb",

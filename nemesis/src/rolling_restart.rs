@@ -51,7 +51,7 @@ impl TypedFault for RollingRestart {
     type Injection = Rolled;
 
     fn spec(&self) -> Spec {
-        let about = "restart nodes one by one, each when the previous one is ready";
+        let about = "restart nodes one by one, giving each a limited time to become ready";
         let spec = Spec::new("rolling-restart", about, Group::Process, &[Effect::Stopped, Effect::Restarted]);
         Spec { targets: Targets::Own, ..spec }
     }

@@ -27,7 +27,7 @@ pub(crate) const REGISTER: CheckerRules = CheckerRules::new(
 pub(crate) const VERSIONED_REGISTER: CheckerRules = CheckerRules::new(
     "linearizable(versioned-register)",
     &[Rule {
-        sentence: "A read sees the latest write; versions, if any, count the writes",
+        sentence: "A read sees the latest write; a write adds 1 to the version, if any",
         cause: "a write is lost, a `cas` is not atomic, or a read is stale",
         ..ONE_ORDER
     }],

@@ -85,7 +85,7 @@ const REAL_TIME: Rule = Rule {
 };
 /// The search has refuted every order, but no single cycle shows which of the other rules is broken.
 const SOME_ORDER: Rule = Rule {
-    sentence: "Some order that the isolation level allows explains all reads",
+    sentence: "All reads fit an order that the isolation level allows",
     anomalies: &["nonserializable"],
     cause: "nodes apply concurrent writes in different orders",
     evidence: "read(s)",

@@ -100,11 +100,11 @@ pub(crate) enum Command {
     Audit(AuditArgs),
     /// Run a plan several times and report how often it fails in the same way
     Repeat(RepeatArgs),
-    /// Reduce a failing run to the smallest plan that still fails
+    /// Reduce a failing run to a smaller plan that still fails
     Shrink(ShrinkArgs),
     /// Run many different plans within a time budget and list the distinct violations
     Search(SearchArgs),
-    /// Record one run of any program, and try each state that a crash could leave
+    /// Record one run of a program, and try the states that a crash could leave
     CrashTest(Box<CrashTestArgs>),
     /// Combine the parts of a test, a search, a crash test, a repeat or an audit
     Merge(MergeArgs),

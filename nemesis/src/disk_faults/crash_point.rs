@@ -102,7 +102,7 @@ impl TypedFault for CrashPoint {
     type Injection = Trapped;
 
     fn spec(&self) -> Spec {
-        let about = "kill a node at the n-th sync, write or rename of a file";
+        let about = "kill a node at its n-th sync, write, rename or other disk call";
         let features = &[Feature::Adaptive, Feature::TrapsCalls];
         Spec { features, ..Spec::new("crash-point", about, Group::Disk, &[Effect::Stopped]) }
     }

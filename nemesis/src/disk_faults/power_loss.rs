@@ -96,7 +96,7 @@ impl TypedFault for PowerLoss {
     type Injection = PowerCut;
 
     fn spec(&self) -> Spec {
-        spec("power-loss", "kill nodes and discard everything they wrote but did not sync")
+        spec("power-loss", "kill nodes and discard their recent unsynced writes")
     }
 
     fn unavailable(&self, _: &FaultContext, _: usize) -> Option<&'static str> {

@@ -61,7 +61,7 @@ impl TypedFault for Rollback {
     type Injection = RolledBack;
 
     fn spec(&self) -> Spec {
-        spec("rollback", "restore a node's files from a snapshot that is some seconds old")
+        spec("rollback", "restore a node's files from a snapshot taken earlier in the run")
     }
 
     fn draw(&self, draw: &mut Draw<'_>) -> OnlyNodes {

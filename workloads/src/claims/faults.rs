@@ -7,7 +7,7 @@ use crate::use_case::DefaultFaults;
 
 pub(super) const LEASE: Promise = Promise {
     name: "lease-ms",
-    about: "how long the lease of a premium adjustment lasts without progress; default pauses outlast it",
+    about: "how long a stalled adjustment of premiums keeps its lease; only used to plan the default faults",
     default: "1000",
     check: positive,
 };

@@ -10,7 +10,7 @@ const OPTIONAL: [&str; 6] = ["cas", "poll", "dequeue", "drain", "open", "delete"
 /// The operations that the system lacks.
 pub(super) const WITHOUT: Promise = Promise {
     name: "without",
-    about: "the operations that the system lacks, separated by commas: cas, poll, dequeue or drain, open, delete",
+    about: "the operations that the system lacks, comma-separated: cas, poll, open, delete, and either dequeue or drain",
     default: "none",
     check: |text| {
         names(text).try_for_each(|f| one_of(f, &OPTIONAL))?;

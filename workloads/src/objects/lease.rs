@@ -37,7 +37,7 @@ pub const CALLS: &[Call] = &[
     },
     Call {
         f: "renew",
-        about: "let the lease `key` last `value` milliseconds from now, as in its grant; false if it does not exist",
+        about: "renew the lease `key`, so that it lasts `value` milliseconds from now; false if it does not exist",
         value: "2000",
         mutates: true,
         answer: YES_OR_NO,

@@ -30,7 +30,8 @@ pub const ABOUT: &str = "numbered locks: acquire, release, with or without fenci
 pub const CALLS: &[Call] = &[
     Call {
         f: "acquire",
-        about: "acquire the lock `key`; `fail`, at once or after a timeout, if another client holds it",
+        about: "acquire the lock `key`, and return its fencing token, if any; \
+                `fail`, at once or after a timeout, if another client holds it",
         value: "null",
         mutates: true,
         answer: Answer {

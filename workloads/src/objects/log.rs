@@ -23,7 +23,7 @@ pub const ABOUT: &str = "numbered logs: append an entry, read all, poll from an 
 pub const CALLS: &[Call] = &[
     Call {
         f: "append",
-        about: "append an entry to the log `key`",
+        about: "append an entry to the log `key`, and return its offset, if any",
         value: "42",
         mutates: true,
         answer: Answer {

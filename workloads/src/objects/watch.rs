@@ -64,8 +64,8 @@ pub const CALLS: &[Call] = &[
     },
     Call {
         f: "watch",
-        about: "return the changes that the subscription to `key` has delivered since the last call; \
-                `value` is the next expected revision; null stands for a deletion",
+        about: "return the changes to `key` delivered since the last call, as `[revision, value]` \
+                (a deletion has the value null); the request gives the next expected revision",
         value: "17",
         mutates: false,
         answer: Answer {

@@ -18,7 +18,7 @@ pub const USUAL_WINDOW_MS: u64 = 1_000;
 
 pub(super) const WINDOW: Promise = Promise {
     name: WINDOW_MS,
-    about: "how long events are held back, in ms; the run waits six windows for the last ones to be processed",
+    about: "how long events are held back, in ms; used to set how long the run waits for the last events",
     default: "1000",
     check: positive,
 };

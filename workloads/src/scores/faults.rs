@@ -9,7 +9,7 @@ use crate::use_case::DefaultFaults;
 
 pub(super) const LEASE: Promise = Promise {
     name: "lease-ms",
-    about: "how long an isolated cache keeps serving; this is not checked, but the default faults last longer",
+    about: "how long an isolated cache keeps serving; only used to plan the default faults",
     default: "1000",
     check: positive,
 };

@@ -10,7 +10,7 @@ use crate::promises::stated;
 
 pub(super) const PROMISE: Promise = Promise {
     name: COORDINATORS,
-    about: "which client-facing nodes serve only `lookup`: a list (`n1,n4`), or `2` for the first two",
+    about: "the client-facing nodes that only look up leases: a list (`n1,n4`), or a number N for the first N",
     default: "0",
     check: |text| match parse(text) {
         Some(_) => Ok(()),

@@ -7,7 +7,7 @@ use crate::promises::{positive, stated};
 
 pub(super) const LEASE: Promise = Promise {
     name: LEASE_MS,
-    about: "the duration of a lease; it limits the time of a takeover, and the default faults outlast it",
+    about: "the duration of a lease; used to set the time limit for takeovers and to plan the default faults",
     default: UNSTATED,
     check: |text| if text == UNSTATED { Ok(()) } else { positive(text) },
 };

@@ -59,7 +59,7 @@ info:
     - A customer's record keeps all acknowledged phone calls, in one order: `lost-call`, `nonlinearizable`
     - A phone call is recorded once, even if its request is retried: `call-recorded-twice`, `retry-done-again`
     - A customer only has calls that were sent and not refused: `unasked-call`
-    - Balance, plan and version follow from the calls: `wrong-record`
+    - A customer's balance, tariff plan and version match their phone calls: `wrong-record`
     - Every field of a response is as the contract says: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`

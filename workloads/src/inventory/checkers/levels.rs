@@ -53,9 +53,9 @@ const ONE_STATE: Rule = Rule {
     evidence: "read(s)",
 };
 const RESOLUTION: Rule = Rule {
-    sentence: "A SKU's name determines its `rule` for conflicts",
+    sentence: "A SKU's prefix determines which `rule` resolves its conflicts",
     anomalies: &["wrong-rule"],
-    cause: "the SKU prefix `p` is ignored, or the wrong warehouse gets priority",
+    cause: "the prefix `p` (for `priority`) is ignored, or the wrong warehouse gets priority",
     evidence: "read(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {

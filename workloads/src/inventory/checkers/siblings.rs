@@ -24,7 +24,7 @@ pub(super) const SIBLING_KEPT: Rule = Rule {
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_REPLACED: Rule = Rule {
-    sentence: "A stock-take replaces those that its warehouse has seen",
+    sentence: "A new stock-take replaces all stock-takes known to its warehouse",
     anomalies: &["sibling-outlived"],
     cause: "a merge keeps stock-takes that a newer one has superseded",
     evidence: "sibling(s)",

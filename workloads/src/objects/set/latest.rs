@@ -36,7 +36,7 @@ const ONLY_ADDED: Rule = Rule {
     evidence: "read(s)",
 };
 const FRESH: Rule = Rule {
-    sentence: "A read sees each acknowledged element, unless a crash came after it",
+    sentence: "A read sees each acknowledged element added since the last crash",
     anomalies: &["stale-element"],
     cause: "a read is served from a cache or a replica that lags",
     evidence: "read(s) during the load",

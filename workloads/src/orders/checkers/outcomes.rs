@@ -21,7 +21,7 @@ const NAME: &str = "outcomes";
 pub(in crate::orders) const PRICE: Rule = Rule {
     sentence: "An order has the price of the best promotion in force",
     anomalies: &["wrong-price"],
-    cause: "`until` is treated as inclusive, arrival time is used, or rounding is per piece",
+    cause: "a promotion applies at the wrong time, or each piece's price is rounded",
     evidence: "confirmed order(s)",
 };
 pub(in crate::orders) const NEVER_OVERSOLD: Rule = Rule {
@@ -39,7 +39,7 @@ const REJECTION: Rule = Rule {
 pub(in crate::orders) const LEVEL: Rule = Rule {
     sentence: "A stock level follows from the processed events",
     anomalies: &["wrong-level"],
-    cause: "an event changes the stock twice, not at all, or although it was refused",
+    cause: "an event is applied twice or never, or a refused event is applied",
     evidence: "read(s) of stock",
 };
 pub(in crate::orders) const ORDER_READ: Rule = Rule {

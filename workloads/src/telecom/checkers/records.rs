@@ -33,7 +33,7 @@ const ONLY_ACCEPTED: Rule = Rule {
     evidence: "read(s)",
 };
 const TOTALS: Rule = Rule {
-    sentence: "Balance, plan and version follow from the calls",
+    sentence: "A customer's balance, tariff plan and version match their phone calls",
     anomalies: &["wrong-record"],
     cause: "a call is billed twice, or totals and calls are not updated atomically",
     evidence: "read(s)",

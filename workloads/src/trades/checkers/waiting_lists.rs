@@ -33,7 +33,7 @@ const EMPTY_AT_END: Rule = Rule {
 const REQUESTED: Rule = Rule {
     sentence: "A waiting list has only trades from clients' requests",
     anomalies: &["invented-entry"],
-    cause: "an entry has an internal id in place of the correlation id",
+    cause: "an entry has an internal id instead of the client's `correlation_id`",
     evidence: "waiting request(s)",
 };
 

@@ -20,7 +20,7 @@ const WHOLE_WRITES: Rule = Rule {
     evidence: "fault(s) at calls",
 };
 const COMPLETED_WRITES: Rule = Rule {
-    sentence: "A write that is answered is completed in time",
+    sentence: "An acknowledged write takes full effect in time",
     anomalies: &["never-completed"],
     cause: "background work is not stored before the response, or is not retried",
     evidence: "fault(s) at calls",
