@@ -7,7 +7,7 @@ use super::copies;
 const ENTRIES: Rule = Rule {
     sentence: "A read sees every earlier entry, and none that was refused",
     anomalies: &["nonlinearizable"],
-    cause: "read and write quorums do not overlap, or read repair is missing",
+    cause: "read and write quorums do not overlap, or a read does not write back",
     evidence: "operation(s)",
 };
 const SUMMARY: Rule = Rule {

@@ -21,7 +21,7 @@ pub(in crate::trades) const WAITING_LISTS: Batch = Batch::new(NAME, check);
 const EXPIRES: Rule = Rule {
     sentence: "No request waits longer than `expiry_ms`",
     anomalies: &["entry-too-old"],
-    cause: "an entry has no timer, or stays after its request was answered",
+    cause: "a waiting-list entry has no timer, or stays after its request was answered",
     evidence: "waiting request(s)",
 };
 const EMPTY_AT_END: Rule = Rule {
