@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
 use ordeal_core::internal::suite::{InconclusiveReason, Placement, Purpose, Repetition};
+use ordeal_core::internal::{Settings, TimeLimit};
 
 use super::repeat::RECOVERY_REPETITIONS_MIN;
 use super::stack::Stack;
@@ -11,7 +11,7 @@ use super::state::Tester;
 use crate::evidence::repetition::{RepetitionResult, may_be_leftovers};
 use crate::trials::script::{PlacedFault, Script};
 
-/// For how long a healed stack may give wrong answers.
+/// For how long a healed stack may give wrong answers, unless the user has promised a longer time.
 pub(super) const WRONG_FOR_MS: u64 = 10_000;
 /// The shortest pause between repetitions while a stack does not recover.
 pub(super) const RECOVERY_PAUSE_MS: u64 = 1_000;
@@ -31,6 +31,8 @@ impl<S: Stack> Tester<'_, S> {
     /// Repeats the suite on the healed stack until it passes, or the stack has had its time.
     pub(super) async fn await_recovery(&mut self) -> Result<Recovery, S::Error> {
         let began_ms = self.stack.elapsed_ms();
+        let settings = Settings::of(self.plan);
+        let promised_ms = settings.recovery_ms.max(settings.suite_completes_ms).unwrap_or(0);
         let mut failures = 0;
         let mut wrong_in_a_row = 0;
         loop {
@@ -48,7 +50,8 @@ impl<S: Stack> Tester<'_, S> {
             let is_out_of_time =
                 waited_ms >= self.recovery_ms() && (has_hung || failures >= RECOVERY_REPETITIONS_MIN);
             let stays_wrong = waited_ms >= WRONG_FOR_MS && wrong_in_a_row >= RECOVERY_REPETITIONS_MIN;
-            if is_out_of_time || stays_wrong {
+            let may_catch_up = wrong_in_a_row > 0 && waited_ms < promised_ms;
+            if (is_out_of_time || stays_wrong) && !may_catch_up {
                 if !self.is_only_slow().await {
                     return Ok(Recovery::Broken(Box::new(healed.record)));
                 }

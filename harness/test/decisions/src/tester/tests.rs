@@ -271,6 +271,27 @@ fn a_stack_that_never_recovers_is_a_violation_and_a_slow_one_is_not() {
 }
 
 #[test]
+fn a_healed_stack_has_the_promised_time_to_catch_up() {
+    for (recovery_ms, completes_ms, answer, is_accused) in [
+        (None, None, WRONG, true),
+        (Some(15_000), None, WRONG, true),
+        (Some(90_000), None, WRONG, false),
+        (None, Some(90_000), WRONG, false),
+        (Some(15_000), Some(90_000), DOWN, true),
+    ] {
+        let mut plan = Plan { fault_kinds: vec!["kill".to_owned()], ..plan(completes_ms) };
+        Settings { recovery_ms, ..Settings::of(&plan) }.store(&mut plan);
+        let mut since_fault = 0;
+        let tested = run_plan(&plan, api_and_store(), |_, history| {
+            since_fault = if history.faults > 0 { since_fault + 1 } else { 0 };
+            // With the pauses between them, these repetitions take about 50 s.
+            if (2..=13).contains(&since_fault) { answer } else { PASSES }
+        });
+        assert_eq!(tested.accuses(), is_accused, "{recovery_ms:?} {completes_ms:?}: {:?}", tested.results);
+    }
+}
+
+#[test]
 fn what_an_interrupted_test_leaves_behind_is_no_violation() {
     let mut has_leftovers = false;
     let tested = run(Vec::new(), |script, history| {
