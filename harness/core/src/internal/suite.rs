@@ -27,10 +27,19 @@ pub const SUITE_FOLDER: &str = "suite/";
 pub const STACKS: &str = "stacks";
 /// See [`STACKS`].
 pub const STACKS_FILE: &str = "test.json";
+/// The ending of the file with the output of a repetition.
+pub const OUTPUT: &str = "log";
+/// The ending of the file with its requests and connections.
+pub const TRAFFIC: &str = "requests.jsonl";
+
+/// The path in a run of a repetition's file with this ending.
+pub fn repetition_file(repetition: u32, ending: &str) -> String {
+    format!("{SUITE_FOLDER}{repetition}.{ending}")
+}
 
 /// The file in a run with the plan that repeats the failure of this repetition.
 pub fn plan_file(repetition: u32) -> String {
-    format!("{SUITE_FOLDER}{repetition}.plan.json")
+    repetition_file(repetition, "plan.json")
 }
 
 /// Whether this plan repeats a test suite.

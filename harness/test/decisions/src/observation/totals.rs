@@ -16,6 +16,7 @@ pub(crate) fn failed_tests(output: &str) -> Option<usize> {
 
 /// The number of failed tests, if this line is a runner's total.
 fn total(line: &str) -> Option<usize> {
+    // Only ASCII, because Unicode counts the `ℹ` before Node's total as a letter.
     let words = Vec::from_iter(line.split(|c: char| !c.is_ascii_alphanumeric()).filter(|it| !it.is_empty()));
     let pairs = || words.windows(2);
     let before =

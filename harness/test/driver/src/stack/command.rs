@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ordeal_core::Plan;
-use ordeal_core::internal::suite::SUITE_FOLDER;
+use ordeal_core::internal::suite::{OUTPUT, SUITE_FOLDER, TRAFFIC, repetition_file};
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
@@ -146,7 +146,7 @@ pub(super) fn save(
     ran: Observation,
 ) -> Result<Observation, RunError> {
     let (exit_code, output) = exit.map_err(|e| RunError::Harness(format!("cannot run the suite: {e}")))?;
-    let ran = Observation { exit_code, output, file: format!("{SUITE_FOLDER}{number}.log"), ..ran };
+    let ran = Observation { exit_code, output, file: repetition_file(number, OUTPUT), ..ran };
     write_files(dir.path(), number, script, &ran)
         .map_err(|e| RunError::Harness(format!("cannot write {}: {e}", ran.file)))?;
     Ok(ran)
@@ -156,9 +156,8 @@ fn write_files(run: &Path, number: u32, script: &Script, ran: &Observation) -> i
     let requests = ran.requests.iter().map(|request| serde_json::json!(request));
     let connections = ran.connections.iter().map(|connection| serde_json::json!(connection));
     let traffic: String = requests.chain(connections).map(|line| format!("{line}\n")).collect();
-    let folder = run.join(SUITE_FOLDER);
-    beneath::create_dir_all(run, &folder)?;
-    let traffic_file = folder.join(format!("{number}.requests.jsonl"));
+    beneath::create_dir_all(run, &run.join(SUITE_FOLDER))?;
+    let traffic_file = run.join(repetition_file(number, TRAFFIC));
     beneath::replace(run, &traffic_file, secrets::mask(&traffic).as_bytes())?;
     fault_log::append(run, number, &script.in_suite(&ran.injected))?;
     beneath::replace(run, &run.join(&ran.file), ran.output.as_bytes())

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::{Repetition, SUITE_FOLDER};
+use ordeal_core::internal::suite::{OUTPUT, Repetition, TRAFFIC, repetition_file};
 use ordeal_engine::stored::folder::STATE_BYTES_MAX;
 use ordeal_os::beneath;
 use ordeal_test_decisions::sharing::{Answer, FurtherRepetition, Link, Report};
@@ -13,12 +13,7 @@ use ordeal_test_decisions::sharing::{Answer, FurtherRepetition, Link, Report};
 use crate::channel::{self, Receiver, Sender};
 
 /// The endings of the files of a repetition. Their secrets were masked when they were written.
-const OUTPUT: &str = "log";
-const ENDINGS: [&str; 2] = [OUTPUT, "requests.jsonl"];
-
-fn file(repetition: u32, ending: &str) -> String {
-    format!("{SUITE_FOLDER}{repetition}.{ending}")
-}
+const ENDINGS: [&str; 2] = [OUTPUT, TRAFFIC];
 
 pub(crate) struct SocketLink {
     sender: Sender,
@@ -45,7 +40,7 @@ impl Link for SocketLink {
 
     fn files(&self, repetition: u32) -> BTreeMap<String, String> {
         let read = |ending: &str| {
-            let path = self.run.join(file(repetition, ending));
+            let path = self.run.join(repetition_file(repetition, ending));
             Some((ending.to_owned(), beneath::read_to_string(&self.run, &path, STATE_BYTES_MAX).ok()?))
         };
         ENDINGS.into_iter().filter_map(read).collect()
@@ -57,8 +52,8 @@ pub(super) fn adopt(run: &Path, repetition: FurtherRepetition, now_ns: u64) -> i
     let FurtherRepetition { record, took_ms, files } = repetition;
     for ending in ENDINGS {
         let text = files.get(ending).map_or("", String::as_str);
-        beneath::replace(run, &run.join(file(record.number, ending)), text.as_bytes())?;
+        beneath::replace(run, &run.join(repetition_file(record.number, ending)), text.as_bytes())?;
     }
     let began_ns = now_ns.saturating_sub(took_ms * 1_000_000);
-    Ok(Repetition { began_ns, output: file(record.number, OUTPUT), ..record })
+    Ok(Repetition { began_ns, output: repetition_file(record.number, OUTPUT), ..record })
 }
