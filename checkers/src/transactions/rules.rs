@@ -3,7 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Finding, Verdict};
 
-use super::level::{Level, Time, Visibility};
+use super::level::{Level, StrongestLevel, Time, Visibility};
 
 pub(super) const WRITTEN: Rule = Rule {
     sentence: "A read returns only what was written",
@@ -112,10 +112,10 @@ pub(super) const fn of_levels(checker: &'static str) -> CheckerRules {
     }
 }
 
-/// Records the evidence for the rules that this level demands.
-pub(super) fn with_level(mut finding: Finding, level: Level, reads: usize) -> Finding {
+/// The rules about what transactions see, and whether this level demands each.
+fn visibility_rules(level: Level) -> [(Rule, bool); 9] {
     let visibility = level.visibility();
-    let demands = [
+    [
         (WRITTEN, true),
         (INTERNAL, true),
         (COMMITTED, visibility >= Visibility::Committed),
@@ -126,15 +126,37 @@ pub(super) fn with_level(mut finding: Finding, level: Level, reads: usize) -> Fi
         (WRITE_ORDER, visibility >= Visibility::Snapshot),
         (SNAPSHOT, visibility >= Visibility::Snapshot),
         (SERIAL, visibility >= Visibility::Serial),
-        (SESSION_ORDER, level.time() >= Time::Session),
-        (REAL_TIME, level.time() >= Time::Real),
-    ];
-    for (rule, is_demanded) in &demands {
+    ]
+}
+
+/// Records the evidence for the rules that this level demands.
+pub(super) fn with_level(mut finding: Finding, level: Level, reads: usize) -> Finding {
+    let time_rules =
+        [(SESSION_ORDER, level.time() >= Time::Session), (REAL_TIME, level.time() >= Time::Real)];
+    for (rule, is_demanded) in visibility_rules(level).iter().chain(&time_rules) {
         if *is_demanded {
             finding = with_demanded(finding, rule, reads);
         }
     }
     finding
+}
+
+/// Records the levels that hold. Their rules hold too, even if the requested level is violated.
+///
+/// The rules about time are left open, because they forbid more cycles at the requested level than at a weaker one.
+pub(super) fn with_kept_levels(
+    mut finding: Finding,
+    asked: Level,
+    levels: &StrongestLevel,
+    reads: usize,
+) -> Finding {
+    let kept = levels.strongest.into_iter().flat_map(visibility_rules);
+    for ((rule, holds), (_, is_demanded)) in kept.zip(visibility_rules(asked)) {
+        if holds && is_demanded {
+            finding = finding.tested(&rule, reads);
+        }
+    }
+    finding.with("levels_kept", levels.kept())
 }
 
 /// Records the evidence for one rule. A violation is named by its gravest cycle, so it may break other rules too.
@@ -143,5 +165,36 @@ pub(super) fn with_demanded(finding: Finding, rule: &Rule, reads: usize) -> Find
         finding.not_tested(rule, "another violation may hide it; fix that first")
     } else {
         finding.tested(rule, reads)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ordeal_core::Checker;
+    use ordeal_core::internal::rules::{RuleOutcome, rule_results};
+    use serde_json::json;
+
+    use super::*;
+    use crate::transactions::list_append::ListAppend;
+    use crate::transactions::rw_register::RwRegister;
+    use crate::transactions::testing::{concurrent, script};
+
+    #[test]
+    fn write_skew_leaves_the_rules_of_snapshot_isolation_intact() {
+        let checkers: [(&dyn Checker, _, _); 2] = [
+            (&ListAppend::new(Level::Strict), "append", json!([])),
+            (&RwRegister::new(Level::Strict), "w", json!(null)),
+        ];
+        for (checker, write, empty) in checkers {
+            let skew = [json!([["r", 1, empty], [write, 2, 1]]), json!([["r", 2, empty], [write, 1, 1]])];
+            let finding = checker.check(&script(&concurrent(&skew)));
+            let results = rule_results(&finding, Some(&of_levels("")));
+            let outcome = |rule: Rule| &results.iter().find(|it| it.rule == rule.sentence).unwrap().outcome;
+            for rule in [COMMITTED, ATOMIC, SNAPSHOT] {
+                assert!(matches!(outcome(rule), RuleOutcome::Held { .. }), "{results:?}");
+            }
+            assert!(matches!(outcome(SERIAL), RuleOutcome::Broken { .. }), "{results:?}");
+            assert!(matches!(outcome(REAL_TIME), RuleOutcome::NotTested { .. }), "{results:?}");
+        }
     }
 }

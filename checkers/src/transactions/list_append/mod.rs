@@ -30,7 +30,7 @@ use super::cycles::titles;
 use super::graph::{EVERY, Edge, Kind};
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel, Visibility};
 use super::order::{imposed, keeps_to};
-use super::rules::{WRITE_ORDER, of_levels, with_demanded, with_level};
+use super::rules::{WRITE_ORDER, of_levels, with_demanded, with_kept_levels, with_level};
 use super::{Level, cycles};
 use crate::format::count;
 use crate::models::Atom;
@@ -166,7 +166,7 @@ impl Analysis {
                 finding(Verdict::Valid, format!("{} ({what}){others}", level.name()))
             }
         };
-        finding.with("levels_kept", strongest.kept())
+        with_kept_levels(finding, level, &strongest, self.lists.reads)
     }
 
     fn check_level(&self, level: Level, budget: Budget) -> LevelResult {

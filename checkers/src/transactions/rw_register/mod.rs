@@ -34,7 +34,7 @@ use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 use super::Level;
 use super::cycles::titles;
 use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
-use super::rules::{COMMITTED, WRITTEN, of_levels, with_demanded, with_level};
+use super::rules::{COMMITTED, WRITTEN, of_levels, with_demanded, with_kept_levels, with_level};
 use super::versions::Raw;
 use crate::format::count;
 use crate::models::Atom;
@@ -200,7 +200,7 @@ impl RwRegister {
             }
         };
         if let Some(strongest) = strongest {
-            finding = finding.with("levels_kept", strongest.kept());
+            finding = with_kept_levels(finding, self.level, &strongest, raw.reads);
         }
         finding.with("dead_ends", dead_ends).with("choices", choices)
     }
