@@ -52,8 +52,8 @@ impl TypedFault for Partition {
     type Injection = CutLinks;
 
     fn spec(&self) -> Spec {
-        let about = "drop or reject packets between groups of nodes: halves, minority, ring, bridge, primary, any \
-                     sides or links; both ways or one way";
+        let about = "drop or reject packets between nodes, one way or both. Choose a shape, such as `halves` or \
+                     `ring`, or name the nodes";
         Spec {
             excludes: Excludes::Nothing,
             targets: Targets::Sides,

@@ -18,7 +18,7 @@ const MIXES: &[&str] = &["usual", "writes", "reads"];
 pub(crate) const MIX: Setting = Setting {
     promise: Promise {
         name: "mix",
-        about: "`usual`: up to half the clients only read; `reads`: the rest mostly read too; `writes`: all may write",
+        about: "`usual`: up to half the clients only read; `reads`: even writers mostly read; `writes`: all may write",
         default: MIXES[0],
         check: |text| one_of(text, MIXES),
     },

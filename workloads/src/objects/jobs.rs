@@ -49,7 +49,7 @@ pub const CALLS: &[Call] = &[
 
 const ACKS: Promise = Promise {
     name: "acks",
-    about: "`final`: a job is not delivered after a successful `ack`; `advisory`: it may be, see `repeats`",
+    about: "`final`: a successful `ack` prevents redelivery; `advisory`: it need not (see `repeats`)",
     default: "final",
     check: |text| one_of(text, &["final", "advisory"]),
 };

@@ -67,7 +67,7 @@ info:
     It also lists these rules, unless you set `pattern=false`:
 
     - A shard has one owner in an epoch: `two-owners`
-    - A customer is never served at an older epoch: `old-epoch-served`
+    - Responses for a customer never go back to an older shard epoch: `old-epoch-served`
     - The routing table has each customer in exactly one shard: `customers-with-two-owners`, `customers-without-owner`
     - The routing table never goes back to an older epoch: `routing-went-back`
     - In the end, the load is balanced: `uneven-load`

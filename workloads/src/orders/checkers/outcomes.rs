@@ -21,7 +21,7 @@ const NAME: &str = "outcomes";
 pub(in crate::orders) const PRICE: Rule = Rule {
     sentence: "An order has the price of the best promotion in force",
     anomalies: &["wrong-price"],
-    cause: "a promotion applies at the wrong time, or each piece's price is rounded",
+    cause: "a promotion applies at the wrong time, or prices are rounded per piece",
     evidence: "confirmed order(s)",
 };
 pub(in crate::orders) const NEVER_OVERSOLD: Rule = Rule {

@@ -21,7 +21,7 @@ const ONE_OWNER: Rule = Rule {
     evidence: "response(s)",
 };
 const FENCED: Rule = Rule {
-    sentence: "A customer is never served at an older epoch",
+    sentence: "Responses for a customer never go back to an older shard epoch",
     anomalies: &["old-epoch-served"],
     cause: "the old owner still serves a shard after the new one has begun",
     evidence: "response(s)",
