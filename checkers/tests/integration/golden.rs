@@ -379,7 +379,7 @@ fn only_the_rules_of_the_requested_level_are_listed() {
     assert!(committed.contains("only committed values") && !committed.contains("snapshot"), "{committed}");
     let snapshot = held_at(Level::SnapshotIsolation);
     assert!(snapshot.contains("one snapshot") && !snapshot.contains("one at a time"), "{snapshot}");
-    assert_eq!(held_at(Level::Serializable), "");
+    assert_eq!(held_at(Level::Serializable), snapshot);
 }
 
 #[test]
