@@ -21,6 +21,8 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a command may take to enter its node, and how often that is checked.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(30);
 const LEAVE_POLL: Duration = Duration::from_millis(10);
+/// How long a daemon may take to leave the group of the command that has started it.
+const DETACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How a command ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +49,15 @@ impl Group {
     pub fn of(command: &Command, child: &tokio::process::Child) -> Option<Group> {
         let is_leader_leaving = command.get_args().next().is_some_and(|first| first == EXEC_COMMAND);
         child.id().map(|pid| Group { leader: Pid::from_raw(pid as i32), is_leader_leaving })
+    }
+
+    /// Waits briefly for the group to become empty. A daemon forks before it leaves the group, so it may still be there
+    /// when the command exits.
+    pub async fn let_daemons_detach(&self) {
+        let deadline = Instant::now() + in_real_time(DETACH_TIMEOUT);
+        while killpg(self.leader, None).is_ok() && Instant::now() < deadline {
+            tokio::time::sleep(LEAVE_POLL).await;
+        }
     }
 }
 

@@ -28,7 +28,8 @@ fn each_repetition_has_what_the_setup_has_left_and_the_volumes_but_nothing_else(
     let services =
         "  tests: {image: web, depends_on: [web], tmpfs: /cache, volumes: ['./ci:/cache/ci', 'kept:/kept']}
 volumes: {kept: {}}";
-    let setup = "mkdir /built /cache/built; rm /version; httpd -p 81 -h /data";
+    // As on a busy machine, the daemon detaches only after the setup has exited.
+    let setup = "mkdir /built /cache/built; rm /version; (sleep 0.2; httpd -p 81 -h /data) &";
     let suite = "test ! -e /version
 rmdir /built /cache/built
 mkdir /new /cache/new

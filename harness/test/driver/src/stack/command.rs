@@ -26,7 +26,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The exit code of the suite, unless it had to be ended, and its output.
 type SuiteExit = (Option<i32>, String);
 
-/// Runs the suite, or else the command `setup` in its place. What it leaves running is killed.
+/// Runs the suite, or else the command `setup` in its place. What stays in its process group is killed.
 pub(super) async fn run(
     config: &RunConfig,
     host: &SuiteHost,
@@ -58,6 +58,10 @@ pub(super) async fn run(
             status = tokio::time::timeout(timeout, child.wait()) => status.ok(),
             Ok(_) = interrupt.wait_for(|is_set| *is_set) => None,
         };
+        let has_setup_exited = setup.is_some() && status.is_some();
+        if has_setup_exited && let Some(group) = &group {
+            group.let_daemons_detach().await;
+        }
         drop(group);
         status.transpose()
     };
