@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::suite::{SUITE_FOLDER, is_suite, plan_file};
+use ordeal_core::internal::suite::{OUTPUT, SUITE_FOLDER, is_suite, plan_file};
 use ordeal_core::internal::{TestEvent, TestOutcome};
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 use serde::Deserialize;
@@ -133,6 +133,6 @@ pub(crate) fn output<'j>(judged: &Judged<'j>) -> Option<&'j str> {
 
 /// Whether a page may link to this path from a history, which may be somebody else's.
 pub(crate) fn is_suite_log(path: &str) -> bool {
-    let number = path.strip_prefix(SUITE_FOLDER).and_then(|file| file.strip_suffix(".log"));
-    number.is_some_and(|number| number.parse::<u32>().is_ok())
+    let parts = path.strip_prefix(SUITE_FOLDER).and_then(|file| file.split_once('.'));
+    parts.is_some_and(|(number, ending)| number.parse::<u32>().is_ok() && ending == OUTPUT)
 }
