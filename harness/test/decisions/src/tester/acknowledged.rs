@@ -99,7 +99,7 @@ impl<S: Stack> Tester<'_, S> {
         &mut self,
         trial: &RepetitionResult,
     ) -> OrEarlyEnd<Examination, S> {
-        let Some(wait_ms) = self.redelivery_wait_ms(trial) else { return Err(EarlyEnd::Passed) };
+        let wait_ms = self.prepare_for_redelivery(trial).await?;
         let script = trial.recurrence().with_wait(Wait::UntilWork, wait_ms);
         let failed = match self.expect_wrong_answer_after_job(&script, trial).await {
             // Nothing has failed at this call yet, so no question is open.
@@ -128,18 +128,24 @@ impl<S: Stack> Tester<'_, S> {
         })
     }
 
-    /// How long to wait for the job of this trial to come again, if there is a reason to.
-    fn redelivery_wait_ms(&self, trial: &RepetitionResult) -> Option<u64> {
+    /// Prepares the stack for the job of this trial to come again, if it may. Returns how long to wait for that.
+    async fn prepare_for_redelivery(&mut self, trial: &RepetitionResult) -> OrEarlyEnd<u64, S> {
         let trace = Trace::of(&self.recording.baseline, &trial.observed);
         if !trace.hit_call().is_some_and(TracedCall::is_in_job) {
-            return None;
+            return Err(EarlyEnd::Passed);
         }
-        match (trace.write_balance(&self.recording.traces, None)?, self.waits.redelivery) {
-            (WriteBalance::Repeated, _) => Some(SHORT_WAIT_MS / 2),
-            (WriteBalance::Missing, RedeliveryWait::Worthwhile) => {
-                Some(self.whole_wait_ms().min(PLAIN_WAIT_MS))
+        match (trace.write_balance(&self.recording.traces, None), self.waits.redelivery) {
+            (Some(WriteBalance::Repeated), _) => Ok(SHORT_WAIT_MS / 2),
+            (Some(WriteBalance::Missing), RedeliveryWait::Worthwhile) => {
+                // Any earlier fault may have left a job behind, whose writes would end the wait too soon.
+                self.health.forget_unchecked();
+                self.renew().await?;
+                Ok(self.whole_wait_ms().min(PLAIN_WAIT_MS))
             }
-            _ => None,
+            (Some(WriteBalance::Missing), RedeliveryWait::TooLong) => {
+                Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst))
+            }
+            _ => Err(EarlyEnd::Passed),
         }
     }
 
@@ -151,7 +157,7 @@ impl<S: Stack> Tester<'_, S> {
     ) -> OrEarlyEnd<RepetitionResult, S> {
         let failed = self.expect_failure(script).await?;
         if may_have_failed_over_wait(&failed.observed, &earlier.observed) {
-            self.waits.redelivery = RedeliveryWait::Pointless;
+            self.waits.redelivery = RedeliveryWait::TooLong;
             return Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst));
         }
         let CallFailure { result, evidence, .. } = self.analyse(script.clone(), failed)?;

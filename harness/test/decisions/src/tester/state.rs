@@ -43,8 +43,10 @@ pub(super) struct WaitHistory {
 pub(super) enum RedeliveryWait {
     #[default]
     Worthwhile,
-    /// Such a wait has shown nothing, or was too long for the tests.
+    /// Such a wait has shown that no job comes again.
     Pointless,
+    /// The tests have given up during such a wait.
+    TooLong,
 }
 
 impl<'a, S: Stack> Tester<'a, S> {

@@ -2,6 +2,7 @@ mod at_call;
 mod harmless;
 mod narrow;
 mod polled;
+mod redelivery;
 mod uncounted;
 mod unusable;
 

@@ -1,0 +1,61 @@
+//! A simulated job that adds to a sum, and does so again if it is delivered twice.
+
+use ordeal_core::internal::suite::CallFault;
+
+use super::*;
+use crate::testing::kill_during;
+
+const JOB: &str = "worker>db SET sum; worker>queue ACK job";
+const INTERRUPTED_JOB: &str = "worker>db SET sum lost";
+
+fn lost_response() -> PlacedFault {
+    let [caller, callee, label] = ["worker", "db", "SET sum"].map(str::to_owned);
+    let point = Box::new(Point { request: None, caller, callee, label, nth: 1 });
+    PlacedFault { placement: Placement::AtCall { point, fault: CallFault::LoseResponse }, ..kill_during("") }
+}
+
+fn suite(calls: &str, sum: u32) -> (i32, String) {
+    ((sum != 5).into(), format!("POST /pay 200 =ok; {calls}; GET /sum 200 ={sum}"))
+}
+
+#[test]
+fn a_job_that_an_earlier_fault_has_left_is_not_taken_for_the_redelivery() {
+    let steps = [plan_steps(&[kill_during("POST /pay")], 0), plan_steps(&[lost_response()], 1)].concat();
+    let mut has_old_job = false;
+    let tested = run(steps, |script, history| {
+        has_old_job &= history.repetitions > 1;
+        match (script.at_call(), script.wait) {
+            (None, _) => {
+                has_old_job |= !script.faults.is_empty();
+                suite(JOB, 5)
+            }
+            (Some(_), None) => suite(INTERRUPTED_JOB, 5),
+            (Some(_), Some(_)) => {
+                let sum = if has_old_job { 5 } else { 10 };
+                suite(&format!("{INTERRUPTED_JOB}; {JOB}"), sum)
+            }
+        }
+    });
+    assert!(matches!(tested.results[..], [Examination::WrongAnswer { .. }]), "{:?}", tested.purposes);
+}
+
+#[test]
+fn no_unfinished_job_counts_as_held_if_the_tests_cannot_wait_for_it() {
+    let plan = Plan { faults: plan_steps(&[lost_response(), lost_response()], 0), ..plan(None) };
+    let mut waits = 0;
+    let mut stack = Simulated::new(api_and_store(), |script: &Script, _: &StackHistory| {
+        match (script.at_call(), script.wait) {
+            (None, _) => suite(JOB, 5),
+            (Some(_), None) => suite(INTERRUPTED_JOB, 5),
+            (Some(_), Some(_)) => {
+                waits += 1;
+                (1, format!("POST /pay 200 =ok; {INTERRUPTED_JOB}; GET /sum - slow; FAILED TimeoutError"))
+            }
+        }
+    });
+    finish(test_stack(&mut stack, &plan, &FaultShare::ALL));
+    let tried = stack.events.iter().filter(|event| event.f == "call-tried");
+    let results = Vec::from_iter(tried.map(|event| event.value["result"]["is"].clone()));
+    assert_eq!(results, ["not-judged", "not-judged"]);
+    assert_eq!(waits, 1);
+}
