@@ -17,8 +17,8 @@ use super::attempts::{Attempt, Attempts, Reproduction};
 use super::recovery::WRONG_FOR_MS;
 use super::stack::Stack;
 use super::state::{RedeliveryWait, Tester};
-use super::waits::{CallFailure, EarlyEnd, OrEarlyEnd, PLAIN_WAIT_MS, SHORT_WAIT_MS};
-use crate::baseline::trace::{Trace, TracedCall, WriteBalance};
+use super::waits::{CallFailure, EarlyEnd, OrEarlyEnd, SHORT_WAIT_MS};
+use crate::baseline::trace::WriteBalance;
 use crate::evidence::call_failure::may_have_failed_over_wait;
 use crate::evidence::not_judged::NotJudged;
 use crate::evidence::repetition::RepetitionResult;
@@ -99,9 +99,7 @@ impl<S: Stack> Tester<'_, S> {
         &mut self,
         trial: &RepetitionResult,
     ) -> OrEarlyEnd<Examination, S> {
-        let wait_ms = self.prepare_for_redelivery(trial).await?;
-        let script = trial.recurrence().with_wait(Wait::UntilWork, wait_ms);
-        let failed = match self.expect_wrong_answer_after_job(&script, trial).await {
+        let (script, failed) = match self.expect_harmful_redelivery(trial).await {
             // Nothing has failed at this call yet, so no question is open.
             Err(EarlyEnd::NotJudged(_)) => Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst)),
             failed => failed,
@@ -128,25 +126,34 @@ impl<S: Stack> Tester<'_, S> {
         })
     }
 
-    /// Prepares the stack for the job of this trial to come again, if it may. Returns how long to wait for that.
-    async fn prepare_for_redelivery(&mut self, trial: &RepetitionResult) -> OrEarlyEnd<u64, S> {
-        let trace = Trace::of(&self.recording.baseline, &trial.observed);
-        if !trace.hit_call().is_some_and(TracedCall::is_in_job) {
-            return Err(EarlyEnd::Passed);
-        }
-        match (trace.write_balance(&self.recording.traces, None), self.waits.redelivery) {
-            (Some(WriteBalance::Repeated), _) => Ok(SHORT_WAIT_MS / 2),
-            (Some(WriteBalance::Missing), RedeliveryWait::Worthwhile) => {
-                // Any earlier fault may have left a job behind, whose writes would end the wait too soon.
-                self.health.forget_unchecked();
-                self.renew().await?;
-                Ok(self.whole_wait_ms().min(PLAIN_WAIT_MS))
+    /// Lets the suite wait for the job of this trial, if that may come again. Returns the script with which it then fails.
+    async fn expect_harmful_redelivery(
+        &mut self,
+        trial: &RepetitionResult,
+    ) -> OrEarlyEnd<(Script, RepetitionResult), S> {
+        match self.balance_of_hit_job(trial) {
+            Some(WriteBalance::Repeated) => {
+                let script = trial.recurrence().with_wait(Wait::UntilWork, SHORT_WAIT_MS / 2);
+                match self.expect_wrong_answer_after_job(&script, trial).await {
+                    // The job is still unfinished, so the repeated writes were those of an older job.
+                    Err(EarlyEnd::Passed) if self.waits.backlog_since_ms.is_some() => {}
+                    failed => return Ok((script, failed?)),
+                }
             }
-            (Some(WriteBalance::Missing), RedeliveryWait::TooLong) => {
-                Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst))
-            }
-            _ => Err(EarlyEnd::Passed),
+            Some(WriteBalance::Missing) => {}
+            _ => return Err(EarlyEnd::Passed),
         }
+        match self.waits.redelivery {
+            RedeliveryWait::Worthwhile => {}
+            RedeliveryWait::Pointless => return Err(EarlyEnd::Passed),
+            RedeliveryWait::TooLong => return Err(EarlyEnd::NotJudged(NotJudged::TestsEndFirst)),
+        }
+        // Any earlier fault may have left a job behind, whose writes would end the wait too soon.
+        self.health.forget_unchecked();
+        self.renew().await?;
+        let script = trial.recurrence().with_wait(Wait::UntilWork, self.redelivery_wait_ms());
+        let failed = self.expect_wrong_answer_after_job(&script, trial).await?;
+        Ok((script, failed))
     }
 
     /// Runs the suite, which must get a wrong answer that no outstanding work explains, and fail like `earlier`.

@@ -21,7 +21,7 @@ use crate::trials::script::{DueWrites, Script, Wait};
 /// The first wait, unless the stack is known to need longer.
 pub(super) const SHORT_WAIT_MS: u64 = 6_000;
 /// The whole wait if nothing is promised, and no service works in the background. Otherwise it is that for a recovery.
-pub(super) const PLAIN_WAIT_MS: u64 = 20_000;
+const PLAIN_WAIT_MS: u64 = 20_000;
 /// The repetitions with the short wait and with the whole one count as recurrences.
 const RECURRENCES_WITH_WAIT: u32 = 2;
 /// How often a fault is aimed at a call that is not made.
@@ -94,15 +94,21 @@ impl<S: Stack> Tester<'_, S> {
         let result = self.repeat(script).await?;
         self.health.check_later(&result);
 
-        let trace = Trace::of(&self.recording.baseline, &result.observed);
-        let has_unfinished_job = trace.hit_call().is_some_and(TracedCall::is_in_job)
-            && trace.write_balance(&self.recording.traces, None) == Some(WriteBalance::Missing);
-        if has_unfinished_job {
+        if self.balance_of_hit_job(&result) == Some(WriteBalance::Missing) {
             self.waits.backlog_since_ms = backlog_since_ms.or(Some(began_ms));
         } else if result.observed.aftermath.waited_ms.is_some() {
             self.waits.backlog_since_ms = None;
         }
         Ok(result)
+    }
+
+    /// How the writes of a repetition compare with the baseline's, if its fault has hit a job.
+    pub(super) fn balance_of_hit_job(&self, result: &RepetitionResult) -> Option<WriteBalance> {
+        let trace = Trace::of(&self.recording.baseline, &result.observed);
+        if !trace.hit_call().is_some_and(TracedCall::is_in_job) {
+            return None;
+        }
+        trace.write_balance(&self.recording.traces, None)
     }
 
     /// Finds where a failed repetition first went wrong, unless it cannot be judged.
@@ -159,7 +165,8 @@ impl<S: Stack> Tester<'_, S> {
             {
                 return Err(EarlyEnd::NotJudged(NotJudged::FreshAnswer(write.route.clone())));
             }
-            if aftermath.was_idle_throughout() {
+            let has_waited_for_redelivery = aftermath.waited_ms >= Some(self.redelivery_wait_ms());
+            if has_waited_for_redelivery && aftermath.was_idle_throughout() {
                 self.waits.redelivery = RedeliveryWait::Pointless;
             }
             return Err(EarlyEnd::Passed);
@@ -260,6 +267,11 @@ impl<S: Stack> Tester<'_, S> {
         let default_ms =
             if self.recording.has_background_jobs() { self.recovery_ms() } else { PLAIN_WAIT_MS };
         Settings::of(self.plan).suite_completes_ms.unwrap_or(default_ms)
+    }
+
+    /// How long tests that pass are held for an unfinished job to come again.
+    pub(super) fn redelivery_wait_ms(&self) -> u64 {
+        self.whole_wait_ms().min(PLAIN_WAIT_MS)
     }
 
     /// The time of the first wait, which clears most correct stacks cheaply.

@@ -14,7 +14,7 @@ fn payment() -> Call {
 
 /// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain. `partial` says
 /// that it had not made all its writes, and `simulated` that Ordeal has answered a later request. With `prompt`, it did
-/// not have to wait.
+/// not have to wait. With `quiet`, nothing was written during the wait.
 pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
     Aftermath {
         errors: if sent.contains("refused") { vec![payment()] } else { Vec::new() },
@@ -23,6 +23,7 @@ pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
         waited_ms: if sent.contains("prompt") { None } else { script.wait.map(|(_, ms)| ms) },
         is_waited_out: script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads)
             && sent.contains("unchanged"),
+        was_quiet: sent.contains("quiet"),
         ..Aftermath::default()
     }
 }

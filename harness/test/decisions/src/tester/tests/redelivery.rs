@@ -40,6 +40,18 @@ fn a_job_that_an_earlier_fault_has_left_is_not_taken_for_the_redelivery() {
 }
 
 #[test]
+fn an_older_job_that_comes_during_the_trial_does_not_shorten_the_wait() {
+    let with_further_job = format!("{INTERRUPTED_JOB}; {JOB}");
+    let tested = run(plan_steps(&[lost_response()], 0), |script, _| match (script.at_call(), script.wait) {
+        (None, _) => suite(JOB, 5),
+        (Some(_), None) => suite(&with_further_job, 5),
+        (Some(_), Some((_, ..8_000))) => suite(&format!("{INTERRUPTED_JOB} quiet unchanged"), 5),
+        (Some(_), Some(_)) => suite(&with_further_job, 10),
+    });
+    assert!(matches!(tested.results[..], [Examination::WrongAnswer { .. }]), "{:?}", tested.purposes);
+}
+
+#[test]
 fn no_unfinished_job_counts_as_held_if_the_tests_cannot_wait_for_it() {
     let plan = Plan { faults: plan_steps(&[lost_response(), lost_response()], 0), ..plan(None) };
     let mut waits = 0;
