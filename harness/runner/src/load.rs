@@ -211,8 +211,7 @@ pub fn is_timeout(error: &str) -> bool {
 
 /// Whether this error rejects the request itself, so that a longer wait would not change it.
 pub fn is_lasting(error: &str) -> bool {
-    error.starts_with(CLIENT_ERROR)
-        || matches!(HttpStatus::of_error(error), Some(HttpStatus(400..=405 | 501)))
+    error.starts_with(CLIENT_ERROR) || HttpStatus::of_error(error).is_some_and(HttpStatus::is_lasting)
 }
 
 /// Cuts an error to the length that a history keeps.

@@ -15,6 +15,16 @@ impl HttpStatus {
     pub fn of_error(error: &str) -> Option<Self> {
         error.strip_prefix(PREFIX)?.get(..3)?.parse().ok().map(HttpStatus)
     }
+
+    /// Whether the server may not know the request's route or form.
+    pub fn suggests_unknown_request(self) -> bool {
+        matches!(self.0, 400 | 404 | 405 | 501)
+    }
+
+    /// Whether the server rejects the request itself or its sender, so that a longer wait would not change it.
+    pub fn is_lasting(self) -> bool {
+        self.suggests_unknown_request() || matches!(self.0, 401..=403)
+    }
 }
 
 impl fmt::Display for HttpStatus {

@@ -20,6 +20,8 @@ pub const INCOMPLETE: &str = "incomplete";
 /// The measurement that lists how work has stopped, such as "nothing was delivered in the last 70 s". It may explain
 /// the violations, so reports print it before them.
 pub const STANDSTILLS: &str = "standstills";
+/// Why a rule without a violation of its own is not held beside the violation of another.
+pub const MAY_BE_HIDDEN: &str = "another violation may hide it; fix that first";
 /// The field of an anomaly's details that says what is wrong with the result of the blamed operation.
 const MARK: &str = "mark";
 
@@ -211,7 +213,7 @@ impl Rule {
             (_, Some(reason), _) => not_tested(reason),
             (_, _, Some(0)) => not_tested(&format!("there were no {}", self.noun(0))),
             (Verdict::Invalid, ..) if !self.is_independent_of_violations(finding) => {
-                not_tested("another violation may hide it; fix that first")
+                not_tested(MAY_BE_HIDDEN)
             }
             (_, _, Some(count)) => {
                 RuleOutcome::Held { evidence: format!("{} {}", thousands(count), self.noun(count)) }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::internal::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult};
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};
 
@@ -80,10 +80,7 @@ impl RuleTally {
             let outcome = if broken > 0 {
                 RuleOutcome::Broken { anomalies: anomalies.into_iter().collect(), count: broken, cause }
             } else if held > 0 && may_be_hidden {
-                let reason = format!(
-                    "it held in {}, but another violation may hide it; fix that first",
-                    count(held, unit)
-                );
+                let reason = format!("it held in {}, but {MAY_BE_HIDDEN}", count(held, unit));
                 RuleOutcome::NotTested { reason }
             } else if held > 0 {
                 RuleOutcome::Held { evidence: format!("in {}", count(held, unit)) }

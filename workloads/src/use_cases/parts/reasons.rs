@@ -10,7 +10,7 @@ pub(crate) fn never_succeeded(operations: &[Operation<'_>], f: &str, request: &s
     let sent = || operations.iter().filter(|op| op.f() == f);
     let is_lacking = |error: &str| {
         error.starts_with(CLIENT_ERROR)
-            || matches!(HttpStatus::of_error(error), Some(HttpStatus(400 | 404 | 405 | 501)))
+            || HttpStatus::of_error(error).is_some_and(HttpStatus::suggests_unknown_request)
     };
     if sent().next().is_none() {
         format!("the run ended before `{request}` was sent")

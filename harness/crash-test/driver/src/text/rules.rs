@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome, RuleResult};
+use ordeal_core::internal::rules::{CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult};
 use ordeal_crash_test_decisions::{HANG, SubjectKind};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_report::count;
@@ -175,10 +175,7 @@ impl CrashResults {
                 "the commands use files that no state restores; name their directory with --data",
             ),
             // Each trial inherits the symptoms of the recorded run, and is not judged by them.
-            (
-                has_violation || self.has_overflowed || self.has(TrialStatus::Recorded),
-                "another violation may hide it; fix that first",
-            ),
+            (has_violation || self.has_overflowed || self.has(TrialStatus::Recorded), MAY_BE_HIDDEN),
             (has_flaky_load, "a load has failed, but that is not confirmed"),
             (
                 needs_states && self.suspected_hangs > 0,
