@@ -170,7 +170,9 @@ impl Streaming for LogOffsets {
     fn conclude(&self, work: CheckState<Keyed<Log>>) -> Finding {
         let mut reported = Reported::default();
         let (mut polls, mut offsets) = (0, 0);
-        let (mut repeats, mut with_entries, mut past_entries) = (0, 0, 0);
+        let mut repeats = 0;
+        let mut with_entries = 0;
+        let mut past_entries = 0;
         for (key, mut log) in work.kept.sorted() {
             polls += log.polls;
             offsets += log.entries.len();

@@ -270,7 +270,9 @@ fn sum(balances: &Balances) -> i128 {
 impl Bank {
     /// Checks the bank of one key. `given`: the initial balances, if they were specified.
     fn check_bank(&self, key: Option<&Key>, mut reads: Reads, given: Option<&Balances>, tally: &mut Tally) {
-        if let Some(opened) = given.filter(|_| self.replicas_lag) {
+        if self.replicas_lag
+            && let Some(opened) = given
+        {
             tally.early += reads.remove_early(opened);
         }
         sort_by_numbers(&mut reads.all, |(txn, _)| (txn.start, txn.index));

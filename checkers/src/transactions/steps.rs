@@ -199,7 +199,7 @@ pub(crate) fn steps<'h>(
 
 /// The key of a whole transaction, within which its steps name their registers or lists.
 pub(crate) fn scope_of<'h>(op: &Operation<'h>) -> Option<&'h Key> {
-    op.key().filter(|_| op.ret != UNTIMED)
+    if op.ret == UNTIMED { None } else { op.key() }
 }
 
 /// The object of a plain operation.

@@ -85,7 +85,9 @@ impl Intake for Observed<'_> {
             let percent = (in_service * 100.0).round();
             parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
             // The finding `outage` also counts shorter gaps, and slow or failing nodes.
-            if let Some(gap_ns) = self.gap_ns.filter(|_| percent < 100.0) {
+            if percent < 100.0
+                && let Some(gap_ns) = self.gap_ns
+            {
                 let gap_s = gap_ns as f64 / 1e9;
                 parts.push(format!(
                     "gaps of over {gap_s} s between writes took {} % of the load",

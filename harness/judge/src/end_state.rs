@@ -24,7 +24,9 @@ pub(crate) fn finding(history: &History, others: &Findings) -> Option<(Subject, 
     let verdict = if was_slow || refused_ms.is_some() { Verdict::Unknown } else { Verdict::Valid };
     let parts = Vec::from_iter(events.into_iter().filter_map(describe));
     let mut finding = Finding::new(finding_names::END_STATE, verdict, parts.join("; "));
-    if let Some(ms) = refused_ms.filter(|_| !others.iter().any(|(_, it)| says_since_when_writes_fail(it))) {
+    if let Some(ms) = refused_ms
+        && !others.iter().any(|(_, it)| says_since_when_writes_fail(it))
+    {
         finding = finding
             .with(STANDSTILLS, [format!("in the end, the system accepted no write within {}", seconds(ms))]);
     }

@@ -117,8 +117,8 @@ impl Follower for Run<'_> {
         let found = self.streamed.catch_up(..self.checkers.of_answers, running);
         let found = found.filter(|_| !self.checkers.judges_service);
         let found = found.map(|found| [found, self.others()].concat());
-        let (dir, history) = (&self.config.dir, &self.streamed.of_harness);
-        let doubts = || detect::of_run(dir, &self.checkers.plan, history, Stage::InProgress);
+        let history = &self.streamed.of_harness;
+        let doubts = || detect::of_run(&self.config.dir, &self.checkers.plan, history, Stage::InProgress);
         // Only a check of the whole history knows which anomalies a doubt withdraws.
         let found = found.filter(|found| found.is_empty() || doubts().is_empty());
         let checked = found.map(|found| Checked::new(until_ns, found));

@@ -37,7 +37,8 @@ pub(crate) fn checker(dir: &RunDir, plan: &TypedPlan, workload: &dyn Workload) -
     let read_back = ordeal_workloads::internal::read_back(workload, plan);
     // No checker of this workload compares the nodes.
     let on_each_node = workload.name() == ordeal_workloads::custom::NAME && !plan.only_primary_answers();
-    let (dir, plan) = (dir.clone(), plan.clone());
+    let dir = dir.clone();
+    let plan = plan.clone();
     streaming(finding_names::OBLIGATIONS, move || Evidence {
         dir: dir.clone(),
         plan: plan.clone(),

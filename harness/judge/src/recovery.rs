@@ -46,7 +46,9 @@ pub(crate) fn checker<'a>(
     topology: &Topology,
     workload: &'a dyn Workload,
 ) -> Box<dyn Checker + 'a> {
-    let (dir, plan, topology) = (dir.clone(), plan.clone(), topology.clone());
+    let dir = dir.clone();
+    let plan = plan.clone();
+    let topology = topology.clone();
     streaming(RECOVERY, move || Observed {
         dir: dir.clone(),
         plan: plan.clone(),
@@ -75,7 +77,7 @@ struct Observed<'a> {
 impl Intake for Observed<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         self.readiness.take(op);
-        let node = op.node().filter(|_| !self.is_one_service).unwrap_or_default();
+        let node = if self.is_one_service { "" } else { op.node().unwrap_or_default() };
         self.service.take(op, node, || self.workload.is_write(op.f(), op.input()));
     }
 
@@ -91,7 +93,7 @@ impl Intake for Observed<'_> {
         let Observed { ref dir, ref plan, ref topology, ref events, readiness, service, .. } = *self;
         let is_interrupted =
             events.iter().any(|event| HarnessEvent::of(event) == Some(HarnessEvent::Interrupted));
-        let healed_ns = service.healed_ns.filter(|_| !is_interrupted);
+        let healed_ns = if is_interrupted { None } else { service.healed_ns };
         let timeline = Timeline::of(events);
         let faults = timeline.faults.iter().filter(|fault| fault.proved).count();
         let mut finding = match (faults, healed_ns) {
@@ -109,7 +111,7 @@ impl Intake for Observed<'_> {
             }
         }
         let symptoms = &service.symptoms(plan, events);
-        let Some(healed_ns) = healed_ns.filter(|_| !symptoms.is_empty()) else { return finding };
+        let (Some(healed_ns), [_, ..]) = (healed_ns, &symptoms[..]) else { return finding };
         let times = LogTimes::read(dir);
         let healed = Healed { dir, plan, topology, events, timeline, times, healed_ns, symptoms };
         finding.summary = listed(&Vec::from_iter(symptoms.iter().map(ToString::to_string)), 5, "; ");

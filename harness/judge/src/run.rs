@@ -103,7 +103,8 @@ pub(crate) fn conclude(
 
 /// The verdict after all doubts. The history gets the events that it cites.
 fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, stage: Stage) -> Judgement {
-    let (plan, history) = (&checkers.plan, &mut file.history);
+    let plan = &checkers.plan;
+    let history = &mut file.history;
     let mut findings = Vec::from_iter(checkers.subjects.iter().copied().zip(file.findings.drain(..)));
     findings.retain(|(_, finding)| !is_silent(finding));
     panics::note_causes(dir, history, &mut findings);

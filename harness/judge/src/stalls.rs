@@ -21,7 +21,8 @@ pub(crate) fn all(events: &[Event]) -> Vec<Stall> {
 
 pub(crate) fn finding(stalls: &[Stall]) -> Option<Finding> {
     let longest = stalls.iter().max_by_key(|stall| stall.end - stall.start)?;
-    let (from, to) = (seconds(longest.start), seconds(longest.end));
+    let from = seconds(longest.start);
+    let to = seconds(longest.end);
     let summary =
         format!("{} of Ordeal itself, the longest from {from} to {to}", count(stalls.len(), "stall"));
     Some(Finding::new(STALLS, Verdict::Valid, summary).with("stalls", stalls.len()))

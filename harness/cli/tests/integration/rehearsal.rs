@@ -37,6 +37,16 @@ fn a_sound_manifest_gets_no_warning_and_leaves_no_logs() {
 
 #[test]
 #[ignore = "long"]
+fn the_start_of_a_client_is_not_the_time_until_a_node_serves() {
+    let dir = service("true");
+    let slow = "['sh', '-c', 'sleep 7; exec {dir}/client.py {ip} 7000']";
+    dir.replace("mine/target.toml", r#"["./client.py", "{ip}", "7000"]"#, slow);
+    add_key(&dir, "survives = 'kill'");
+    dir.call("target check ./mine").exits(0).prints("ok   restart n1").prints("has no warning");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_signal_ends_the_check() {
     let dir = service("sleep 600");
     let mut command = dir.command("target check ./mine");

@@ -65,6 +65,10 @@ fn request(path: &Path, model: &str, flags: &str) -> CheckRequest {
     for flag in flags.split("--").skip(1).map(str::trim) {
         let (name, value) = flag.split_once(' ').unwrap_or((flag, ""));
         match name {
+            "workload" => {
+                request.model = None;
+                request.workload = Some(value.to_owned());
+            }
             "as" => request.renamed.push(value.to_owned()),
             "format" => request.format = Some(Format::named(value).unwrap()),
             "initial" => request.initial = Some(value.parse().unwrap()),
@@ -202,6 +206,42 @@ fn every_model_honours_or_refuses_every_flag_in_both_formats() {
     for row in ROWS {
         for syntax in [Syntax::Ordeal, Syntax::Jepsen] {
             cells.check_row(row, syntax);
+        }
+    }
+    cells.assert_right();
+}
+
+#[test]
+fn every_workload_honours_or_refuses_every_flag_in_both_formats() {
+    let mut cells = Cells::new();
+    for syntax in [Syntax::Ordeal, Syntax::Jepsen] {
+        let any = syntax.text(&operations("write 4; read null 4"), false);
+        for workload in ordeal_workloads::WORKLOADS {
+            for flag in FLAGS.iter().filter(|flag| !flag.starts_with("--promise")) {
+                cells.expect_of_text("", &any, &format!("--workload {} {flag}", workload.name), &[Refused]);
+            }
+        }
+        let late = "add 1; 1 read null []; final read null [1]; 1 final read null [1]";
+        for (flags, history, answer) in [
+            ("register", "write 4; write 5; read null 5", Valid),
+            ("register", "write 4; write 5; read null 4", Invalid),
+            ("set", "add 1; final read null [1]", Valid),
+            ("set", "add 1; add 2; final read null [1]", Invalid),
+            ("set --promise reads=stale", late, Valid),
+            ("set --promise reads=linearizable", late, Invalid),
+            ("lin-kv", "write [1,4] [1,4]; read [1,null] [1,4]; read [2,null] [2,null]", Valid),
+            ("lin-kv", "write [1,4] [1,4]; read [1,null] [1,4]; read [2,null] [2,4]", Invalid),
+        ] {
+            let flags = format!("--workload {flags}");
+            let ops = operations(history);
+            if flags.ends_with("lin-kv") {
+                cells.expect(("", syntax), &ops, &flags, answer);
+            } else {
+                let keyed = keyed(&[&ops, &ops]);
+                cells.expect(("", syntax), &keyed, &flags, answer);
+                let pairs = Syntax::Jepsen.text(&keyed, true);
+                cells.expect_of_text("", &pairs, &format!("{flags} --independent"), &[answer]);
+            }
         }
     }
     cells.assert_right();

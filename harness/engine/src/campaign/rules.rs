@@ -57,6 +57,13 @@ impl RuleTally {
         }
     }
 
+    /// The tally beside a violation that was found outside its cases, and may have broken any of its rules.
+    #[must_use]
+    pub fn beside_violation(mut self) -> Self {
+        self.0.iter_mut().for_each(|counted| counted.may_be_hidden = true);
+        self
+    }
+
     fn put(&mut self, new: Counted) {
         let Some(known) = self.0.iter_mut().find(|known| known.rule == new.rule) else {
             return self.0.push(new);

@@ -69,8 +69,11 @@ pub(crate) fn of_run(dir: &RunDir, plan: &TypedPlan, history: &History, stage: S
 
 /// The doubts from how the run has ended.
 pub(crate) fn of_end(events: &[Event], stage: Stage) -> Vec<Doubt> {
-    let (mut unfinished, mut stopped_at, mut phase) = (None, None, None);
-    let (mut has_final_reads, mut was_disk_full) = (false, false);
+    let mut unfinished = None;
+    let mut stopped_at = None;
+    let mut phase = None;
+    let mut has_final_reads = false;
+    let mut was_disk_full = false;
     for event in events.iter().filter_map(HarnessEvent::of) {
         has_final_reads |= event == HarnessEvent::Phase(Phase::FinalReads);
         match event {
@@ -129,7 +132,8 @@ pub(crate) fn no_chance(
     findings: &Findings,
     rules_of: impl Fn(&str) -> Option<&'static CheckerRules>,
 ) -> Option<Doubt> {
-    let (mut checkers, mut lacking) = (Vec::new(), Vec::new());
+    let mut checkers = Vec::new();
+    let mut lacking = Vec::new();
     for (_, finding) in findings.iter().filter(|(subject, _)| *subject == Subject::Answers) {
         for rule in rules_of(&finding.checker).into_iter().flat_map(|rules| rules.applied_main(finding)) {
             let RuleOutcome::NotTested { reason } = rule.outcome(finding) else { return None };

@@ -193,8 +193,8 @@ impl Healed<'_> {
         let printed = |life: &Life<'_>| life.printed(self.dir, &self.times);
         exceptions::ended_thread(&printed(lives.first()?)).or_else(|| {
             let ended = lives.iter().take(2).find(|life| life.ended.is_some())?;
-            exceptions::ended_process(&printed(ended))
-                .filter(|_| symptom.node.is_some() && ended.started.time >= self.healed_ns)
+            let began_after_healing = symptom.node.is_some() && ended.started.time >= self.healed_ns;
+            if began_after_healing { exceptions::ended_process(&printed(ended)) } else { None }
         })
     }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Share;
 use ordeal_crash_test::CrashKind;
-use ordeal_engine::campaign::report::{Report, UNRECORDED};
+use ordeal_engine::campaign::report::{Finding, Report, UNRECORDED};
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
@@ -34,8 +34,12 @@ impl Results for SearchResults {
             report.remarks.push(UNRECORDED.to_owned());
         }
         if let Some(crashes) = &explored.crashes {
+            let of_crashes = crashes.report(dir);
+            if of_crashes.findings.iter().any(is_violation) {
+                rules = explored.rules.clone().beside_violation().results("run");
+            }
             rules.extend(crashes.own_rules());
-            add_crash_test(&mut report, crashes.report(dir));
+            add_crash_test(&mut report, of_crashes);
             report.remarks.extend(crashes.lone_starts.remark());
             if crashes.crash == CrashKind::Kill && explored.kinds.contains_key("power-loss") {
                 report.left_out.insert(ONLY_KILLS.to_owned());
@@ -58,9 +62,13 @@ impl Results for SearchResults {
     }
 }
 
+fn is_violation(finding: &Finding) -> bool {
+    !finding.signatures.is_empty()
+}
+
 /// Of the findings of the crash test, the search only reports the violations.
 fn add_crash_test(report: &mut Report, mut crashes: Report) {
-    crashes.findings.retain(|finding| !finding.signatures.is_empty());
+    crashes.findings.retain(is_violation);
     if !crashes.findings.is_empty() {
         report.summary.insert_str(0, "The crash test has found a violation. ");
     }
@@ -177,6 +185,7 @@ impl Exploration {
 #[cfg(test)]
 mod tests {
     use ordeal_campaign::internal::PhaseProgress;
+    use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
     use ordeal_engine::exit::Conclusion;
 
     use super::*;
@@ -276,6 +285,23 @@ mod tests {
             results.explored.crashes.get_or_insert_default().crash = crash;
             assert_eq!(conclusion(&results).left_out.iter().any(|it| it == ONLY_KILLS), is_listed, "{kind}");
         }
+    }
+
+    #[test]
+    fn no_rule_of_the_runs_is_held_beside_a_violation_of_the_crash_test() {
+        let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
+        let outcome = RuleOutcome::Held { evidence: "9 reads".to_owned() };
+        results.explored.rules.add(vec![RuleResult { rule: "Nothing is lost".to_owned(), outcome }]);
+        results.explored.crashes.get_or_insert_default().passed = 3;
+        assert!(text(&results).contains("✓ Nothing is lost"), "{}", text(&results));
+
+        let failed = serde_json::json!({
+            "standing": "failed", "after_s": 1, "symptom": "lost-element", "detail": "", "saved": "crashes/1",
+        });
+        let crashes = results.explored.crashes.get_or_insert_default();
+        crashes.failed = 1;
+        crashes.unexplained.push(serde_json::from_value(failed).unwrap());
+        assert!(!text(&results).contains('✓'), "{}", text(&results));
     }
 
     #[test]

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use ordeal_checkers::format::count;
 use ordeal_core::internal::OperatorState;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, RunEvent, Timeline};
+use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, RunEvent};
 
 use crate::checking::report::{Report, anomaly, left_out};
 use crate::checking::whole_history::Batch;
+use crate::use_cases::parts::reasons::has_injected;
 
 const NAME: &str = "failed-replays";
 
@@ -47,8 +48,7 @@ fn check(history: &History, _: &[Operation<'_>]) -> Finding {
     if reported + silent > 0 {
         return finding.tested(&REPORTED, reported + silent);
     }
-    let injections = Timeline::of(&history.events).injections;
-    let remedy = if injections.iter().any(|fault| fault.effects.has(Effect::DataDamaged)) {
+    let remedy = if has_injected(history, Effect::DataDamaged) {
         "a fault has damaged files, but no replay was seen to fail"
     } else {
         "`--faults 'truncate(one) at 5s'` damages a log"
