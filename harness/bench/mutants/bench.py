@@ -8,9 +8,12 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
+import time
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
 
@@ -18,6 +21,7 @@ import mutations
 from mutations import USE_CASES, Mutant, Unusable, digest
 
 STOP_TIMEOUT_S = 60
+POLL_S = 0.05
 
 
 class Result(Enum):
@@ -86,6 +90,8 @@ class Runner:
     seed: int
     timeout_s: float
     out: Path
+    jobs: int
+    stopping: threading.Event = field(default_factory=threading.Event)
 
     def setup(self) -> str:
         """A digest of all that a result depends on, apart from the mutant."""
@@ -117,13 +123,12 @@ class Runner:
         with log.open("w") as output:
             # In its own process group, Ctrl-C reaches it only once, through `stop`.
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
-        try:
-            code = process.wait(self.timeout_s)
-        except subprocess.TimeoutExpired:
-            print(f"the run was stopped after {self.timeout_s:g} s, see {log}", file=sys.stderr)
-            return Result.UNDECIDED
-        finally:
-            stop(process)
+        deadline = time.monotonic() + self.timeout_s
+        while (code := process.poll()) is None:
+            if self.stopping.wait(POLL_S) or time.monotonic() > deadline:
+                stop(process)
+                print(f"the run was stopped, see {log}", file=sys.stderr)
+                return Result.UNDECIDED
         if code not in RESULTS:
             raise Unusable(f"the run ended with code {code}, see {log}")
         return RESULTS[code]
@@ -146,23 +151,37 @@ def sample(mutants: list[Mutant], size: int | None, seed: int) -> list[Mutant]:
 
 def measure(mutants: list[Mutant], runner: Runner, journal: Journal) -> dict[Mutant, Result]:
     pending = [mutant for mutant in mutants if journal.get(mutant) is None]
-    for use_case in dict.fromkeys(mutant.use_case for mutant in pending):
-        runner.check_unmutated(use_case)
-        print(f"{use_case} is VALID without a mutation", file=sys.stderr)
-    for number, mutant in enumerate(pending, start=1):
-        result = runner.run(mutant)
-        journal.add(mutant, result)
-        print(f"{number} of {len(pending)}: {mutant.id} {result.value}", file=sys.stderr)
+    pool = ThreadPoolExecutor(runner.jobs)
+    try:
+        use_cases = dict.fromkeys(mutant.use_case for mutant in pending)
+        for use_case, _ in zip(use_cases, pool.map(runner.check_unmutated, use_cases), strict=True):
+            print(f"{use_case} is VALID without a mutation", file=sys.stderr)
+        runs = {pool.submit(runner.run, mutant): mutant for mutant in pending}
+        for number, run in enumerate(as_completed(runs), start=1):
+            journal.add(runs[run], run.result())
+            print(f"{number} of {len(pending)}: {runs[run].id} {run.result().value}", file=sys.stderr)
+    finally:
+        # After an error or a signal, the runs in progress are stopped, and get no result.
+        runner.stopping.set()
+        pool.shutdown(cancel_futures=True)
     return {mutant: journal.results[journal.inputs(mutant)] for mutant in mutants}
 
 
+def misses(results: dict[Mutant, Result], allowed: dict[str, str]) -> list[Mutant]:
+    """The mutants that started and were not caught, apart from allowed survivors."""
+    return [
+        mutant
+        for mutant, result in results.items()
+        if result == Result.UNDECIDED or (result == Result.SURVIVED and mutant.id not in allowed)
+    ]
+
+
 def table_row(name: str, results: dict[Mutant, Result], allowed: dict[str, str]) -> str:
-    """The score is the share of caught mutants among all that started, apart from allowed survivors."""
     counts = Counter(results.values())
     excused = sum(result == Result.SURVIVED and mutant.id in allowed for mutant, result in results.items())
     counts[Result.SURVIVED] -= excused
     caught = counts[Result.CAUGHT]
-    counted = caught + counts[Result.SURVIVED] + counts[Result.UNDECIDED]
+    counted = caught + len(misses(results, allowed))
     score = f"{caught} of {counted} ({100 * caught // counted} %)" if counted else "none"
     cells = [name, len(results), *(counts[result] for result in Result), excused, score]
     return f"| {' | '.join(map(str, cells))} |"
@@ -219,6 +238,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     add("--seed", type=int, default=1, metavar="S", help="the seed of the sample and of each run (default: 1)")
     timeouts = ", ".join(f"{mutant_set.timeout_s} for {name}" for name, mutant_set in SETS.items())
     add("--timeout", type=positive, metavar="SECONDS", help=f"the limit of each run (default: {timeouts})")
+    add("--jobs", type=positive, default=1, metavar="N", help="how many runs at a time (default: 1)")
+    add("--max-misses", type=int, metavar="N", help="exit with 1 if more mutants than this are missed")
     add("--list", action="store_true", help="print the mutants with their diffs, and run nothing")
     return parser.parse_args(arguments)
 
@@ -240,11 +261,13 @@ def main(arguments: list[str]) -> int:
     if ordeal is None:
         raise Unusable(f"{options.ordeal} is not a program. Build Ordeal, and name it with --ordeal.")
     out = options.out.resolve() / options.set
-    runner = Runner(Path(ordeal).absolute(), mutant_set, options.seed, options.timeout or mutant_set.timeout_s, out)
+    timeout_s = options.timeout or mutant_set.timeout_s
+    runner = Runner(Path(ordeal).absolute(), mutant_set, options.seed, timeout_s, out, options.jobs)
     results = measure(mutants, runner, Journal(out / "results.jsonl", runner.setup()))
     print(report(results, allowed))
     is_contradicted = any(result == Result.CAUGHT and mutant.id in allowed for mutant, result in results.items())
-    return 1 if is_contradicted else 0
+    misses_too_many = options.max_misses is not None and len(misses(results, allowed)) > options.max_misses
+    return 1 if is_contradicted or misses_too_many else 0
 
 
 if __name__ == "__main__":

@@ -98,6 +98,17 @@ class Running(unittest.TestCase):
         self.behave("exec sleep 600")
         self.assertIn("## Undecided", self.bench("--only", LOCK, "--timeout", "2")[1])
 
+    def test_jobs_run_at_the_same_time(self) -> None:
+        all_began = """[ "$(ls "$here"/began-* | wc -l)" = 3 ]"""
+        self.behave(f"""touch "$here/began-$$"; until {all_began}; do sleep 0.1; done; exit 1""")
+        report = self.bench("--use-cases", "iot", "--sample", "3", "--jobs", "3", "--timeout", "60")[1]
+        self.assertIn("3 of 3 (100 %)", report)
+
+    def test_more_misses_than_the_limit_fail(self) -> None:
+        self.behave("exit 0")
+        self.assertEqual(self.bench("--only", LOCK, "--max-misses", "1")[0], 0)
+        self.assertEqual(self.bench("--only", LOCK, "--max-misses", "0")[0], 1)
+
     def test_catching_an_allowed_mutant_fails(self) -> None:
         code, report, _ = self.bench("--only", "claims/request-id-add-document")
         self.assertEqual(code, 1)
