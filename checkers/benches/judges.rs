@@ -2,7 +2,8 @@
 //! `cargo bench -p ordeal-checkers --bench judges`.
 //!
 //! Each checker runs in a process of its own. The table shows the increase of its peak memory, and the time of the
-//! checker alone, without generating the operations.
+//! checker alone, without generating the operations. The last three rows have one history of many short-lived registers:
+//! `reads=eventual` runs both `eventual-register` and `convergence` in place of the linearizable `register`.
 
 #![allow(clippy::print_stdout, clippy::unwrap_used, reason = "a bench prints its table")]
 
@@ -10,8 +11,9 @@ use std::borrow::Cow;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use ordeal_checkers::{Options, judge_named};
-use ordeal_core::{Checker, Event, EventKind, Intake, Key, Operation, Process};
+use ordeal_checkers::internal::{Eventual, Shape, eventual_convergence};
+use ordeal_checkers::{Convergence, Options, judge_named};
+use ordeal_core::{Checker, Event, EventKind, HarnessEvent, Intake, Key, Operation, Phase, Process};
 use serde_json::{Value, json};
 
 const OPERATIONS: u64 = 1_000_000;
@@ -19,11 +21,34 @@ const OPERATIONS: u64 = 1_000_000;
 const CLIENTS: u64 = 10;
 /// The number of reads of the whole set or log.
 const READS: u64 = 100;
+/// The checkers of the history with many registers.
+const OF_MANY_KEYS: [&str; 3] = ["register", "eventual-register", "convergence"];
+/// The operations of such a register, and its final reads.
+const PER_KEY: u64 = 14;
+const NODES: [&str; 2] = ["n1", "n2"];
+/// The operations before those final reads.
+const LOAD: u64 = OPERATIONS / (PER_KEY + NODES.len() as u64) * PER_KEY;
+
+/// The key and node of an operation. Each client works on a register of its own.
+fn place(name: &str, i: u64) -> (u64, &'static str) {
+    match i.checked_sub(LOAD) {
+        _ if !OF_MANY_KEYS.contains(&name) => (1, NODES[0]),
+        Some(read) => (read / 2, NODES[read as usize % 2]),
+        None => (i / (CLIENTS * PER_KEY) * CLIENTS + i % CLIENTS, NODES[i as usize % 2]),
+    }
+}
 
 /// The function, argument and result of an operation in the history for this checker.
 fn operation(name: &str, i: u64) -> (&'static str, Value, Value) {
     let none = Value::Null;
+    let turn = i / CLIENTS % PER_KEY;
     match name {
+        _ if OF_MANY_KEYS.contains(&name) => match turn {
+            _ if i >= LOAD => ("read", none, json!(PER_KEY - 1)),
+            0 => ("read", none, Value::Null),
+            _ if turn.is_multiple_of(2) => ("read", none, json!(turn - 1)),
+            _ => ("write", json!(turn), none),
+        },
         "set-full" | "set-final" | "log-prefix" if i % (OPERATIONS / READS) == OPERATIONS / READS - 1 => {
             let began = i - i % CLIENTS;
             let elements = (0..began).filter(|j| j % (OPERATIONS / READS) != OPERATIONS / READS - 1);
@@ -56,6 +81,10 @@ fn show(name: &str, intake: &mut dyn Intake) -> Duration {
             "lock-exclusivity" => (i / 2 % CLIENTS, 10 * i, 10 * i + 5),
             _ => (i % CLIENTS, 10 * (i - i % CLIENTS) + i % CLIENTS, 10 * (i - i % CLIENTS) + 90),
         };
+        let (key, node) = place(name, i);
+        if i == LOAD && OF_MANY_KEYS.contains(&name) {
+            intake.mark(&Event { index: 2 * i, ..HarnessEvent::Phase(Phase::FinalReads).at(begin * 1000) });
+        }
         let event = |index, time, kind, value| Event {
             index,
             time: time * 1000,
@@ -63,8 +92,8 @@ fn show(name: &str, intake: &mut dyn Intake) -> Duration {
             kind,
             f: Cow::Borrowed(f),
             value,
-            key: Some(Key::Int(1)),
-            node: Some(Cow::Borrowed("n1")),
+            key: Some(Key::Int(key as i64)),
+            node: Some(Cow::Borrowed(node)),
             error: None,
         };
         let invoke = event(2 * i, begin, EventKind::Invoke, input);
@@ -85,8 +114,11 @@ fn peak_mb() -> f64 {
 }
 
 fn bench(name: &str) {
-    let entry = judge_named(name).unwrap();
-    let checker: Box<dyn Checker> = (entry.judge)(&Options::default()).unwrap();
+    let checker: Box<dyn Checker> = match name {
+        "eventual-register" => Box::new(Eventual::new(Shape::Register)),
+        "convergence" => Box::new(eventual_convergence(Convergence::new(["read"]))),
+        _ => (judge_named(name).unwrap().judge)(&Options::default()).unwrap(),
+    };
     let before = peak_mb();
     let mut intake = checker.intake().unwrap();
     let took = show(name, intake.as_mut());
@@ -103,7 +135,7 @@ fn bench(name: &str) {
 }
 
 fn main() {
-    const CHECKERS: [&str; 8] = [
+    const CHECKERS: [&str; 11] = [
         "set-full",
         "set-final",
         "total-queue",
@@ -112,6 +144,9 @@ fn main() {
         "lock-exclusivity",
         "log-prefix",
         "staleness",
+        "register",
+        "eventual-register",
+        "convergence",
     ];
     let named = std::env::args().nth(1).filter(|name| CHECKERS.contains(&name.as_str()));
     match (named, std::env::current_exe()) {

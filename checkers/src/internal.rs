@@ -1,10 +1,11 @@
 //! What only Ordeal's own crates share. It may change in any release.
 
 use crate::convergence::agreement::Convergence;
+pub use crate::convergence::eventual::{Eventual, Expectations, Shape};
 pub use crate::finding::anomaly::keyless_anomaly;
 pub use crate::finding::time::at_time;
 pub use crate::linearizability::{
-    WithHindsight, suspects::resent, variants::Hindsight, variants::WriteVersions,
+    WithHindsight, suspects::resent, variants::Hindsight, variants::Unanswered, variants::WriteVersions,
 };
 pub use crate::objects::disturbances::{Disturbances, Repeat};
 use crate::objects::set_full::SetFull;
@@ -26,5 +27,11 @@ pub fn set_full(promises: SetPromises) -> SetFull {
 pub fn set_convergence(promises: SetPromises) -> Convergence {
     let mut checker = Convergence::new(["read"]).as_sets();
     checker.ignores_unknown = promises.may_vanish;
+    checker
+}
+
+/// The same checker for a system that only promises to converge, whose final reads are repeated while they change.
+pub fn eventual_convergence(mut checker: Convergence) -> Convergence {
+    checker.keeps_trail = true;
     checker
 }

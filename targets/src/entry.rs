@@ -40,6 +40,15 @@ impl Kind {
             Kind::Reference(reference) => reference.stated,
         }
     }
+
+    /// Its promise `serve-ms`, if that is not the default.
+    pub(crate) fn serve_ms(&self) -> Option<u64> {
+        match self {
+            Kind::Own(_) => None,
+            #[cfg(feature = "reference-systems")]
+            Kind::Reference(reference) => reference.serve_ms,
+        }
+    }
 }
 
 /// A target in the registry.

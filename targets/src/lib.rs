@@ -39,14 +39,15 @@ pub mod internal {
     pub use crate::compose::files::{Selection, nearest_stack};
     pub use crate::compose::yaml::is_compose_file;
     pub use crate::manifest::commands::SAVED_DIR_VARIABLE;
+    pub use crate::manifest::custom::allows_burst;
     pub use crate::manifest::images::build_images;
     pub use crate::manifest::inputs::Inputs;
     pub use crate::manifest::promises::{disk_of, option_default};
     pub use crate::manifest::publish::{is_job, published};
     pub use crate::manifest::tables::Publish;
+    pub use crate::promised_by;
     pub use crate::record_stated_options;
     pub use crate::starter::write_use_case;
-    pub use crate::systems::etcd::promised_by;
 }
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.
@@ -104,6 +105,16 @@ pub fn record_stated_options(plan: &mut ordeal_core::Plan) {
     for (name, default) in entry.kind.stated()(plan.nodes) {
         plan.options.entry(name.to_owned()).or_insert_with(|| default.to_string());
     }
+}
+
+/// What a target of the registry promises for a workload, as a manifest's `[promise]` does.
+#[doc(hidden)]
+pub fn promised_by(target: &str, workload: &str) -> std::collections::BTreeMap<String, String> {
+    let mut promises = systems::etcd::promised_by(target, workload);
+    if let Some(within_ms) = find(target).and_then(|entry| entry.kind.serve_ms()) {
+        promises.insert(ordeal_core::internal::Demand::PROMISE.to_owned(), within_ms.to_string());
+    }
+    promises
 }
 
 /// The default target of a workload.

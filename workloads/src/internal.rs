@@ -1,15 +1,27 @@
 //! What only Ordeal's own crates share. It may change in any release.
 
+use std::sync::Arc;
+
 use ordeal_core::{Plan, Workload};
 
+pub use crate::checking::probes::NAME as PROBES;
 pub use crate::custom::saved::is_decided;
 pub use crate::http::reply::breaks_contract;
 pub use crate::load::read_back::{FinalRead, ReadBack};
+use crate::objects::eventual::Variant;
+pub use crate::objects::eventual::{contradiction, is_eventual};
+pub use crate::objects::lock::expiry::ORPHAN as ORPHAN_LOCK;
 pub use crate::promises::{has_pattern, untested_retries};
 pub use crate::rules::{RULES, rules_of};
-pub use crate::use_cases::http_exchange::{HttpExchange, http_exchange};
+pub use crate::use_cases::http_exchange::{HttpExchange, http_exchange, http_request};
+pub use crate::use_cases::parts::serving::SERVING;
 pub use crate::use_cases::parts::use_case::{DefaultFaults, Exchange, UseCase};
 pub use crate::use_cases::patterns::{PATTERNS, Pattern, find_pattern};
+
+/// The workload that runs in place of the registered one, if the promises of a plan select another.
+pub fn variant_of(plan: &Plan) -> Option<Arc<dyn Workload>> {
+    Variant::of(plan).map(|variant| Arc::new(variant) as _).or_else(|| crate::business::core_of(plan))
+}
 
 /// The OpenAPI document of a use case.
 pub fn contract_document(workload: &str) -> Option<&'static str> {

@@ -16,6 +16,10 @@ macro_rules! named_by_constants {
             ABOUT
         }
 
+        fn probes(&self, plan: &ordeal_core::Plan) -> Option<Box<dyn ordeal_core::internal::Probes>> {
+            crate::use_cases::parts::probes::of(NAME, plan)
+        }
+
         fn must_answer_again(&self, plan: &ordeal_core::Plan, f: &str) -> bool {
             crate::promises::has_idempotency_keys(plan) && !crate::objects::DEPEND_ON_HOLDERS.contains(&f)
         }

@@ -21,6 +21,14 @@ pub(crate) const IDEMPOTENCY_KEYS: Promise = Promise {
     check: |text| one_of(text, &["true", "false"]),
 };
 
+/// Which probes a use case sends.
+pub(crate) const PROBES: Promise = Promise {
+    name: "probes",
+    about: "which forbidden requests and edge cases are sent: `all`, `in-range` or `none`; `auto`: none to a client program, and limits count only if most are enforced",
+    default: "auto",
+    check: |text| one_of(text, &["auto", "all", "in-range", "none"]),
+};
+
 /// Whether a plan of a use case is for the whole contract.
 pub fn has_pattern(plan: &Plan) -> bool {
     promised(plan, &PATTERN) != "false"

@@ -3,18 +3,24 @@
 //! For each key and each configured function, the checker compares the last successful answer of each node in the phase
 //! `final-reads`. It skips keys that were changed during that phase, or may have been: there, different answers prove
 //! nothing.
+//!
+//! For a system that only promises to converge, it also keeps a [`Trail`]. Answers that differ are then a violation if
+//! each node has given the same one in the round before, and otherwise the nodes are still changing.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, EarlyAnomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
+use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::internal::suite::NOTES;
+use ordeal_core::{Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
+use super::divergence::{Answer, Answers, Form, divergence};
+use super::trail::{self, Trail};
 use crate::finding::about::About;
-use crate::finding::format::{count, cut, listed, of_key, quoted};
+use crate::finding::format::{count, listed, of_key};
 use crate::history::phases::FINAL_READS;
-use crate::history::recall::{OpRecord, Witnesses, distinct};
+use crate::history::recall::Witnesses;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 
@@ -24,22 +30,13 @@ pub(crate) const ABOUT: About = About { name: "convergence", about: "the final r
 const AGREE: Rule = Rule {
     sentence: "After healing, all nodes give the same answers",
     anomalies: &["divergence"],
-    cause: "a node never catches up on the writes that it missed",
+    cause: "a node misses a change for good, or nodes resolve a conflict differently",
     evidence: "written object(s) on several nodes",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[AGREE]).with_main(&[AGREE]);
 
 /// The number of divergent keys that get an anomaly; the rest are only counted.
 const REPORTED: usize = 50;
-/// The number of elements that a message lists.
-const IN_MESSAGE: usize = 10;
-/// The number of elements that its first sentence lists.
-const NAMED: usize = 3;
-/// Answers of at most this many characters are shown in full.
-const SHORT: usize = 80;
-/// The most characters of an answer, and of a difference, in a mark.
-const MARKED_ANSWER: usize = 20;
-const MARKED_DIFFERENCE: usize = 40;
 
 /// Checks that the final reads of all nodes agree.
 #[derive(Clone, Debug)]
@@ -49,6 +46,7 @@ pub struct Convergence {
     computed: bool,
     /// Whether nodes may differ by writes of unknown outcome for good.
     pub(crate) ignores_unknown: bool,
+    pub(crate) keeps_trail: bool,
 }
 
 impl Convergence {
@@ -60,6 +58,7 @@ impl Convergence {
             as_sets: false,
             computed: false,
             ignores_unknown: false,
+            keeps_trail: false,
         }
     }
 
@@ -79,15 +78,6 @@ impl Convergence {
     }
 }
 
-/// An answer, and the operation that got it.
-struct Answer {
-    op: OpRecord,
-    value: Value,
-}
-
-/// The last answer of each node to one function on one key.
-type Answers = BTreeMap<String, Answer>;
-
 /// Collected from the history.
 #[derive(Default)]
 pub(crate) struct Gathered {
@@ -98,6 +88,7 @@ pub(crate) struct Gathered {
     /// reads.
     unknown: BTreeMap<Option<Key>, BTreeSet<Atom>>,
     nodes: BTreeSet<String>,
+    trail: Trail,
 }
 
 impl_checker!(Convergence, ABOUT);
@@ -112,18 +103,34 @@ impl Streaming for Convergence {
             gathered.nodes.insert(node.to_owned());
         }
         if !self.reads.iter().any(|f| f == op.f()) {
+            if self.keeps_trail {
+                gathered.trail.take_write(op, who);
+            }
             return gathered.take_change(op, phases);
+        }
+        if let (true, Some(value)) = (self.keeps_trail, op.output()) {
+            gathered.trail.take_read(op, trail::digest(value, self.as_sets), phases);
         }
         let (Some(node), Some(value)) = (node, op.output()) else {
             return;
         };
         if phases.is_final(op.invoke) {
-            let answer = Answer { op: who.remember(op), value: value.clone() };
-            let answers = gathered.answers.entry((op.key().cloned(), op.f().to_owned())).or_default();
+            let answer = Answer { op: who.remember(op), value: value.clone(), object: trail::object(op) };
+            let f = match op.input() {
+                input if self.keeps_trail && !input.is_null() => format!("{} {input}", op.f()),
+                _ => op.f().to_owned(),
+            };
+            let answers = gathered.answers.entry((op.key().cloned(), f)).or_default();
             let later = |last: &Answer| (last.op.ret, last.op.index()) < (answer.op.ret, answer.op.index());
             if answers.get(node).is_none_or(later) {
                 answers.insert(node.to_owned(), answer);
             }
+        }
+    }
+
+    fn mark(&self, gathered: &mut Gathered, event: &Event) {
+        if self.keeps_trail {
+            gathered.trail.mark(event);
         }
     }
 
@@ -132,7 +139,11 @@ impl Streaming for Convergence {
     }
 
     fn conclude(&self, work: CheckState<Gathered>) -> Finding {
-        self.compare(&work.who, &work.kept)
+        let finding = self.compare(&work.who, &work.kept);
+        match work.kept.trail.time_to_agree(&work.phases) {
+            Some(note) if finding.verdict == Verdict::Valid => finding.with(NOTES, [note]),
+            _ => finding,
+        }
     }
 }
 
@@ -188,40 +199,83 @@ impl Convergence {
         settled.collect::<BTreeSet<Form>>().len() <= 1
     }
 
+    /// What the last answers of the nodes to one function on one key show.
+    fn agreement(&self, key: &Option<Key>, answers: &Answers, gathered: &Gathered) -> Agreement {
+        let mut values = answers.values().map(|answer| &answer.value);
+        let first = values.next().unwrap_or(&Value::Null);
+        if values.all(|value| value == first || self.form(value) == self.form(first)) {
+            return Agreement::Reached;
+        }
+        let has_changed = |(node, answer): (&String, &Answer)| {
+            gathered.trail.has_changed(answer.object, node, trail::digest(&answer.value, self.as_sets))
+        };
+        let explained = |late| self.computed || self.explained(answers, late);
+        match answers.iter().map(has_changed).collect::<Option<Vec<bool>>>() {
+            Some(changes) if changes.contains(&true) => Agreement::StillChanging,
+            None if gathered.unknown.get(key).is_some_and(explained) => Agreement::PerhapsLate,
+            _ => Agreement::Divergent,
+        }
+    }
+
+    /// Whether a write may have changed what is read, so that a node could have missed it.
+    fn is_written(&self, answers: &Answers, trail: &Trail) -> bool {
+        answers
+            .values()
+            .any(|it| if self.keeps_trail { trail.has_varied(it.object) } else { !is_blank(&it.value) })
+    }
+
+    fn anomaly(
+        &self,
+        who: &Witnesses,
+        key: Option<&Key>,
+        f: &str,
+        answers: &Answers,
+        trail: &Trail,
+    ) -> Anomaly {
+        let mut groups: BTreeMap<Form, Vec<&str>> = BTreeMap::new();
+        for (node, answer) in answers {
+            groups.entry(self.form(&answer.value)).or_default().push(node);
+        }
+        let mut anomaly = divergence(who, key, f, answers, &groups);
+        trail.cite_writes(&mut anomaly, &Vec::from_iter(answers.values().map(|answer| &answer.value)), who);
+        anomaly
+    }
+
     fn compare(&self, who: &Witnesses, gathered: &Gathered) -> Finding {
         let (mut compared, mut skipped, mut divergent) = (0, 0, 0);
         let (mut lonely, mut missing, mut late) = (Vec::new(), Vec::new(), Vec::new());
         let mut anomalies = Vec::new();
+        let mut changing = Vec::new();
         let mut written = 0;
         for ((key, f), answers) in &gathered.answers {
-            let of = of_key(key.as_ref());
+            let of = || of_key(key.as_ref());
             if gathered.changed.contains(key) {
                 skipped += 1;
                 continue;
             }
             if answers.len() < 2 {
                 let only: Vec<&str> = answers.keys().map(String::as_str).collect();
-                lonely.push(format!("{of}`{f}` by {} only", only.join(", ")));
+                lonely.push(format!("{}`{f}` by {} only", of(), only.join(", ")));
                 continue;
             }
             let absent = gathered.nodes.iter().filter(|n| !answers.contains_key(*n));
             let absent: Vec<&str> = absent.map(String::as_str).collect();
             if !absent.is_empty() {
-                missing.push(format!("{of}`{f}` not by {}", absent.join(", ")));
+                missing.push(format!("{}`{f}` not by {}", of(), absent.join(", ")));
             }
             compared += 1;
-            written += usize::from(!answers.values().all(|answer| is_blank(&answer.value)));
-            let mut groups: BTreeMap<Form, Vec<&str>> = BTreeMap::new();
-            for (node, answer) in answers {
-                groups.entry(self.form(&answer.value)).or_default().push(node);
-            }
-            let explained = |late| self.computed || self.explained(answers, late);
-            if groups.len() > 1 && gathered.unknown.get(key).is_some_and(explained) {
-                late.extend((!self.ignores_unknown).then(|| format!("{of}`{f}`")));
-            } else if groups.len() > 1 {
-                divergent += 1;
-                if anomalies.len() < REPORTED {
-                    anomalies.push(divergence(who, key.as_ref(), f, answers, &groups));
+            written += usize::from(self.is_written(answers, &gathered.trail));
+            match self.agreement(key, answers, gathered) {
+                Agreement::Reached => {}
+                Agreement::PerhapsLate => {
+                    late.extend((!self.ignores_unknown).then(|| format!("{}`{f}`", of())));
+                }
+                Agreement::StillChanging => changing.push(format!("{}`{f}`", of())),
+                Agreement::Divergent => {
+                    divergent += 1;
+                    if anomalies.len() < REPORTED {
+                        anomalies.push(self.anomaly(who, key.as_ref(), f, answers, &gathered.trail));
+                    }
                 }
             }
         }
@@ -235,6 +289,9 @@ impl Convergence {
         } else if !missing.is_empty() {
             let missing = listed(&missing, 3, "; ");
             (Verdict::Unknown, format!("not every node answered every final read: {missing}"))
+        } else if !changing.is_empty() {
+            let why = "nodes were still changing during the final reads, so raise the manifest's `settle-ms`";
+            (Verdict::Unknown, format!("{why}: {}", listed(&changing, 3, "; ")))
         } else if !late.is_empty() {
             let why = "nodes differ only by operations of unknown outcome, which may have taken effect late";
             (Verdict::Unknown, format!("{why}: {}", listed(&late, 3, "; ")))
@@ -276,131 +333,10 @@ fn is_blank(answer: &Value) -> bool {
     }
 }
 
-/// An answer, prepared for comparison.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Form {
-    Whole(Atom),
-    Set(BTreeSet<Atom>),
-}
-
-/// Describes which nodes differ from the majority, and how.
-fn divergence(
-    who: &Witnesses,
-    key: Option<&Key>,
-    f: &str,
-    answers: &Answers,
-    groups: &BTreeMap<Form, Vec<&str>>,
-) -> Anomaly {
-    // The others are compared with the largest group; of equally large ones, with the first.
-    let most = groups.values().rev().max_by_key(|nodes| nodes.len());
-    let majority: &[&str] = most.map_or(&[], Vec::as_slice);
-    let answer_of =
-        |nodes: &[&str]| nodes.first().and_then(|node| answers.get(*node)).map_or(&Value::Null, |a| &a.value);
-    let reference = answer_of(majority);
-    let others = || groups.values().filter(|nodes| **nodes != majority);
-    let usual = majority.first().and_then(|node| answers.get(*node));
-    let odd = others().next().and_then(|nodes| answers.get(*nodes.first()?));
-    let first = odd.map(|answer| {
-        let answered = who.asked(&answer.op).did("answered", f);
-        match is_short(reference) && is_short(&answer.value) {
-            true => format!(
-                "{answered} with {}, but {} with {reference}",
-                quoted(&answer.value),
-                majority.join(", "),
-                reference = quoted(reference)
-            ),
-            false => {
-                let what = difference(reference, &answer.value, NAMED);
-                format!("{answered} differently from {}: it {}", majority.join(", "), cut(&what, SHORT))
-            }
-        }
-    });
-    let differing = others().map(|nodes| {
-        let what = difference(reference, answer_of(nodes), IN_MESSAGE);
-        format!("{} {what}", nodes.join(", "))
-    });
-    let message = format!(
-        "{}{}, after everything was healed. {} answered {}; {}.",
-        of_key(key),
-        first.unwrap_or_default(),
-        majority.join(", "),
-        cut(&reference.to_string(), SHORT),
-        differing.collect::<Vec<_>>().join("; "),
-    );
-    let anomaly = Anomaly {
-        name: "divergence".to_owned(),
-        message,
-        key: key.cloned(),
-        events: distinct(usual.into_iter().chain(odd).chain(answers.values()).flat_map(|it| it.op.cite())),
-        details: json!({
-            "function": f,
-            "answers": answers
-                .iter()
-                .map(|(node, a)| json!({"node": node, "answer": a.value, "invoked": a.op.index()}))
-                .collect::<Vec<_>>(),
-        }),
-    };
-    match (odd, majority.first()) {
-        (Some(odd), Some(node)) => anomaly.blaming(odd.op.index()).marking(mark(node, reference, &odd.value)),
-        _ => anomaly,
-    }
-}
-
-/// How `answer` differs from the answer `reference` of another node, in a few words.
-fn mark(node: &str, reference: &Value, answer: &Value) -> String {
-    let text = reference.to_string();
-    if text.chars().count() <= MARKED_ANSWER {
-        return format!("{node} answered {text}");
-    }
-    match difference_in_parts(reference, answer, 1) {
-        Some(what) => format!("unlike {node}, {}", cut(&what, MARKED_DIFFERENCE)),
-        None => format!("differs from {node}"),
-    }
-}
-
-fn is_short(answer: &Value) -> bool {
-    answer.to_string().chars().count() <= SHORT
-}
-
-/// How `answer` differs from `reference`: the answer itself, or for long arrays and maps e.g. `lacks 3, 4`, with at
-/// most `named` elements.
-fn difference(reference: &Value, answer: &Value, named: usize) -> String {
-    let whole = || format!("answered {answer}");
-    if is_short(reference) && is_short(answer) {
-        return whole();
-    }
-    difference_in_parts(reference, answer, named).unwrap_or_else(whole)
-}
-
-/// The same by elements; `None` unless both are arrays, or both are maps.
-fn difference_in_parts(reference: &Value, answer: &Value, named: usize) -> Option<String> {
-    let (lacks, besides, other) = match (reference, answer) {
-        (Value::Array(a), Value::Array(b)) => {
-            let lacks = only_in(a, b);
-            let besides = only_in(b, a);
-            if lacks.is_empty() && besides.is_empty() {
-                let at = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-                return Some(format!("has the same elements in another order or number, from position {at}"));
-            }
-            (lacks, besides, Vec::new())
-        }
-        (Value::Object(a), Value::Object(b)) => {
-            let lacks = a.keys().filter(|k| !b.contains_key(*k)).cloned();
-            let besides = b.iter().filter(|(k, _)| !a.contains_key(*k)).map(|(k, v)| format!("{k} = {v}"));
-            let other = b.iter().filter_map(|(k, v)| Some((k, v, a.get(k).filter(|there| *there != v)?)));
-            let other = other.map(|(k, v, there)| format!("{k} = {v} instead of {there}"));
-            (lacks.collect(), besides.collect(), other.collect())
-        }
-        _ => return None,
-    };
-    let parts = [("lacks", lacks, ""), ("has", besides, " besides"), ("has", other, "")];
-    let parts = parts.iter().filter(|(_, items, _)| !items.is_empty());
-    let parts = parts.map(|(verb, items, end)| format!("{verb} {}{end}", listed(items, named, ", ")));
-    Some(parts.collect::<Vec<_>>().join(" and "))
-}
-
-/// The distinct elements of one array that the other lacks, in order.
-fn only_in(one: &[Value], other: &[Value]) -> Vec<String> {
-    let set = |values: &[Value]| -> BTreeSet<Atom> { values.iter().map(Atom::from).collect() };
-    set(one).difference(&set(other)).map(ToString::to_string).collect()
+enum Agreement {
+    Reached,
+    /// The answers differ only by operations of unknown outcome.
+    PerhapsLate,
+    StillChanging,
+    Divergent,
 }

@@ -143,7 +143,8 @@ impl<'s> Inquiry<'_, 's> {
         let near = [witness].into_iter().chain(first.core.iter().rev().copied().take(ANSWERS / 2));
         let answered = near.chain(self.recent(first.time)).filter(|&at| self.variants.has_answer(at));
         first_distinct(answered, ANSWERS).into_iter().find(|&at| {
-            !self.trials.is_spent() && matches!(self.trials.whole(&[Change::WrongAnswer(at)]), Tried::Legal)
+            !self.trials.is_spent()
+                && matches!(self.trials.whole(&[Change::WrongAnswer(at)]), Tried::Legal(_))
         })
     }
 
@@ -217,7 +218,7 @@ impl<'s> Inquiry<'_, 's> {
                 }
                 let longer = [&story[..], &[change]].concat();
                 match self.trials.whole(&longer) {
-                    Tried::Legal => return Some(longer),
+                    Tried::Legal(_) => return Some(longer),
                     // One wrong answer is simpler than several changes.
                     Tried::Illegal(next) if wrong_answer.is_none() => {
                         let to_beat = best.as_ref().map_or(time, |(_, best)| best.time);
@@ -244,7 +245,7 @@ impl<'s> Inquiry<'_, 's> {
         if known.core.is_empty() {
             return (known.time > time).then_some(known);
         }
-        matches!(self.trials.at(time, changes), Tried::Legal)
+        matches!(self.trials.at(time, changes), Tried::Legal(_))
             .then(|| self.trials.earliest(changes, time, known))
     }
 }

@@ -2,14 +2,15 @@
 
 use ordeal_core::Anomaly;
 use ordeal_core::internal::rules::Marked;
+use ordeal_core::sorting::sort_by_number;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};
 use super::cause::related;
+use super::due::Due;
 use super::headline::{headline, shown, story};
-use super::mark::mark;
-use super::object::States;
-use super::refused::refused_write;
+use super::mark::{CORE_MAX, mark};
+use super::refused::{is_collection, refused_write};
 use super::rules::NAME;
 use super::suspects::Resent;
 use super::trial::Change;
@@ -26,8 +27,6 @@ const IN_DETAILS: usize = 50;
 const LAST: usize = 10;
 /// The most writes that are cited as the origin of a wrong answer.
 const ORIGINS_MAX: usize = 2;
-/// The number of states kept while an order is replayed.
-const STATES: usize = 1_000;
 
 impl Case<'_> {
     fn in_words(&self, at: u32) -> String {
@@ -72,45 +71,6 @@ impl Case<'_> {
         };
         let shown: Vec<Value> = last.iter().zip(states.windows(2)).map(row).collect();
         Some(json!({ "total": prefix.len(), "before": before, "last": shown }))
-    }
-
-    /// The state before the operation at position `from` of an order, and the state after each one from there on; one
-    /// of them if there are several.
-    fn states_from(&self, order: &[u32], from: usize) -> Vec<u32> {
-        let object = self.subject.object;
-        let mut states = object.states();
-        let mut current = vec![states.init()];
-        let mut shown = Vec::new();
-        let mut show = |states: &dyn States, current: &[u32]| {
-            shown.extend(current.first().map(|&state| states.keep(state)));
-        };
-        for (place, &at) in order.iter().enumerate() {
-            if place >= from {
-                show(&*states, &current);
-            }
-            let mut next = Vec::new();
-            current.iter().for_each(|&state| states.step(state, at, &mut next));
-            next.sort_unstable();
-            next.dedup();
-            current = next;
-            // States may be large, and only the latest are needed.
-            if states.len() > STATES {
-                let renamed = states.keep_only(&mut current.iter().copied());
-                current.iter_mut().for_each(|state| *state = renamed[*state as usize]);
-            }
-        }
-        show(&*states, &current);
-        shown
-    }
-
-    /// The calls that ran at the same time as this one.
-    fn around(&self, failing: u32) -> impl Iterator<Item = u32> {
-        let object = self.subject.object;
-        let this = object.time(failing);
-        (0..object.len() as u32).filter(move |&at| {
-            let call = object.time(at);
-            at != failing && call.start <= this.end && this.start <= call.end
-        })
     }
 
     fn change(&self, change: &Change<'_>) -> Value {
@@ -160,14 +120,25 @@ impl Case<'_> {
         sentences.join(". ") + "."
     }
 
-    /// The indices of the events that the anomaly cites.
-    fn events(&self, change: Option<&Change<'_>>, gone: Option<&Gone>) -> Vec<u64> {
+    /// The indices of the events that the anomaly cites. An example has room for the first ones.
+    fn events(&self, change: Option<&Change<'_>>, gone: Option<&Gone>, due: Option<&Due>) -> Vec<u64> {
         let failing = [self.violation.failing, self.cause.witness, self.cause.wrong_answer];
-        let cited = match (self.core(), gone) {
+        let mut cited = match (self.core(), gone) {
             (Some(core), _) => core.to_vec(),
             (None, Some(&Gone { needy, other })) => vec![other, needy],
+            (None, None) if due.is_some() => Vec::new(),
             (None, None) => self.last().to_vec(),
         };
+        if let Some(due) = due {
+            if cited.len() > CORE_MAX {
+                // The latest calls that can have influenced the answer come first.
+                let time = |at: u32| self.subject.object.time(at);
+                sort_by_number(&mut cited, |&at| {
+                    time(due.call).end.checked_sub(time(at).start).unwrap_or(u64::MAX)
+                });
+            }
+            cited.splice(..0, self.sources(due));
+        }
         let mut cited: Vec<u32> =
             cited.into_iter().chain(failing.into_iter().flatten()).take(IN_DETAILS).collect();
         if cited.is_empty() {
@@ -184,6 +155,14 @@ impl Case<'_> {
         distinct(
             events.into_iter().chain(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at)))),
         )
+    }
+
+    /// The writes that explain what was due. An earlier one is left out if the core speaks for itself.
+    fn sources(&self, due: &Due) -> Vec<u32> {
+        let is_evident = self.core().is_some_and(|core| (2..=CORE_MAX).contains(&core.len()));
+        let is_needless = is_evident && (!due.is_stale || is_collection(self.subject.object));
+        let earlier = if is_needless { None } else { due.source };
+        due.rivals.iter().copied().chain(earlier).collect()
     }
 
     /// The requests that show where the answer of this call came from, each as the indices of its events: the writes
@@ -235,12 +214,23 @@ impl Case<'_> {
             _ => None,
         };
         let change = self.cause.story.first().filter(|it| !self.is_far_fetched(it)).or(refused.as_ref());
-        let lead = headline(self, shown, change, gone);
+        // An answer that fits the state of its time is not the one to blame.
+        let object = self.subject.object;
+        let is_earlier_write =
+            |at: u32, later: u32| !object.reads_only(at) && object.time(at).end < object.time(later).start;
+        let doubted = self.cause.wrong_answer;
+        let later = violation.failing.filter(|&later| doubted.is_some_and(|at| is_earlier_write(at, later)));
+        let mut suspects = Vec::from_iter(blamed.into_iter().chain(shown).chain(later));
+        suspects.dedup();
+        let due = suspects.into_iter().find_map(|call| Due::of(self, call));
+        let due = due.as_ref();
+        let blamed = due.map(|due| due.call).or(blamed);
+        let lead = headline(self, shown, change, gone, due);
         let mut anomaly = Anomaly {
             name: NAME.to_owned(),
             message: self.message(&lead, blamed, gone),
             key: self.key.cloned(),
-            events: self.events(change, gone),
+            events: self.events(change, gone, due),
             details: json!({
                 "cannot_be_placed": violation.failing.map(|at| self.datum(at)),
                 "possible_states": self.states(),
@@ -249,6 +239,7 @@ impl Case<'_> {
                 "at_the_same_time": violation.failing.map(|at| self.data(self.around(at))),
                 "core": core,
                 "expected": self.expected(),
+                "due": due.map(|due| json!({ "states": due.states, "answers": due.answers })),
                 "legal_with": Value::from_iter(self.cause.story.iter().map(|change| self.change(change))),
             }),
         };
@@ -256,7 +247,9 @@ impl Case<'_> {
             anomaly.details["failed_write"] = self.change(refused);
         }
         let Some(blamed) = blamed else { return anomaly };
-        let origins = self.origins(blamed);
+        let mut origins = self.origins(blamed);
+        let sources = due.into_iter().flat_map(|due| self.sources(due));
+        origins.extend(sources.map(|at| Vec::from_iter(self.citations.events(self.cite(at)))));
         if !origins.is_empty() {
             anomaly.details["origins"] =
                 origins.iter().map(|events| json!({ "invoked": events[0] })).collect();
@@ -265,7 +258,7 @@ impl Case<'_> {
         let anomaly = anomaly.blaming(self.cite(blamed).index());
         // A change explains the answer that shows the violation, and no other.
         let change = if shown == Some(blamed) { change } else { None };
-        match mark(self, blamed, change) {
+        match mark(self, blamed, due, change) {
             Some(mark) => anomaly.marking(mark),
             None => anomaly,
         }

@@ -188,8 +188,16 @@ impl Results<'_> {
             let key = self.taken.keys[subject.key as usize].as_ref();
             let citations = &self.taken.citations;
             let suspects = &self.taken.suspects;
-            let case =
-                Case { key, subject, variants, citations, suspects, violation: &violation, cause: &cause };
+            let case = Case {
+                key,
+                subject,
+                variants,
+                citations,
+                suspects,
+                violation: &violation,
+                cause: &cause,
+                limits,
+            };
             finding.anomalies.push(case.anomaly());
         }
     }

@@ -3,6 +3,7 @@
 use ordeal_core::sorting::sort_by_key;
 
 use super::case::Case;
+use super::due::Due;
 use super::suspects::Resent;
 use super::trial::Change;
 use super::verify::Gone;
@@ -38,14 +39,24 @@ pub(super) fn headline(
     shown: Option<u32>,
     change: Option<&Change<'_>>,
     gone: Option<&Gone>,
+    due: Option<&Due>,
 ) -> String {
     let Some(shown) = shown else {
         let calls = case.subject.object.len();
         return format!("no order of all operations explains what was answered to these {calls}");
     };
+    let stale = due.filter(|due| due.is_stale && due.call == shown);
+    let time = |at: u32| case.subject.object.time(at);
+    let replacer = stale.and_then(|due| due.source).filter(|&at| time(at).end < time(shown).start);
     let mut sentence = String::new();
     for chars in QUOTED {
-        sentence = Sentence { case, shown, chars }.text(change, gone);
+        let words = Sentence { case, shown, chars };
+        // A stale read needs no story.
+        sentence = match (change, replacer) {
+            (Some(_), Some(replacer)) => words.although(replacer),
+            _ if stale.is_some() => words.text(None, gone),
+            _ => words.text(change, gone),
+        };
         if sentence.chars().count() <= LONGEST {
             break;
         }
@@ -112,6 +123,9 @@ impl Sentence<'_> {
     }
 
     fn expected(&self) -> Option<String> {
+        if !self.case.variants.leads_with_result() {
+            return None;
+        }
         Some(format!(" where the model expected {}", self.alternatives(&self.case.expected())?))
     }
 

@@ -6,9 +6,9 @@
 //! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
 //! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
 //! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
-//! reduces a violation to a core, `cause` looks for its cause, `finding`, `explain`, `headline` and `mark` describe it.
-//! During a run, `window` checks the latest calls of an object and forgets the others. `chances` counts the answers
-//! that could have shown a violation.
+//! reduces a violation to a core, `cause` looks for its cause, `due` for the right answer, and `finding`, `explain`,
+//! `headline` and `mark` describe it. During a run, `window` checks the latest calls of an object and forgets the
+//! others. `chances` counts the answers that could have shown a violation.
 
 mod bits;
 mod board;
@@ -20,6 +20,7 @@ mod chances;
 mod cite;
 mod decide;
 mod depth;
+mod due;
 mod engine;
 mod explain;
 mod finding;

@@ -48,6 +48,9 @@ pub(crate) trait Object: Sync {
 
     /// The same with nothing left out: the alternate form of `Debug`.
     fn kept_in_full(&self, state: u32) -> String;
+    fn state_noun(&self) -> &'static str;
+    /// [`Model::due`] in a state that was kept; `None` if the call is possible there as it is.
+    fn due(&self, state: u32, at: u32) -> Option<Vec<String>>;
 }
 
 /// States by number. Equal states have the same number.
@@ -164,15 +167,28 @@ impl<M: Model> Object for Typed<'_, M> {
 
     fn kept(&self, state: u32) -> String {
         let state = &self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize];
-        let text = self.model.describe_state(state).unwrap_or_else(|| format!("{state:?}"));
-        // Shows `Some(x)` as `x`.
-        let held = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')'));
-        held.map(str::to_owned).unwrap_or(text)
+        without_some(self.model.describe_state(state).unwrap_or_else(|| format!("{state:?}")))
+    }
+
+    fn state_noun(&self) -> &'static str {
+        self.model.state_noun()
+    }
+
+    fn due(&self, state: u32, at: u32) -> Option<Vec<String>> {
+        let state = self.kept_state(state);
+        let is_impossible = self.model.step(&state, self.call(at)).into_iter().next().is_none();
+        is_impossible.then(|| self.model.due(&state, self.call(at)).into_iter().map(without_some).collect())
     }
 
     fn kept_in_full(&self, state: u32) -> String {
         format!("{:#?}", self.kept.lock().unwrap_or_else(PoisonError::into_inner)[state as usize])
     }
+}
+
+/// Shows `Some(x)` as `x`.
+fn without_some(text: String) -> String {
+    let held = text.strip_prefix("Some(").and_then(|rest| rest.strip_suffix(')'));
+    held.map(str::to_owned).unwrap_or(text)
 }
 
 /// The states that one search has met.

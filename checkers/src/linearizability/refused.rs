@@ -41,7 +41,7 @@ fn explains(case: &Case<'_>, failed: &Failed, shown: u32) -> bool {
         Timed { call: Source::Recorded(shown), start, end },
     ];
     // Its effect may only show in the state of that time, as that of a transfer does.
-    let is_legal_after = |&state: &u32| case.variants.is_legal_after(state, source, shown);
+    let is_legal_after = |&state: &u32| case.variants.is_legal_after(state, Some(source), shown);
     let mut is_shown =
         case.violation.failing == Some(shown) && case.violation.states.iter().any(is_legal_after);
     case.variants.with(&pair, &mut |pair| is_shown |= shows_effect(pair));

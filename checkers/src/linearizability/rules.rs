@@ -5,11 +5,11 @@ use ordeal_core::internal::rules::{CheckerRules, Rule};
 /// The name of the anomaly.
 pub(super) const NAME: &str = "nonlinearizable";
 
-/// The rule for any model.
+/// The rule for any model. It has no usual cause, because its example says what was due.
 pub(super) const ONE_ORDER: Rule = Rule {
     sentence: "One real-time order of the operations explains all answers",
     anomalies: &[NAME],
-    cause: "a node answers from an old copy, or a write is lost or repeated",
+    cause: "",
     evidence: "answer(s) after a change",
 };
 
@@ -24,7 +24,6 @@ pub(crate) const REGISTER: CheckerRules = of_model(
     "linearizable(register)",
     &[Rule {
         sentence: "A read sees the latest write",
-        cause: "a write is lost or overwritten by an older one, or a read is stale",
         evidence: "read(s) after a completed write",
         ..ONE_ORDER
     }],
@@ -35,7 +34,6 @@ pub(crate) const VERSIONED_REGISTER: CheckerRules = of_model(
     "linearizable(versioned-register)",
     &[Rule {
         sentence: "A read sees the latest write",
-        cause: "a write is lost or miscounted, a `cas` is not atomic, or a read is stale",
         evidence: "read(s) after a completed write",
         ..ONE_ORDER
     }],
@@ -45,7 +43,6 @@ pub(crate) const MULTI_REGISTER: CheckerRules = of_model(
     "linearizable(multi-register)",
     &[Rule {
         sentence: "A transaction sees the latest writes, and is atomic",
-        cause: "a read is stale, or a transaction is only partly applied",
         evidence: "reading transaction(s) after a write",
         ..ONE_ORDER
     }],
@@ -55,7 +52,6 @@ pub(crate) const KV: CheckerRules = of_model(
     "linearizable(kv)",
     &[Rule {
         sentence: "A get sees the effect of every earlier write",
-        cause: "a write is lost or overwritten by an older one, or a read is stale",
         evidence: "get(s) after a write",
         ..ONE_ORDER
     }],
@@ -65,7 +61,6 @@ pub(crate) const GROW_SET: CheckerRules = of_model(
     "linearizable(grow-set)",
     &[Rule {
         sentence: "A read shows exactly the elements added so far",
-        cause: "a write is lost or overwritten by an older one, or a read is stale",
         evidence: "read(s) after an addition",
         ..ONE_ORDER
     }],
@@ -75,7 +70,6 @@ pub(crate) const SET: CheckerRules = of_model(
     "linearizable(set)",
     &[Rule {
         sentence: "Each answer reflects all earlier additions and removals",
-        cause: "a write is lost or overwritten by an older one, or a read is stale",
         evidence: "answer(s) after an addition",
         ..ONE_ORDER
     }],
@@ -85,7 +79,6 @@ pub(crate) const LIST: CheckerRules = of_model(
     "linearizable(list)",
     &[Rule {
         sentence: "A read shows all earlier appends, in one order",
-        cause: "an append is lost, two appends race, or a read is stale",
         evidence: "answer(s) after an append",
         ..ONE_ORDER
     }],
@@ -95,7 +88,6 @@ pub(crate) const QUEUE: CheckerRules = of_model(
     "linearizable(queue)",
     &[Rule {
         sentence: "Each value leaves the queue once, in the order of arrival",
-        cause: "a write is lost, or two requests change the queue at once",
         evidence: "dequeue(s) after an enqueue",
         ..ONE_ORDER
     }],
@@ -105,7 +97,6 @@ pub(crate) const UNORDERED_QUEUE: CheckerRules = of_model(
     "linearizable(unordered-queue)",
     &[Rule {
         sentence: "A dequeue removes one of the waiting values, if there is any",
-        cause: "a write is lost, or two requests change the queue at once",
         evidence: "dequeue(s) after an enqueue",
         ..ONE_ORDER
     }],
@@ -115,7 +106,6 @@ pub(crate) const STACK: CheckerRules = of_model(
     "linearizable(stack)",
     &[Rule {
         sentence: "A pop removes the newest value that is on the stack",
-        cause: "a write is lost, or two requests change the stack at once",
         evidence: "pop(s) after a push",
         ..ONE_ORDER
     }],
@@ -125,7 +115,6 @@ pub(crate) const PRIORITY_QUEUE: CheckerRules = of_model(
     "linearizable(priority-queue)",
     &[Rule {
         sentence: "A poll or a peek finds the greatest waiting value",
-        cause: "a write is lost, or two requests change the queue at once",
         evidence: "answer(s) after an insertion",
         ..ONE_ORDER
     }],
@@ -135,7 +124,6 @@ pub(crate) const COUNTER: CheckerRules = of_model(
     "linearizable(counter)",
     &[Rule {
         sentence: "A read counts every earlier addition exactly once",
-        cause: "an addition is lost or applied twice, or a read is stale",
         evidence: "read(s) after an addition",
         ..ONE_ORDER
     }],
@@ -145,7 +133,6 @@ pub(crate) const LOCK: CheckerRules = of_model(
     "linearizable(lock)",
     &[Rule {
         sentence: "A lock is acquired only if free, and released only if held",
-        cause: "checking and granting the lock is not atomic, or the holder is forgotten",
         evidence: "attempt(s) on a lock that another client held",
         ..ONE_ORDER
     }],
@@ -155,7 +142,6 @@ pub(crate) const FENCED_LOCK: CheckerRules = of_model(
     "linearizable(fenced-lock)",
     &[Rule {
         sentence: "A lock has one holder at a time, and its tokens grow",
-        cause: "checking and granting the lock is not atomic, or the last token is forgotten",
         evidence: "attempt(s) on a lock that another client held",
         ..ONE_ORDER
     }],
@@ -165,7 +151,6 @@ pub(crate) const LEDGER: CheckerRules = of_model(
     "linearizable(ledger)",
     &[Rule {
         sentence: "A read shows the balances after all earlier transfers",
-        cause: "a transfer is applied partly or twice, or a read is stale",
         evidence: "answer(s) after a transfer",
         ..ONE_ORDER
     }],
@@ -173,27 +158,15 @@ pub(crate) const LEDGER: CheckerRules = of_model(
 
 pub(crate) const CLAIM: CheckerRules = of_model(
     "linearizable(claim)",
-    &[Rule {
-        sentence: "A claim's status follows from all earlier votes",
-        cause: "a vote is lost or counted twice, or a node reads an old copy",
-        ..ONE_ORDER
-    }],
+    &[Rule { sentence: "A claim's status follows from all earlier votes", ..ONE_ORDER }],
 );
 
 pub(crate) const MACHINE: CheckerRules = of_model(
     "linearizable(machine)",
-    &[Rule {
-        sentence: "A machine's state follows from all earlier readings",
-        cause: "a reading is lost or counted twice, or a node reads an old copy",
-        ..ONE_ORDER
-    }],
+    &[Rule { sentence: "A machine's state follows from all earlier readings", ..ONE_ORDER }],
 );
 
 pub(crate) const TRADE: CheckerRules = of_model(
     "linearizable(trade)",
-    &[Rule {
-        sentence: "A trade's status and details follow from earlier requests",
-        cause: "a node confirms without a majority, or reads an old copy",
-        ..ONE_ORDER
-    }],
+    &[Rule { sentence: "A trade's status and details follow from earlier requests", ..ONE_ORDER }],
 );

@@ -53,8 +53,8 @@ pub(super) struct Contradiction {
 
 /// The result of a trial.
 pub(super) enum Tried {
-    /// An order was found and replayed.
-    Legal,
+    /// This order was found and replayed. It has the positions of the recorded calls.
+    Legal(Vec<u32>),
     Illegal(Contradiction),
     Undecided,
 }
@@ -137,7 +137,7 @@ impl<'a> Trials<'a> {
                     left.end = times.partition_point(|&time| time < earlier.time);
                     known = earlier;
                 }
-                Tried::Legal | Tried::Undecided => left.start = place + 1,
+                Tried::Legal(_) | Tried::Undecided => left.start = place + 1,
             }
         }
         known
@@ -176,10 +176,13 @@ impl<'a> Trials<'a> {
     fn decide(&self, variant: &dyn Object, calls: &[Timed<Source<'_>>], time: u64) -> (Tried, u64) {
         let limits = &self.limits;
         let may_have_result = |source: Source<'_>| matches!(source, Source::Unanswered(at) if !self.object.time(at).is_open() && !self.variants.has_answer(at));
-        let replayed = |order: &[u32]| variant.replay(order).map_or(Tried::Undecided, |()| Tried::Legal);
         let original = |&at: &u32| match calls[at as usize].call {
             Source::Recorded(at) | Source::Unanswered(at) => Some(at),
             Source::Failed(_) => None,
+        };
+        let replayed = |order: &[u32]| match variant.replay(order) {
+            Ok(()) => Tried::Legal(order.iter().filter_map(original).collect()),
+            Err(_) => Tried::Undecided,
         };
         // A monitor may assume that open calls have no results, which is not so where a model cannot remove them.
         let is_credible = |answer: &Answer| match answer {

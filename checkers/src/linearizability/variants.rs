@@ -13,14 +13,23 @@ pub trait Hindsight<M: Model>: Send + Sync {
     /// The call as it was before its answer came; `None` if the answer adds nothing.
     fn unanswered(&self, call: &M::Call) -> Option<M::Call>;
 
-    /// The results that the call may have in this state, if they can be listed.
-    fn results(&self, _model: &M, _state: &M::State, _call: &M::Call) -> Vec<String> {
-        Vec::new()
+    /// Whether the first sentence of a violation has the result that was due, because the reader does not know the model.
+    fn leads_with_result(&self) -> bool {
+        false
     }
 
     /// A copy of the model, to be used until the deadline, if steps that never happened might break the original.
     fn stand_in(&self, _model: &M, _deadline: Option<Instant>) -> Option<M> {
         None
+    }
+}
+
+/// The hindsight of a model whose writes have answers. The function is [`Hindsight::unanswered`].
+pub struct Unanswered<C>(pub fn(&C) -> Option<C>);
+
+impl<M: Model> Hindsight<M> for Unanswered<M::Call> {
+    fn unanswered(&self, call: &M::Call) -> Option<M::Call> {
+        self.0(call)
     }
 }
 
@@ -61,10 +70,10 @@ pub(super) trait Variants {
     /// Whether the call can change this object.
     fn writes(&self, source: Source<'_>) -> bool;
     fn describe(&self, source: Source<'_>) -> String;
-    /// The results that a call may have in a state that the object has [kept](Object::kept).
-    fn results(&self, state: u32, at: u32) -> Vec<String>;
-    /// Whether a call is legal after this write, from a state that the object has kept.
-    fn is_legal_after(&self, state: u32, write: Source<'_>, at: u32) -> bool;
+    /// See [`Hindsight::leads_with_result`].
+    fn leads_with_result(&self) -> bool;
+    /// Whether a call is legal after this write, if any, from a state that the object has [kept](Object::kept).
+    fn is_legal_after(&self, state: u32, write: Option<Source<'_>>, at: u32) -> bool;
     /// Lets all variants begin in a state after these calls, in this order. Returns whether there is one.
     fn begin_after(&self, order: &[u32]) -> bool;
     /// Shows `visit` the object with these calls, which are sorted by start.
@@ -132,16 +141,21 @@ impl<M: Model> Variants for TypedVariants<'_, M> {
         order.iter().try_fold(model.init(), step).is_some_and(|state| self.first.set(state).is_ok())
     }
 
-    fn is_legal_after(&self, state: u32, write: Source<'_>, at: u32) -> bool {
+    fn is_legal_after(&self, state: u32, write: Option<Source<'_>>, at: u32) -> bool {
         let model = self.model();
-        let Some(write) = self.call(write) else { return false };
-        let mut written = model.step(&self.object.kept_state(state), &write).into_iter();
-        written.any(|state| model.step(&state, self.object.call(at)).into_iter().next().is_some())
+        let state = self.object.kept_state(state);
+        let is_legal =
+            |state: M::State| model.step(&state, self.object.call(at)).into_iter().next().is_some();
+        match write {
+            Some(write) => {
+                self.call(write).is_some_and(|it| model.step(&state, &it).into_iter().any(is_legal))
+            }
+            None => is_legal(state),
+        }
     }
 
-    fn results(&self, state: u32, at: u32) -> Vec<String> {
-        let Some(hindsight) = self.hindsight else { return Vec::new() };
-        hindsight.results(self.object.model, &self.object.kept_state(state), self.object.call(at))
+    fn leads_with_result(&self) -> bool {
+        self.hindsight.is_some_and(|hindsight| hindsight.leads_with_result())
     }
 
     fn with(&self, calls: &[Timed<Source<'_>>], visit: &mut dyn FnMut(&dyn Object)) {

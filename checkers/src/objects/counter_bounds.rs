@@ -91,6 +91,8 @@ struct Add {
     ret: u64,
     amount: i64,
     index: u64,
+    /// The index of its completion.
+    completed: Option<u64>,
 }
 
 struct Read {
@@ -115,7 +117,8 @@ impl Streaming for CounterBounds {
     fn take(&self, work: &mut CheckState<Keyed<Counter>>, op: &Operation<'_>) {
         if op.f() == self.add && op.kind() != EventKind::Fail {
             if let Some(amount) = work.malformed.amount(op) {
-                let add = Add { call: op.call, ret: op.ret, amount, index: op.index() };
+                let completed = op.complete.map(|end| end.index);
+                let add = Add { call: op.call, ret: op.ret, amount, index: op.index(), completed };
                 work.kept.of(op.key()).adds.push(add);
             }
         } else if op.f() == self.read
@@ -245,7 +248,8 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
         (format!("at most {}", read.high), "by then")
     };
     let cited = adds.iter().rev().filter(|add| add.amount != 0 && counts(add));
-    let cited = cited.take(CITED).map(|add| add.index);
+    let cited = Vec::from_iter(cited.take(CITED));
+    let events = cited.iter().rev().flat_map(|add| [add.index].into_iter().chain(add.completed));
     Anomaly {
         name: read.anomaly_name().to_owned(),
         message: format!(
@@ -255,7 +259,7 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
             read.value
         ),
         key: key.cloned(),
-        events: distinct(cited.collect::<Vec<_>>().into_iter().rev().chain(read.op.cite())),
+        events: distinct(events.chain(read.op.cite())),
         details: json!({
             "value": read.value,
             "low": read.low.to_string(),

@@ -6,6 +6,7 @@ use ordeal_core::{Checker, Finding, Model};
 use serde_json::Value;
 
 use crate::convergence::agreement::{self, Convergence};
+use crate::convergence::eventual;
 use crate::convergence::eventual_counter::{self, EventualCounter};
 use crate::finding::about::About;
 use crate::history::value::Atom;
@@ -63,6 +64,8 @@ const REGISTRY: &[Row] = {
         judge(staleness::ABOUT, &["k-atomicity", "delta-atomicity"], READ_WRITE_CAS, &[Choice::Staleness, Choice::Initial], |options| made(options.staleness())),
         judge(staleness::ABOUT_VERSIONED, &[], READ_WRITE_CAS, &[Choice::Staleness], |options| made(options.staleness().versioned())),
         judge(agreement::ABOUT, &[], All, &[], |_| made(Convergence::new(["read"]))),
+        Row::Unselectable(eventual::rules::REGISTER),
+        Row::Unselectable(eventual::rules::SET),
         Row::Unselectable(faults::ABOUT),
         Row::Unselectable(crashes::ABOUT),
         Row::Unselectable(recovery::ABOUT),

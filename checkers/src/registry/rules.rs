@@ -2,7 +2,7 @@
 
 use ordeal_core::internal::rules::CheckerRules;
 
-use crate::convergence::{agreement, eventual_counter};
+use crate::convergence::{agreement, eventual, eventual_counter};
 use crate::linearizability::rules as linearizable;
 use crate::objects::{
     counter_bounds, kafka, lock_exclusivity, log_offsets, log_prefix, set_durability, set_full, staleness,
@@ -57,6 +57,8 @@ pub static RULES: &[CheckerRules] = &[
     staleness::RULES,
     staleness::RULES_VERSIONED,
     agreement::RULES,
+    eventual::rules::OF_REGISTER,
+    eventual::rules::OF_SET,
     crashes::RULES,
     recovery::RULES,
     outage::RULES,

@@ -33,12 +33,20 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[]);
 pub struct Faults {
     planned: Vec<String>,
     one_suffices: bool,
+    optional: Vec<String>,
 }
 
 impl Faults {
     /// Expects these kinds of fault.
     pub fn new(planned: Vec<String>) -> Self {
-        Faults { planned, one_suffices: false }
+        Faults { planned, ..Faults::default() }
+    }
+
+    /// These kinds are only named if they had no effect, provided that another one had.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_optional(self, optional: Vec<String>) -> Self {
+        Faults { optional, ..self }
     }
 
     /// If so, one kind that takes effect is enough, and the others are only named. That is for scenarios, whose steps aim
@@ -54,6 +62,7 @@ impl Faults {
 #[derive(Default)]
 struct Tally {
     planned: bool,
+    is_optional: bool,
     /// If it is an operator's action, the fault that runs it.
     run_by: Option<String>,
     tried: u64,
@@ -165,7 +174,12 @@ impl Checker for Faults {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        let planned = |kind: &String| (kind.clone(), Tally { planned: true, ..Tally::default() });
+        let planned = |kind: &String| {
+            (
+                kind.clone(),
+                Tally { planned: true, is_optional: self.optional.contains(kind), ..Tally::default() },
+            )
+        };
         let tallies = self.planned.iter().map(planned).collect();
         let one_suffices = self.one_suffices;
         Some(Box::new(InjectionTallies {
@@ -255,7 +269,9 @@ impl InjectionTallies<'_> {
             .filter_map(|(kind, t)| Some(format!("{kind}: {}", t.unhealed.values().next()?)))
             .collect();
         let any_proved = tallies.values().any(|t| t.proved > 0);
-        let is_required = |t: &Tally| t.planned && !(any_proved && (self.one_suffices || t.never_applied()));
+        let is_required = |t: &Tally| {
+            t.planned && !(any_proved && (self.one_suffices || t.is_optional || t.never_applied()))
+        };
         let unproved = || tallies.iter().filter(|(_, t)| t.proved == 0 && is_required(t));
         let was_skipped = |t: &Tally| t.tried > 0 && t.tried == t.skipped.0;
         let unverified: Vec<String> = unproved()

@@ -55,13 +55,13 @@ const MONOTONIC_READS: &str = "monotonic-reads";
 const MONOTONIC_WRITES: &str = "monotonic-writes";
 const WRITES_FOLLOW_READS: &str = "writes-follow-reads";
 
-const OWN_WRITES: Rule = Rule {
+pub(crate) const OWN_WRITES: Rule = Rule {
     sentence: "A client reads its own writes",
     anomalies: &[READ_YOUR_WRITES],
     cause: "a client reads from a copy that lacks its write",
     evidence: "read(s) after the client's own write",
 };
-const NEVER_OLDER: Rule = Rule {
+pub(crate) const NEVER_OLDER: Rule = Rule {
     sentence: "A client never reads an older value than before",
     anomalies: &[MONOTONIC_READS],
     cause: "a client moves to a copy that lags behind its last one",

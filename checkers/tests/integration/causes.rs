@@ -193,12 +193,6 @@ fn the_story_that_makes_a_history_legal_is_told() {
             1,
         ),
         (
-            "register",
-            "write 1; write 2; read 1; read 1",
-            "`write 2` by client 1 at 2.000 s had never taken effect",
-            1,
-        ),
-        (
             "list",
             "append 1; append 2; read [1,2,1]",
             "`append 1` by client 0 at 1.000 s had taken effect twice",
@@ -214,6 +208,19 @@ fn the_story_that_makes_a_history_legal_is_told() {
         let anomaly = explained(model, script);
         assert!(anomaly.sentence().ends_with(story), "{script}: {}", anomaly.message);
         assert_eq!(anomaly.details["legal_with"].as_array().unwrap().len(), changes, "{script}");
+    }
+}
+
+#[test]
+fn a_stale_read_is_called_stale_and_gets_no_guess() {
+    for (model, script, mark) in [
+        ("register", "write 1; write 2; read 1; read 1", "stale: 2 was due"),
+        ("counter", "add 1; add 6; read 1", "stale: 7 was due"),
+        ("list", "append 1; append 2; read [1]", "stale: lacks 2"),
+    ] {
+        let anomaly = explained(model, script);
+        assert_eq!(anomaly.details["mark"], mark, "{script}");
+        assert!(!anomaly.sentence().contains("as if"), "{}", anomaly.message);
     }
 }
 

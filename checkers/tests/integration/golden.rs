@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_checkers::internal::RULES;
+use ordeal_checkers::internal::{Eventual, RULES, Shape};
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{
     Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Level, Linearizable, MODELS, Options,
@@ -34,6 +34,8 @@ fn checkers() -> Vec<(String, Box<dyn Checker>)> {
     for (name, variant, options) in variants {
         checkers.push((format!("{name}-{variant}"), (judge_named(name).unwrap().judge)(options).unwrap()));
     }
+    let register = Eventual { has_sessions: true, ..Eventual::new(Shape::Register) };
+    checkers.extend([register, Eventual::new(Shape::Set)].map(|it| (it.name(), Box::new(it) as _)));
     let faults = Faults::new(vec!["partition".to_owned(), "kill".to_owned()]);
     checkers.push(("faults".to_owned(), Box::new(faults)));
     checkers.push(("faults-none-planned".to_owned(), Box::new(Faults::default())));
@@ -213,7 +215,7 @@ fn a_stale_read_is_explained() {
          took effect and when: `write 1` (client 0 on n1, 0.001000 to 0.002000 s); `write 2` (client 0 on \
          n1, 0.003000 to 0.004000 s); `read 1` (client 1 on n2, 0.005000 to 0.006000 s)."
     );
-    assert_eq!(anomaly.events, [0, 1, 2, 3, 4, 5]);
+    assert_eq!(anomaly.events, [2, 3, 0, 1, 4, 5]);
     assert_eq!(anomaly.details["longest_order"]["total"], 2);
 }
 
@@ -480,11 +482,15 @@ fn a_rule_that_needs_an_option_or_a_failure_does_not_hold_without_it() {
 #[test]
 fn marks_name_the_wrong_value() {
     let cases = [
-        ("linearizable-register", "stale-read", "stale: 2 had replaced it"),
-        ("linearizable-register", "a-value-never-written", "nothing before it explains this"),
-        ("linearizable-register", "a-failed-write-is-read", "as if the failed request took effect"),
-        ("linearizable-grow-set", "an-element-is-missing", "lacks 1"),
-        ("linearizable-grow-set", "shown-and-then-missed", "lacks 1"),
+        ("linearizable-register", "stale-read", "stale: 2 was due"),
+        ("linearizable-register", "a-value-never-written", "1 was due"),
+        (
+            "linearizable-register",
+            "a-failed-write-is-read",
+            "1 was due; as if the failed request took effect",
+        ),
+        ("linearizable-grow-set", "an-element-is-missing", "stale: lacks 1"),
+        ("linearizable-grow-set", "shown-and-then-missed", "stale: lacks 1"),
         ("set-durability", "lost", "2 is missing only on this node"),
         ("total-queue-strict", "delivered-twice", "1 again"),
         ("convergence", "one-replica-is-behind", "n1 answered [1,1]"),

@@ -324,6 +324,8 @@ pub(crate) struct ListArgs {
     /// What to list [default: everything]
     #[arg(value_enum)]
     pub(crate) what: Option<Listed>,
+    /// After `bugs`: list only those of this use case or target
+    pub(crate) of: Option<String>,
     /// Print the lists as one JSON object
     #[arg(long)]
     pub(crate) json: bool,

@@ -20,7 +20,6 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use ordeal_engine::Exit;
-use ordeal_test::further;
 
 use crate::args::{Args, BenchCommand, ClientCommand, Command, FaultCommand, NewCommand, TargetCommand};
 
@@ -40,18 +39,6 @@ fn main() -> ExitCode {
         && first == ordeal_crash_test::TRIAL_COMMAND
     {
         return commands::crash_test::trial(out.as_ref()).unwrap_or_else(|error| exit::report(&error)).into();
-    }
-    if let [_, first, run] = &argv[..]
-        && first == further::KEEPER_COMMAND
-    {
-        let kept = commands::test::keep_further_stacks(run.as_ref());
-        return kept.map_or_else(|error| exit::report(&error).into(), ExitCode::from);
-    }
-    if let [_, first, own, out] = &argv[..]
-        && first == further::WORKER_COMMAND
-    {
-        let worked = further::work(own.as_ref(), out.as_ref());
-        return worked.map_or_else(|error| exit::report(&error.into()).into(), ExitCode::from);
     }
     let argv = args::spelled_out(argv);
     let args = match args::parse(&argv) {

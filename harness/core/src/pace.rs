@@ -16,6 +16,8 @@ pub enum Condition {
     Ready,
     /// A node that the fault did not hit is primary, and writes succeed.
     NewPrimary,
+    /// Each node that the fault did not hit serves what the contract of the use case demands. Otherwise, writes succeed.
+    Service,
 }
 
 /// What is waited for: `a new primary`.
@@ -25,6 +27,7 @@ impl fmt::Display for Condition {
             Condition::Writes => "successful writes",
             Condition::Ready => "ready nodes and successful writes",
             Condition::NewPrimary => "a new primary",
+            Condition::Service => "service at each node",
         })
     }
 }
@@ -32,9 +35,9 @@ impl fmt::Display for Condition {
 /// The conditions as properties of a JSON Schema.
 #[cfg(feature = "schema")]
 pub(crate) fn schema() -> serde_json::Value {
-    use Condition::{NewPrimary, Ready, Writes};
+    use Condition::{NewPrimary, Ready, Service, Writes};
     serde_json::json!({
-        "after": { "enum": [Writes, Ready, NewPrimary], "description": "What the fault waits for, once those before it are healed; a new primary only in a scenario." },
-        "until": { "enum": [Writes, NewPrimary, Ready], "description": "What must have happened before it is healed; ready nodes only in a scenario." },
+        "after": { "enum": [Writes, Ready, NewPrimary, Service], "description": "What the fault waits for, once those before it are healed; a new primary only in a scenario." },
+        "until": { "enum": [Writes, NewPrimary, Ready, Service], "description": "What must have happened before it is healed; ready nodes only in a scenario." },
     })
 }

@@ -19,6 +19,9 @@ pub enum RunEvent {
     Topology(Topology),
     /// The [declaration](crate::Workload::declaration) of the workload, if it has one. It comes next.
     Workload(Value),
+    /// The [ports](crate::Target::http_port) of the nodes that Ordeal's own HTTP clients talk to, by node.
+    #[doc(hidden)]
+    HttpPorts(BTreeMap<String, u16>),
     /// An assertion in a program of the run was declared, or had this result for the first time.
     Assertion(Assertion),
     /// A person or a test has driven the cluster instead of a plan, and is done.
@@ -46,6 +49,17 @@ pub enum RunEvent {
         for_ms: u64,
         /// Whether the condition was met in the end.
         met: bool,
+    },
+    /// Before a fault, the schedule has seen that all nodes are ready. Only runs with a promised failover record it.
+    #[doc(hidden)]
+    NodesReady {},
+    /// The healed system was asked for its primaries, until each group that had one before the faults had at most one.
+    #[doc(hidden)]
+    PrimariesAwaited {
+        /// The primaries of a group that still had several when the time was up.
+        several: Vec<String>,
+        /// For how long it was asked.
+        for_ms: u64,
     },
     /// From now on, the schedule is this far behind the times of the plan.
     Delayed {
@@ -89,7 +103,7 @@ pub enum RunEvent {
     Unsettled {
         /// The time since the first round of reads began.
         after_ms: u64,
-        /// The nodes that were running but did not serve. If there are none, the reads were still growing.
+        /// The nodes that were running but did not serve. If there are none, the reads were still changing.
         starting: Vec<String>,
     },
     /// These nodes left their data directories empty or, in images, wrote nothing to their volumes after the start. If they
@@ -125,6 +139,20 @@ pub enum RunEvent {
         after_ms: u64,
         /// The error of the last attempt.
         error: String,
+    },
+    /// More clients begin to use one node for a moment.
+    #[doc(hidden)]
+    Burst {
+        /// Its name.
+        node: String,
+        /// How many more.
+        clients: u16,
+    },
+    /// These functions never succeeded, and were answered with status 501. The run has not waited for them.
+    #[doc(hidden)]
+    NotImplemented {
+        /// Their names.
+        functions: Vec<String>,
     },
     /// A consumer that had taken nothing since the last fault was offered new jobs.
     #[doc(hidden)]

@@ -47,7 +47,7 @@ mod tests {
         let schema = plan();
         assert_eq!(schema["properties"]["promise"]["properties"]["speed"]["type"], "string");
         let args = &schema["$defs"]["FaultStep"]["properties"]["args"];
-        assert_eq!(args["properties"]["until"]["enum"], json!(["writes", "new-primary", "ready"]));
+        assert_eq!(args["properties"]["until"]["enum"], json!(["writes", "new-primary", "ready", "service"]));
         assert!(args["description"].is_string(), "it is the definition that the plan refers to");
     }
 

@@ -68,6 +68,8 @@ settings! {
     extra_ms: u64 = Plan::EXTRA_MS, parse_extra_ms, u64::to_string;
     /// Whether a load with scenarios rests unless a step needs operations: `true` or `false`.
     bursts: bool = "bursts", parse_flag, bool::to_string;
+    /// How many more clients use one node for a moment during the warm-up: up to 256.
+    burst_clients: u16 = "burst-clients", parse_burst_clients, u16::to_string;
     /// Whether a member was stuck in an earlier run of the plan, so that it is a violation now: `true` or `false`.
     stuck_before: bool = Settings::STUCK_BEFORE, parse_flag, bool::to_string;
     /// The share of the load for which a paced schedule leaves the system in service: from `0%` to `90%`.
@@ -106,8 +108,10 @@ settings! {
     slow_is_outage: bool = "slow-is-outage", parse_flag, bool::to_string;
     /// What a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error.
     damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
-    /// How soon after the healing every node is ready and serves clients again: a duration, such as `30s`.
+    /// How soon after the healing every node serves clients, locks are free and one node leads: a duration, such as `30s`.
     recovery_ms: u64 = Settings::RECOVERY, parse_recovery, write_recovery;
+    /// How soon the other nodes accept writes again when one is lost: a duration. New plans take it from their target.
+    failover_ms: u64 = "failover", parse_recovery, write_recovery;
     /// The least time that a start has before a crash test calls it a hang, only in plans of earlier releases: a duration.
     hang_ms: u64 = "hang", parse_recovery, write_recovery;
     /// The kinds of fault that the system does not claim to survive, which each run records itself: `NAME,NAME`.
@@ -254,6 +258,11 @@ fn parse_flag(text: &str) -> Result<bool, String> {
     text.parse().map_err(|_| "expected true or false".to_owned())
 }
 
+fn parse_burst_clients(text: &str) -> Result<u16, String> {
+    let clients = text.parse().ok().filter(|clients| *clients <= 256);
+    clients.ok_or_else(|| format!("expected a number of clients from 0 to 256, not `{text}`"))
+}
+
 fn parse_extra_ms(text: &str) -> Result<u64, String> {
     let ms = text.parse().ok().filter(|ms| *ms <= TIME_MS_MAX);
     ms.ok_or_else(|| format!("expected a number of milliseconds, up to a week, not `{text}`"))
@@ -389,6 +398,7 @@ mod tests {
             "5",
             "7",
             "true",
+            "32",
             "true",
             "50%",
             "a=1,b=2",
@@ -409,6 +419,7 @@ mod tests {
             "false",
             "handled",
             "30s",
+            "20s",
             "45s",
             "kill,pause",
             "kill=1+2,kill=3",

@@ -196,6 +196,12 @@ pub trait Target: Send + Sync {
         self.client(workload.name(), node)
     }
 
+    /// The port of a node, if its clients are the workloads' own HTTP clients.
+    #[doc(hidden)]
+    fn http_port(&self, _node: &NodeSpec) -> Option<u16> {
+        None
+    }
+
     /// Support for naming the primary, for systems that have one.
     fn primary(&self) -> Option<&dyn Primary> {
         None

@@ -1,11 +1,13 @@
 //! Workloads: which operations clients send to a system, and which checkers examine the history.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::internal::Consumer;
-use crate::{Checker, Client, Event, Generator, Op, Plan};
+use crate::internal::{Consumer, Demand};
+use crate::{BoxFuture, Checker, Client, Event, Generator, Op, Outcome, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +34,12 @@ pub trait EndState: Send {
     /// repeated until this is 0 or has stopped falling.
     fn outstanding(&self) -> u64;
 
+    /// Whether a node has answered differently than in the round before. That counts as progress too.
+    #[doc(hidden)]
+    fn has_changed(&self) -> bool {
+        false
+    }
+
     /// The operation that returns the own copy of the node at this place, if there is one. It changes nothing.
     #[doc(hidden)]
     fn copy_of(&self, _place: usize) -> Option<Op> {
@@ -48,6 +56,19 @@ pub trait EndState: Send {
     #[doc(hidden)]
     fn may_be_refused(&self) -> bool {
         false
+    }
+
+    /// Asked once for each client when the load has ended. `None`: it disconnects now. Otherwise, it sends these
+    /// operations after the healing and, if they succeed, stays connected during the final reads.
+    #[doc(hidden)]
+    fn last_ops(&mut self, _process: u64) -> Option<Vec<Op>> {
+        None
+    }
+
+    /// For how long rounds are repeated without progress, if not for the usual time.
+    #[doc(hidden)]
+    fn patience(&self) -> Option<Duration> {
+        None
     }
 
     /// For a queue, the nodes that have delivered a job.
@@ -111,6 +132,12 @@ pub trait Workload: Send + Sync {
         None
     }
 
+    /// The probes that run beside the load of a run.
+    #[doc(hidden)]
+    fn probes(&self, _plan: &Plan) -> Option<Box<dyn Probes>> {
+        None
+    }
+
     /// A write that shows that the healed system works, to a fresh key if possible. It is tried after the final reads
     /// on one node after another, and the workload's checkers do not see it. `attempt` counts from 0.
     fn final_write(&self, _plan: &Plan, _attempt: u64) -> Option<Op> {
@@ -154,6 +181,12 @@ pub trait Workload: Send + Sync {
         false
     }
 
+    /// The availability that its contract demands under the promises of this plan.
+    #[doc(hidden)]
+    fn demand(&self, _plan: &Plan) -> Option<Demand> {
+        None
+    }
+
     /// The default faults, in the syntax of `--faults`; `None` if the workload has no preference.
     fn usual_faults(&self) -> Option<&'static str> {
         None
@@ -177,4 +210,32 @@ pub trait Workload: Send + Sync {
     fn http_client(&self, _base: SocketAddr) -> Option<Box<dyn Client>> {
         None
     }
+}
+
+/// The function of the event of a probe.
+pub const PROBE_EVENT: &str = "probe";
+
+/// Short scripts of requests that run beside the load, on records of their own. Their requests are not operations of
+/// the history, so no checker, trigger or statistic sees them. Each probe records one event instead.
+pub trait Probes: Send {
+    /// Runs the first round, for which the faults wait. Returns the later rounds, which are dropped when the load ends.
+    fn begin(self: Box<Self>, host: Arc<dyn ProbeHost>) -> BoxFuture<'static, BoxFuture<'static, ()>>;
+}
+
+/// What probes need from a run. A *place* is a position among the initial nodes that serve clients.
+pub trait ProbeHost: Send + Sync {
+    /// The name of the node at each place.
+    fn nodes(&self) -> Vec<String>;
+
+    /// A new client of this workload for the node at a place; `None` if the target has none.
+    fn connect(&self, workload: &dyn Workload, place: usize) -> Option<Box<dyn Client>>;
+
+    /// Runs an operation; `None` if it times out.
+    fn answer<'a>(&'a self, client: &'a mut dyn Client, op: &'a Op) -> BoxFuture<'a, Option<Outcome>>;
+
+    /// The current time of the history.
+    fn now_ns(&self) -> u64;
+
+    /// Records a [`PROBE_EVENT`] with this value.
+    fn record(&self, value: Value) -> BoxFuture<'_, ()>;
 }

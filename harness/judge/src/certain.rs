@@ -1,6 +1,7 @@
-//! Ends the waits after the load once the verdict is certain.
+//! Ends the waits of a run once the verdict is certain.
 //!
-//! The run is interrupted, so it has no final reads, and nothing is concluded from what a slow replica still lacks.
+//! If a use case with a demand for availability waits during its load, the load ends. If any run waits after its load,
+//! it is interrupted, so it has no final reads, and nothing is concluded from what a slow replica still lacks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Anomaly, CheckTime, Phase, Plan};
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
-use ordeal_workloads::internal::find_pattern;
+use ordeal_workloads::internal::{SERVING, find_pattern};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -18,6 +19,9 @@ use crate::early::violations_so_far;
 
 /// A system that recovers within this time gets its final reads, which may show more.
 const GRACE: Duration = Duration::from_secs(5);
+/// The least time between two readings of the history during the load. They take at most a fifth of the time.
+const PAUSE: Duration = Duration::from_secs(3);
+const PAUSE_FACTOR: u32 = 4;
 /// The interval at which the progress is read.
 const STEP: Duration = Duration::from_millis(100);
 /// How the names of the anomalies begin that rule out every order of some operations. Later operations only add
@@ -36,12 +40,37 @@ pub fn stop_waiting_when_certain(config: &mut RunConfig, wanted: Vec<String>) {
     let mut interrupt = std::mem::replace(&mut config.interrupt, ended);
     let config = Arc::new(config.clone());
     tokio::spawn(async move {
+        let certain = async {
+            if config.workload.demand(&config.plan).is_some() {
+                end_waiting_load(&config, &wanted).await;
+            }
+            needless_wait(&config, &wanted).await
+        };
         tokio::select! {
             Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => {}
-            anomaly = needless_wait(&config, &wanted) => config.progress.end_load(&anomaly),
+            anomaly = certain => config.progress.end_load(&anomaly),
         }
         end.send_replace(true);
     });
+}
+
+/// Ends the load if its schedule waits for the system in spite of a violation. Returns when the load is over.
+async fn end_waiting_load(config: &Arc<RunConfig>, wanted: &[String]) {
+    let progress = &config.progress;
+    let mut due = Instant::now();
+    while !progress.is_load_over() && progress.phase() < Some(Phase::Heal) {
+        sleep(STEP).await;
+        let begun = Instant::now();
+        if progress.phase() != Some(Phase::Load) || progress.waiting().is_none() {
+            due = begun + PAUSE;
+        } else if begun >= due {
+            let certain = irrevocable_so_far(Arc::clone(config)).await;
+            if let Some(anomaly) = certain.iter().find(|name| wanted.is_empty() || wanted.contains(name)) {
+                return progress.end_load(anomaly);
+            }
+            due = Instant::now() + PAUSE.max(begun.elapsed() * PAUSE_FACTOR);
+        }
+    }
 }
 
 /// Returns the anomaly that makes the current wait needless, as soon as there is one.
@@ -76,10 +105,12 @@ async fn needless_wait(config: &Arc<RunConfig>, wanted: &[String]) -> String {
 
 /// Checks the whole history. An error is reported when that is done again at the end.
 async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
-    let own = own_anomalies(&config.plan);
+    let own = own_anomalies(&config.plan, |_| true);
+    // Their time has already run out.
+    let unserved = own_anomalies(&config.plan, |checker| checker == SERVING);
     let found = threads::blocking(move || violations_so_far(&config).unwrap_or_default());
     let is_irrevocable = |anomaly: &Anomaly| {
-        let is_own = own.contains(&&*anomaly.name) && !anomaly.is_time_bound();
+        let is_own = if anomaly.is_time_bound() { &unserved } else { &own }.contains(&&*anomaly.name);
         is_own || IRREVOCABLE.iter().any(|start| anomaly.name.starts_with(start))
     };
     found.await.unwrap_or_default().into_iter().filter(is_irrevocable).map(|anomaly| anomaly.name).collect()
@@ -87,10 +118,11 @@ async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
 
 /// The anomalies of a use case's own checkers. These judge what a node still lacks only in the final reads, so what they
 /// find before is a contradiction between responses.
-fn own_anomalies(plan: &Plan) -> Vec<&'static str> {
+fn own_anomalies(plan: &Plan, is_wanted: fn(&str) -> bool) -> Vec<&'static str> {
     let Some(pattern) = find_pattern(&plan.workload) else { return Vec::new() };
     let is_own =
         |entry: &&CheckerRules| CheckerRules::find(ordeal_checkers::internal::RULES, entry.checker).is_none();
     let entries = pattern.use_case.rules().iter().chain(pattern.use_case.core_rules()).filter(is_own);
+    let entries = entries.filter(|entry| is_wanted(entry.checker));
     entries.flat_map(CheckerRules::all).flat_map(|rule| rule.anomalies).copied().collect()
 }

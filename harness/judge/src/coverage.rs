@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::format::count;
-use ordeal_checkers::series::Instants;
+use ordeal_checkers::series::{Instants, Ranked};
 use ordeal_core::internal::rules::STANDSTILLS;
 use ordeal_core::internal::{Settings, finding_names, outage_ms_min};
 use ordeal_core::{
@@ -81,7 +81,8 @@ impl Intake for Observed<'_> {
         }
         let restarts = starts(&self.events).count() - BTreeSet::from_iter(starts(&self.events)).len();
         parts.push(count(restarts, "restart"));
-        if let Some(Writes { during, after, in_service }) = self.writes() {
+        let writes_ns = std::mem::take(&mut self.writes_ns).ranked();
+        if let Some(Writes { during, after, in_service }) = self.writes(&writes_ns) {
             let percent = (in_service * 100.0).round();
             parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
             // The finding `outage` also counts shorter gaps, and slow or failing nodes.
@@ -117,7 +118,11 @@ impl Intake for Observed<'_> {
             finding = finding.with(STANDSTILLS, [phrase]);
         }
         if let Some(nodes) = self.nodes {
-            finding = finding.with(UNTRIED_LONG_FAULTS, untried::long_faults(&self.events, nodes));
+            // A load without writes cannot show that they fail.
+            let writes = |from_ns, to_ns| {
+                self.tried_ns.map_or(1, |_| writes_ns.below(to_ns) - writes_ns.below(from_ns))
+            };
+            finding = finding.with(UNTRIED_LONG_FAULTS, untried::long_faults(&self.events, nodes, &writes));
         }
         finding.summary = parts.join("; ");
         finding.with("restarts", restarts).with(CAVEATS, caveats)
@@ -150,12 +155,11 @@ impl Observed<'_> {
     }
 
     /// `None` if the load has no writes, or has not ended.
-    fn writes(&mut self) -> Option<Writes> {
+    fn writes(&self, writes_ns: &Ranked) -> Option<Writes> {
         let Timeline { phases, faults, .. } = Timeline::of(&self.events);
         self.tried_ns?;
         let (_, from_ns, lasted_ns) = phases.lasted().find(|(phase, ..)| *phase == Phase::Load)?;
         let to_ns = from_ns + lasted_ns.filter(|ns| *ns > 0)?;
-        let writes_ns = std::mem::take(&mut self.writes_ns).ranked();
         let before = |time_ns: u64| writes_ns.below(time_ns.min(to_ns));
         let (mut during, mut counted_ns) = (0, 0);
         for fault in &faults {

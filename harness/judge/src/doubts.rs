@@ -3,19 +3,23 @@
 
 pub(crate) mod detect;
 #[cfg(test)]
+mod guard_tests;
+#[cfg(test)]
 pub(crate) mod tests;
 mod words;
 
 use ordeal_core::Verdict::{Invalid, Unknown, Vacuous, Valid};
 use ordeal_core::internal::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, Finding, History, Verdict};
+use ordeal_workloads::internal::ORPHAN_LOCK;
 
 use crate::findings::Subject::{
     Answers, Cause, Check, Crashes, Deadline, End, Faults, Load, Logs, Other, Recovery, Service,
 };
-use crate::findings::{COMPLETE, EVIDENCE, Findings, NODE_NAMES, PROTOCOL, SERVICES, Subject};
+use crate::findings::{COMPLETE, EVIDENCE, Findings, NODE_NAMES, OPERATIONS, PROTOCOL, SERVICES, Subject};
 use crate::stalls::{self, Stall};
 use crate::timing::is_about_time;
+use crate::{failover, leaders};
 
 #[derive(Debug)]
 pub(crate) enum Doubt {
@@ -29,8 +33,10 @@ pub(crate) enum Doubt {
     Unconfirmed { anomaly: String },
     Misaddressed { node: String, what: String },
     Caveat { why: String },
+    NotImplemented { functions: Vec<String> },
     Speed,
     Stall(Vec<Stall>),
+    Excused { why: String },
     Unreadable(Unreadable),
     NoChance { checkers: Vec<String>, lacking: Vec<String> },
 }
@@ -78,6 +84,11 @@ const UNKNOWN: Effect = Effect::Becomes(Unknown);
 /// The subjects that can have a violation.
 const ANY: &[Subject] = &[Answers, Service, Crashes, Logs, Recovery, Check, Deadline, Load, Other];
 
+/// Whether it breaks a promise that only holds after faults that the system claims to survive.
+fn needs_claim(anomaly: &Anomaly) -> bool {
+    [failover::LATE, leaders::SEVERAL, ORPHAN_LOCK].contains(&&*anomaly.name)
+}
+
 impl Doubt {
     /// The table.
     fn rows(&self) -> &'static [(Scope, Effect)] {
@@ -99,8 +110,11 @@ impl Doubt {
             Doubt::Unfinished(_) | Doubt::Unconfirmed { .. } => &[(Run(End, COMPLETE), UNKNOWN)],
             Doubt::Misaddressed { .. } => &[(Violations(ANY), UNKNOWN), (Run(Cause, NODE_NAMES), UNKNOWN)],
             Doubt::Caveat { .. } => &[(Violations(ANY), UNKNOWN), (Run(Cause, SERVICES), UNKNOWN)],
+            Doubt::NotImplemented { .. } => {
+                &[(TimeViolations(&[Answers, Service]), UNKNOWN), (Run(Cause, OPERATIONS), UNKNOWN)]
+            }
             Doubt::Speed => &[(TimeViolations(ANY), UNKNOWN), (Violations(&[Deadline]), UNKNOWN)],
-            Doubt::Stall(_) => &[(TimeViolations(ANY), UNKNOWN)],
+            Doubt::Stall(_) | Doubt::Excused { .. } => &[(TimeViolations(ANY), UNKNOWN)],
             Doubt::Unreadable(_) => &[(Run(End, EVIDENCE), UNKNOWN)],
             Doubt::NoChance { .. } => &[(MainRules, Becomes(Vacuous))],
         }
@@ -121,6 +135,7 @@ impl Doubt {
     fn covers_anomaly(&self, scope: Scope, anomaly: &Anomaly, history: &History) -> bool {
         match (scope, self) {
             (_, Doubt::Stall(all)) if !stalls::overlap(all, anomaly, history) => false,
+            (_, Doubt::Excused { .. }) => needs_claim(anomaly),
             (Scope::TimeViolations(_), _) => is_about_time(anomaly),
             _ => true,
         }

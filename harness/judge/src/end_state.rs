@@ -43,7 +43,7 @@ fn describe(event: RunEvent) -> Option<String> {
         }
         RunEvent::Unsettled { after_ms, starting } => {
             let why = match &starting[..] {
-                [] => format!("the reads were still growing after {}", seconds(after_ms)),
+                [] => format!("the reads were still changing after {}", seconds(after_ms)),
                 nodes => format!("they may be on {}, which did not serve yet", nodes.join(", ")),
             };
             format!("reads lack some writes, but {why}, so nothing counts as lost; raise `--ready-timeout`")

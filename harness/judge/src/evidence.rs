@@ -1,6 +1,7 @@
 //! Collects what leads from a verdict to the operations behind it.
 
 mod contract;
+mod curl;
 mod divergence;
 mod listing;
 mod quotations;
@@ -28,8 +29,8 @@ pub fn request(workload: &str, invoke: &Event, output: Option<&Value>) -> Option
     })
 }
 
-/// Restates the violations of a use case in the terms of its contract, and, if there will be a report, lists operations
-/// for its table. `file` must have the cited events.
+/// Restates the violations of a use case in the terms of its contract, adds the commands that send their requests
+/// again, and, if there will be a report, lists operations for its table. `file` must have the cited events.
 pub fn add_evidence(
     path: &Path,
     options: &ReadOptions,
@@ -41,6 +42,9 @@ pub fn add_evidence(
     let terms = |invoke: &Event, output: Option<&Value>| request(workload?, invoke, output);
     if workload.and_then(find_pattern).is_some() {
         contract::restate(judgement, &file.history, path, &terms);
+    }
+    if let Some(workload) = workload {
+        curl::note(workload, judgement, &file.history);
     }
     if drawn {
         let part = listing::part(path, options, judgement, file);

@@ -6,6 +6,8 @@ use ordeal_core::Finding;
 pub const COMPLETE: &str = ordeal_report::internal::COMPLETE;
 /// The finding about evidence that cannot be read.
 pub(crate) const EVIDENCE: &str = "evidence";
+/// The finding about operations that the server lacks.
+pub(crate) const OPERATIONS: &str = "not-implemented";
 /// The finding about a message to an unknown node.
 pub(crate) const NODE_NAMES: &str = "node-names";
 /// The finding about a client that gave more answers than it got requests.

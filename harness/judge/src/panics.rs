@@ -6,7 +6,7 @@ use std::io;
 use ordeal_campaign::internal::Impact;
 use ordeal_checkers::format::count;
 use ordeal_checkers::internal::{LogCause, crash_with_cause};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::internal::{Damage, Settings, TypedPlan, finding_names};
 use ordeal_core::{Effect, Finding, HarnessEvent, History, Phase, Promise, Timeline, Verdict, names};
 use ordeal_runner::{LogTimes, RunDir};
@@ -18,6 +18,7 @@ use crate::node_logs::{self, LOG_BYTES, Life};
 /// The most crashes of a run for which the logs are read.
 const CAUSES_MAX: usize = 100;
 
+/// It is only listed if it is broken, because a log does not tell whether its program can panic.
 const NO_PANIC: Rule = Rule {
     sentence: "No node logs a panic of Rust, Go or C",
     anomalies: &["panic"],
@@ -74,12 +75,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &TypedPlan, history: &History) -> Find
         (0, None) => Verdict::Valid,
     };
     let summary = summary(anomalies.len(), unsearched);
-    let finding = Finding { anomalies, ..Finding::new(finding_names::LOGS, verdict, summary) };
-    let has_log = |node: &String| RunDir::NODE_LOGS.iter().any(|log| dir.node(node).join(log).exists());
-    match (0..plan.all_nodes()).map(names::node).filter(has_log).count() {
-        0 => finding,
-        nodes => finding.tested(&NO_PANIC, nodes),
-    }
+    Finding { anomalies, ..Finding::new(finding_names::LOGS, verdict, summary) }
 }
 
 enum Unsearched {

@@ -39,6 +39,12 @@ const RECOVERS: Rule = Rule {
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(RECOVERY, &[RECOVERS]);
 
+/// Why the system need not recover from these faults, if it need not. `events`: those of the harness.
+pub(crate) fn excuse(plan: &TypedPlan, events: &[Event]) -> Option<String> {
+    let checked = decision::check_faults(plan, &Topology::of(events), events, &Timeline::of(events));
+    checked.err().map(|reason| reason.to_string())
+}
+
 /// [`Recovery`], with what the plan and the nodes' logs add to the history.
 pub(crate) fn checker<'a>(
     dir: &RunDir,

@@ -8,15 +8,18 @@ use ordeal_workloads::internal::{find_pattern, has_pattern};
 
 use crate::doubts::detect;
 use crate::evidence::request;
-use crate::findings::{COMPLETE, EVIDENCE, NODE_NAMES, PROTOCOL, SERVICES, Subject};
+use crate::findings::{COMPLETE, EVIDENCE, NODE_NAMES, OPERATIONS, PROTOCOL, SERVICES, Subject};
 use crate::{
-    assertions, availability, client_exits, load_output, maelstrom, panics, recovery, speed, stalls,
+    assertions, availability, client_exits, failover, leaders, load_output, maelstrom, panics, recovery,
+    speed, stalls,
 };
 
 /// The rules of the findings that any run can have. Each stands beside its checker.
 pub static RULES: &[CheckerRules] = &[
     panics::RULES,
     recovery::RULES,
+    failover::RULES,
+    leaders::RULES,
     availability::RULES,
     assertions::RULES,
     load_output::RULES,
@@ -32,6 +35,7 @@ pub static RULES: &[CheckerRules] = &[
     CheckerRules::new(client_exits::NAME, &[]),
     CheckerRules::new(maelstrom::NAME, &[]),
     CheckerRules::new(NODE_NAMES, &[]),
+    CheckerRules::new(OPERATIONS, &[]),
     CheckerRules::new(speed::SPEED, &[]),
     CheckerRules::new(stalls::STALLS, &[]),
     CheckerRules::new(PROTOCOL, &[]),

@@ -13,7 +13,7 @@ use ordeal_core::{
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::find_pattern;
+use ordeal_workloads::internal::{PROBES, find_pattern};
 
 use crate::checking::streaming;
 use crate::client_exits::{self, ClientExits};
@@ -25,8 +25,8 @@ use crate::findings::{Findings, Subject};
 use crate::history::{HistoryJudged, OPTIONS, add_events, cited, judge_with};
 use crate::rules::{note_rules_of_run, rules_in};
 use crate::{
-    assertions, availability, crash_test, end_state, load_output, logs, maelstrom, obligations, panics,
-    recovery, session, speed, stalls, wrong_failures,
+    assertions, availability, crash_test, end_state, failover, leaders, load_output, logs, maelstrom,
+    obligations, panics, recovery, session, speed, stalls, wrong_failures,
 };
 
 /// The measurement of [`crate::COMPLETE`] that names the anomaly at which the load ended.
@@ -109,6 +109,9 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
     findings.retain(|(_, finding)| !is_silent(finding));
     panics::note_causes(dir, history, &mut findings);
     findings.extend(of_files(dir, plan, history));
+    findings.extend(
+        leaders::finding(&history.events, plan.settings().recovery_ms).map(|it| (Subject::Recovery, it)),
+    );
     let mut doubts = Vec::new();
     let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
     if let Some(session) = session::finding(history, has_operations) {
@@ -117,6 +120,7 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
         doubts.push(Doubt::Session);
     }
     doubts.extend(detect::of_run(dir, plan, history, stage));
+    doubts.extend(detect::excused(plan, history, &findings));
     doubts.extend(detect::unreadable(history, &findings));
     if !crash_test::is_recovery(&history.events) {
         doubts.extend(detect::no_chance(&findings, |name| rules_in(plan, name)));
@@ -194,6 +198,8 @@ pub(crate) fn violations_in(
     let mut file = judge_with(reader, &checkers.all, false)?;
     let mut findings = decide(dir, &checkers, &mut file, Stage::InProgress).findings;
     name_nodes(dir, plan, &mut findings);
+    // A probe does not end the load, so that a missing check hides no flaw that only faults reveal.
+    findings.retain(|finding| finding.checker != PROBES);
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
     Ok(violations.flat_map(|finding| finding.anomalies).collect())
 }
@@ -230,6 +236,8 @@ impl<'a> RunCheckers<'a> {
         checkers.extend(availability::checker(plan.settings()).map(|it| (Subject::Service, it as _)));
         checkers.extend(maelstrom::checker(dir, plan, workload).map(|it| (Subject::Service, it)));
         let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
+        // Its violations are too rare to read the history again and again for them.
+        checkers.extend(failover::checker(plan, workload).map(|it| (Subject::Service, it)));
         let mut kinds = plan.all_fault_kinds();
         if kinds.is_empty() {
             // Faults were asked for but none could be used: this must not count as a run without faults.
@@ -246,7 +254,8 @@ impl<'a> RunCheckers<'a> {
         if !kinds.is_empty() {
             checkers.push((Subject::Other, coverage::checker(plan, workload)));
         }
-        checkers.push((Subject::Faults, Box::new(Faults::new(kinds).one_suffices(plan.has_scenarios()))));
+        let faults = Faults::new(kinds).one_suffices(plan.has_scenarios()).with_optional(extra_kinds(plan));
+        checkers.push((Subject::Faults, Box::new(faults)));
         checkers.push((Subject::Crashes, Box::new(Crashes)));
         checkers.push((Subject::Recovery, recovery::checker(dir, plan, topology, workload)));
         checkers.push((Subject::Other, streaming(client_exits::NAME, ClientExits::default)));
@@ -259,6 +268,15 @@ impl<'a> RunCheckers<'a> {
         let (subjects, all) = checkers.into_iter().unzip();
         RunCheckers { plan: typed, workload, workload_plan, all, subjects, of_answers, judges_service }
     }
+}
+
+/// The kinds of fault that only Ordeal has added to a plan.
+fn extra_kinds(plan: &TypedPlan) -> Vec<String> {
+    let is_owed =
+        |kind: &String| plan.steps().iter().any(|it| it.fault == *kind && it.marks.extra != Some(true));
+    let mut kinds = plan.all_fault_kinds();
+    kinds.retain(|kind| !plan.fault_kinds.contains(kind) && !is_owed(kind));
+    kinds
 }
 
 /// The findings about assertions, the nodes' logs and the user's own checks. They need only the harness's events.

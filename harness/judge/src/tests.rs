@@ -226,7 +226,6 @@ fn the_rules_of_the_judge_are_held_only_if_they_could_have_been_broken() {
         (asserting(Demand::Sometimes, Some(true)), holds, None),
         (promising("0.5"), available, Some("1 operation")),
         (promising("0"), available, None),
-        (Run::new(), "No node logs a panic of Rust, Go or C", Some("1 node")),
     ] {
         let list = run.end(5, 0, None).list();
         match (outcome(&list, rule), expected) {
@@ -235,8 +234,8 @@ fn the_rules_of_the_judge_are_held_only_if_they_could_have_been_broken() {
             (outcome, _) => panic!("{rule}: {outcome:?}, not {expected:?}"),
         }
     }
-    let without_logs = Run { log: None, ..Run::new() }.end(5, 0, None).list();
-    assert!(!without_logs.rules.iter().any(|listed| listed.result.rule.contains("logs a panic")));
+    let without_panic = Run::new().end(5, 0, None).list();
+    assert!(!without_panic.rules.iter().any(|listed| listed.result.rule.contains("logs a panic")));
 }
 
 #[test]

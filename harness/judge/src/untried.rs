@@ -11,14 +11,17 @@ const WAYS: [(Effect, &str); 3] =
 /// Unless a fault waits for a new primary, nobody asks for it before the healing.
 const SEEN_WITHIN_NS: u64 = 1_000_000_000;
 
+/// How many writes were acknowledged between two times.
+type Writes<'a> = &'a dyn Fn(u64, u64) -> usize;
+
 /// Each as a phrase, with the reason and what would test it. `events`: those of the harness.
-pub(crate) fn long_faults(events: &[Event], nodes: usize) -> Vec<String> {
+pub(crate) fn long_faults(events: &[Event], nodes: usize, writes: Writes<'_>) -> Vec<String> {
     let topology = Topology::of(events);
     let mut injections = Timeline::of(events).injections;
     injections.retain(|injection| injection.proved);
     let mut phrases = Vec::new();
     if nodes > 1 && !topology.has_fixed_primary() {
-        phrases.extend(failovers(events, &injections));
+        phrases.extend(failovers(events, &injections, writes));
     }
     phrases.extend(outages(&topology, &injections));
     phrases
@@ -30,15 +33,16 @@ enum Attempt {
     MissedPrimary,
     TooShort,
     WaitedInVain { ms: u64 },
+    NoWrites { ms: u64 },
     Failover,
 }
 
-fn failovers(events: &[Event], injections: &[Injection]) -> Vec<String> {
+fn failovers(events: &[Event], injections: &[Injection], writes: Writes<'_>) -> Vec<String> {
     let primaries = primaries(events);
     let mut lacking: BTreeMap<Option<Attempt>, Vec<&str>> = BTreeMap::new();
     for (effect, name) in WAYS.into_iter().filter(|_| !primaries.is_empty()) {
         let faults = injections.iter().filter(|fault| fault.effects.has(effect));
-        let best = faults.map(|fault| attempt(fault, effect, &primaries, events)).max();
+        let best = faults.map(|fault| attempt(fault, effect, &primaries, events, writes)).max();
         lacking.entry(best).or_default().push(name);
     }
     let phrase = |(best, names): (Option<Attempt>, Vec<&str>)| {
@@ -49,6 +53,11 @@ fn failovers(events: &[Event], injections: &[Injection]) -> Vec<String> {
             Some(Attempt::WaitedInVain { ms }) => &format!(
                 "no other node took over within {} s; see the nodes' logs, and the target's `primary` probe",
                 ms.div_ceil(1_000)
+            ),
+            Some(Attempt::NoWrites { ms }) => &format!(
+                "another node took over, but no write succeeded when the fault ended after {} s; to limit that time, \
+                 state the manifest's `failover`",
+                ms / 1_000
             ),
             Some(Attempt::Failover) => return None,
         };
@@ -66,17 +75,30 @@ pub(crate) fn primaries(events: &[Event]) -> Vec<(u64, Vec<String>)> {
     events.iter().filter_map(change).collect()
 }
 
-fn attempt(fault: &Injection, effect: Effect, primaries: &[(u64, Vec<String>)], events: &[Event]) -> Attempt {
+fn attempt(
+    fault: &Injection,
+    effect: Effect,
+    primaries: &[(u64, Vec<String>)],
+    events: &[Event],
+    writes: Writes<'_>,
+) -> Attempt {
     let old =
         primaries.iter().rfind(|(at_ns, _)| *at_ns <= fault.from_ns).map_or(&[][..], |(_, nodes)| nodes);
     if !old.iter().any(|node| fault.effects.may_affect(effect, node)) {
         return Attempt::MissedPrimary;
     }
     let meanwhile = fault.from_ns..=fault.to_ns.saturating_add(SEEN_WITHIN_NS);
+    let lasted_ns = fault.healing_ns.saturating_sub(fault.from_ns);
+    // The former primary may still acknowledge writes at first.
+    let takeover = match writes(fault.from_ns + lasted_ns / 2, fault.healing_ns) {
+        0 => Attempt::NoWrites { ms: lasted_ns / 1_000_000 },
+        _ => Attempt::Failover,
+    };
+    // A former primary that has not resigned yet is no news when it takes over.
+    let has_spare = primaries.first().is_some_and(|(_, usual)| usual.len() == 1 && old.len() > 1);
     let outcome = |event: &Event| match RunEvent::of(event)? {
-        RunEvent::Primaries { nodes } if nodes.iter().any(|node| !old.contains(node)) => {
-            Some(Attempt::Failover)
-        }
+        RunEvent::Primaries { nodes } if nodes.iter().any(|node| !old.contains(node)) => Some(takeover),
+        RunEvent::Waited { condition: Condition::NewPrimary, .. } if has_spare => Some(takeover),
         RunEvent::Waited { condition: Condition::NewPrimary, for_ms, met: false } => {
             Some(Attempt::WaitedInVain { ms: for_ms })
         }
@@ -117,6 +139,10 @@ mod tests {
 
     const S: u64 = 1_000_000_000;
 
+    fn long_faults(events: &[Event], nodes: usize) -> Vec<String> {
+        super::long_faults(events, nodes, &|_, _| 1)
+    }
+
     fn fault(kind: &str, node: usize, from_s: u64, to_s: u64) -> Vec<Event> {
         let fault = kind.to_owned();
         let installed = json!({ "nodes": [node] });
@@ -154,6 +180,21 @@ mod tests {
         let missed = [primary("n1", 0), fault("kill", 2, 10, 12)].concat();
         assert_eq!(long_faults(&missed, 3)[1], "a failover by kill (none hit the primary)");
         assert!(long_faults(&events, 1).is_empty() && long_faults(&fault("kill", 0, 1, 2), 3).is_empty());
+    }
+
+    #[test]
+    fn a_takeover_without_writes_is_never_denied() {
+        let waited =
+            RunEvent::Waited { condition: Condition::NewPrimary, for_ms: 45_000, met: false }.at(49 * S);
+        let both = RunEvent::Primaries { nodes: vec!["n1".to_owned(), "n2".to_owned()] }.at(2 * S);
+        for takeover in [primary("n2", 6), vec![both]] {
+            let events = [primary("n1", 0), takeover, fault("kill", 0, 4, 50), vec![waited.clone()]].concat();
+            let phrases = super::long_faults(&events, 3, &|_, _| 0);
+            assert!(
+                phrases[1].starts_with("a failover by kill (another node took over, but no write"),
+                "{phrases:?}"
+            );
+        }
     }
 
     #[test]

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use ordeal_core::internal::{Settings, TIME_MS_MAX};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Effect, Plan, Regions, Target, Workload};
-use ordeal_nemesis::internal::{Leeway, Registry, no_other_users, schedule_framed};
+use ordeal_nemesis::internal::{
+    Leeway, Registry, TROUBLES_ON_LINKS, no_other_users, schedule_framed, troubles,
+};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Kind, When};
 
 use crate::error::{PlanError, invalid};
 use crate::steps::{check_steps, check_stored, has_other_user, refused, setting, usable};
 use crate::systems::{System, action_names, cluster_spec};
-use crate::{Resolved, RunRequest, use_cases};
+use crate::{Resolved, RunRequest, separation, trials, use_cases};
 
 /// The default faults: they find the most bugs, and need nothing special of the machine.
 const DEFAULT_FAULTS: &str = "partition, kill, pause";
@@ -198,6 +200,11 @@ pub(crate) fn choose_faults(
         ));
     }
     clauses.retain(|clause| !unusable.contains_key(clause.kind.name));
+    let has_troubles = are_optional && request.plan.is_none() && !clauses.is_empty();
+    let on_links = TROUBLES_ON_LINKS.into_iter().filter_map(ordeal_nemesis::find);
+    for kind in on_links.filter(|kind| has_troubles && clauses.iter().all(|it| it.kind.name != kind.name)) {
+        resolved.faults.extend(usable(kind, context, plan, &*resolved.target));
+    }
     let mut asked = Vec::new();
     for clause in &clauses {
         let object = resolved.faults.iter().find(|fault| fault.name() == clause.kind.name);
@@ -219,22 +226,40 @@ pub(crate) fn choose_faults(
         may_prolong: request.duration.is_none() && request.plan.is_none(),
         survived: survived.as_deref(),
         jobs: &resolved.stack.jobs,
+        troubles: None,
     };
-    let schedule = schedule_framed(&asked, setting, &topology, leeway).map_err(in_faults(request))?;
+    let troubles =
+        has_troubles.then(|| troubles(&asked, &resolved.faults, setting, &topology, leeway)).flatten();
+    let leeway = Leeway { troubles: troubles.as_ref(), ..leeway };
+    let mut schedule = schedule_framed(&asked, setting, &topology, leeway).map_err(in_faults(request))?;
+    let demand = workload.demand(plan);
+    if let Some(demand) = &demand
+        && leeway.is_paced
+        && leeway.are_defaults
+        && leeway.may_prolong
+    {
+        trials::prepend(&mut schedule, demand, &asked, setting, &topology, leeway);
+    }
     plan.faults = schedule.steps;
     plan.duration_ms = schedule.duration_ms;
     let is_paced = plan.is_paced();
     if is_paced && request.duration.is_none() {
-        let extra_ms = (2 * plan.duration_ms + EXTRA_MS).min(TIME_MS_MAX);
+        let trial_ms = demand.map_or(0, |demand| demand.longest_ms());
+        let extra_ms = (2 * plan.duration_ms + EXTRA_MS.max(trial_ms)).min(TIME_MS_MAX);
         settings.extra_ms.get_or_insert(extra_ms);
     }
     if is_paced && request.faults.is_none() {
         settings.in_service.get_or_insert(IN_SERVICE);
     }
     let kinds: BTreeSet<&str> = asked.iter().map(|one| one.clause.kind.name).collect();
-    resolved.faults.retain(|fault| kinds.contains(fault.name()));
-    plan.fault_kinds = resolved.faults.iter().map(|fault| fault.name().to_owned()).collect();
+    let names = resolved.faults.iter().map(|fault| fault.name());
+    plan.fault_kinds = names.filter(|name| kinds.contains(name)).map(str::to_owned).collect();
+    let used = plan.all_fault_kinds();
+    resolved.faults.retain(|fault| used.iter().any(|name| name == fault.name()));
     plan.faults_skipped = unusable;
+    if request.faults.is_none() && request.duration.is_none() && request.plan.is_none() {
+        separation::append(resolved, &clauses, survived.as_deref(), context)?;
+    }
     check_steps(&resolved.plan, &resolved.target, &*resolved.workload)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Everything that can be refused is refused here, before a process starts.
 
+mod burst;
 mod checks;
 mod disk;
 mod error;
@@ -15,11 +16,13 @@ mod request;
 mod resolve;
 mod resolved;
 mod scratch;
+mod separation;
 mod settings;
 mod stack;
 mod steps;
 mod suite;
 mod systems;
+mod trials;
 mod use_cases;
 mod workloads;
 

@@ -20,7 +20,7 @@ use crate::stack::Stack;
 use crate::systems::{System, build_target, find_target, refuse_compose_flags};
 use crate::workloads::workload_name;
 use crate::{
-    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, burst, check_promise, disk,
     first_launch, images, moved, named_faults, read_plan, settings, suite, use_cases, workload_of,
 };
 
@@ -65,8 +65,12 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     let named_disk = settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
     let has_optional_faults = request.faults.is_none() && system.defaults().faults.is_none();
+    let has_default_burst = burst::is_default(request, &system);
     let (target, files) = build_target(system, &plan)?;
     use_cases::record_roles(&mut plan, &target.topology());
+    if request.plan.is_none() {
+        use_cases::record_demand(&mut plan, &*workload, &*target);
+    }
     let stack = manifest.map(|it| Stack::of(&it, &target.topology(), plan.all_nodes())).unwrap_or_default();
     if let Some(clients) = request.concurrency.or((!has_clients).then_some(CLIENTS)) {
         plan.concurrency = clients.for_nodes(target.topology().serving(plan.all_nodes()).len());
@@ -111,12 +115,16 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
     };
     let context = fault_context(&resolved, &settings, request)?;
     let is_new = asked.is_some();
+    if is_new && !is_command {
+        settings.failover_ms = settings.failover_ms.or(resolved.target.failover_ms().filter(|ms| *ms > 0));
+    }
     if is_suite(&resolved.plan) {
         suite::choose_faults(&mut resolved, &settings, request, &context)?;
     } else {
         choose_faults(&mut resolved, &mut settings, request, asked.clone(), has_optional_faults, &context)?;
     }
     asked.as_ref().inspect(|clauses| named_faults::record(&resolved.plan, &mut settings, clauses, request));
+    burst::choose(&resolved.plan, &mut settings, has_default_burst);
     if is_new && survives_its_damage(&resolved) {
         settings.damage.get_or_insert(Damage::Handled);
     }
@@ -209,8 +217,8 @@ fn draft(request: &RunRequest) -> Result<(Plan, System, Vec<Clause>), PlanError>
         return Ok((plan, system, Vec::new()));
     }
     settings::apply(&mut plan, request)?;
-    // The promises may have selected a business core.
-    let asks = ordeal_workloads::business::core_of(&plan).unwrap_or(asks);
+    // The promises may have selected a variant, such as a business core.
+    let asks = ordeal_workloads::internal::variant_of(&plan).unwrap_or(asks);
     match system.manifest() {
         Some(manifest) => use_cases::record_options(&mut plan, &*asks, manifest),
         None => ordeal_targets::internal::record_stated_options(&mut plan),

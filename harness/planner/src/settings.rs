@@ -138,7 +138,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
         };
         (known.check)(value).map_err(|expected| SettingError { name: known.name, expected })?;
     }
-    Ok(())
+    ordeal_workloads::internal::contradiction(workload.name(), promise).map_or(Ok(()), invalid)
 }
 
 /// Records the kinds of fault of a run that its system's `survives` leaves out, or has only for other nodes.

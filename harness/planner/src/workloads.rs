@@ -8,7 +8,7 @@ use ordeal_runner::RunDir;
 use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::Program;
 use ordeal_workloads::custom::{self, Custom};
-use ordeal_workloads::internal::{PATTERNS, find_pattern};
+use ordeal_workloads::internal::{PATTERNS, find_pattern, variant_of};
 
 use crate::error::{PlanError, invalid};
 
@@ -50,7 +50,7 @@ pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
 pub fn workload_of(plan: &Plan, manifest: Option<&Manifest>) -> Result<Arc<dyn Workload>, PlanError> {
     match manifest.filter(|_| plan.workload == custom::NAME).map(Manifest::custom).transpose()?.flatten() {
         Some(custom) => Ok(Arc::new(custom)),
-        None => ordeal_workloads::business::core_of(plan).map_or_else(|| find_workload(&plan.workload), Ok),
+        None => variant_of(plan).map_or_else(|| find_workload(&plan.workload), Ok),
     }
 }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::axis::lasted;
 use crate::picture::Scene;
-use crate::{Judged, Operations, cycle, differences, format, picture, sequence};
+use crate::{Judged, Operations, curl, cycle, differences, format, picture, sequence};
 
 /// The most operations shown of a long order.
 const IN_ORDER: usize = 4;
@@ -34,6 +34,19 @@ pub(crate) fn links(judged: &Judged<'_>, operations: &Operations, id: &str, anom
                     " · " a href="#history" data-rows=(id) { "its rows in the history" }
                     @if let Some(key) = &anomaly.key { " · " a href="#history" data-key=(id) { "the history of key " (key) } }
                 }
+            }
+        }
+    }
+}
+
+/// The commands that send its requests again.
+pub(crate) fn commands(anomaly: &Anomaly) -> Markup {
+    let commands = curl::commands(anomaly);
+    html! {
+        @if !commands.is_empty() {
+            details.curl {
+                summary { (format::with_code(curl::TITLE)) }
+                pre { @for (_, command) in commands { (command) "\n" } }
             }
         }
     }

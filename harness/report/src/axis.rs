@@ -207,6 +207,7 @@ fn outages(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
 }
 
 fn of_time(judged: &Judged<'_>, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
+    let names = format::names(judged.history);
     let described = anomalies(judged).filter_map(|(id, anomaly)| {
         let (from_ns, to_ns) = lasted(judged, anomaly)?;
         let (from, to) = (time(from_ns), time(to_ns));
@@ -219,6 +220,7 @@ fn of_time(judged: &Judged<'_>, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
             "to": to,
             "events": anomaly.events,
             "blamed": blamed(anomaly),
+            "notes": crate::selection::notes(anomaly, &names),
         }))
     });
     described.collect()

@@ -183,7 +183,7 @@ mod tests {
 
   ✓ The check `bank` passes                                                                     fine
 
-  not tested  --faults clock,disk
+  not tested  other faults, such as `--faults clock,disk`
               pause (it never took effect)
               partition (one node)
   warning     This run has tested little: no failover.

@@ -71,6 +71,7 @@ impl Page<'_> {
     fn proof(&self, anomaly: &Anomaly) -> Markup {
         html! {
             @if let Some(id) = self.anchor(anomaly) { (anomalies::links(self.judged, self.operations, id, anomaly)) }
+            (anomalies::commands(anomaly))
             (anomalies::proof(self.judged, &self.scene.names, anomaly))
         }
     }

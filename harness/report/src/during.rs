@@ -1,7 +1,7 @@
 //! Which faults were in force during given operations.
 
 use ordeal_core::internal::NodeNames;
-use ordeal_core::{FaultWindow, History, Operation, Outage, Timeline};
+use ordeal_core::{Effect, Effects, FaultWindow, History, Operation, Outage, Timeline, Topology};
 
 use crate::format;
 
@@ -11,8 +11,11 @@ const LISTED_MAX: usize = 6;
 /// The faults of a run, and when nodes were down.
 pub(crate) struct Faults {
     windows: Vec<FaultWindow>,
+    /// Those of each window.
+    effects: Vec<Effects>,
     outages: Vec<Outage>,
-    names: NodeNames,
+    pub(crate) names: NodeNames,
+    pub(crate) topology: Topology,
 }
 
 /// From and to, in nanoseconds.
@@ -27,7 +30,9 @@ impl Faults {
     pub(crate) fn of(history: &History) -> Self {
         let timeline = Timeline::of(&history.events);
         let outages = timeline.outages().into_iter().filter(|outage| outage.down).collect();
-        Faults { outages, windows: timeline.faults, names: format::names(history) }
+        let effects = timeline.injections.into_iter().map(|injection| injection.effects).collect();
+        let topology = Topology::of(&history.events);
+        Faults { outages, effects, windows: timeline.faults, names: format::names(history), topology }
     }
 
     /// The faults at this time, or else the last one before it: `during kill db`.
@@ -87,6 +92,31 @@ impl Faults {
         }
         between.retain(|words| !during.contains(words));
         (during, between)
+    }
+
+    /// The faults in this span that hit this node or its links, or else all of them.
+    pub(crate) fn during_at(&self, span: Span, node: &str) -> Vec<String> {
+        let hits = |effects: &Effects| {
+            effects.all_nodes().contains(node)
+                || [Effect::LinkCut, Effect::LinkDegraded].iter().any(|&it| effects.may_affect(it, node))
+        };
+        let own =
+            self.windows.iter().zip(&self.effects).filter(|(fault, effects)| fault.proved && hits(effects));
+        let mut own = Vec::from_iter(own.filter_map(|(fault, _)| self.words(fault, span)));
+        own.dedup();
+        if own.is_empty() { self.during(&[span]).0 } else { own }
+    }
+
+    /// The faults that began in this span, each with its time and its words. One that stopped nodes stands once for each.
+    pub(crate) fn begun(&self, (from_ns, to_ns): Span) -> Vec<(u64, String, Option<&str>)> {
+        let mut begun = Vec::new();
+        for fault in self.windows.iter().filter(|fault| fault.proved) {
+            let words = self.names.fault(&fault.fault, &fault.installed);
+            begun.extend(self.stopped(fault).map(|it| (it.from_ns, words.clone(), Some(&*it.node))));
+            begun.push((fault.in_force_ns, words, None));
+        }
+        begun.retain(|(time_ns, ..)| (from_ns..=to_ns).contains(time_ns));
+        begun
     }
 
     /// What the fault did in this span, if anything. Once the healing has begun, nodes that were restarted are no

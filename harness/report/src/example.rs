@@ -5,13 +5,15 @@ use ordeal_core::internal::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::blamed::{blamed, is_proof};
 use crate::during::{Faults, span};
-use crate::exchange::{Exchange, Focus};
+use crate::exchange::Exchange;
+use crate::gist::Focus;
 use crate::keys::ids_in;
 use crate::request::Terms;
-use crate::{Judged, driver, format, pairs, sentence};
+use crate::{Judged, decisive_fault, driver, format, pairs, sentence};
 
 /// The most requests of an example.
 const REQUESTS_MAX: usize = 4;
@@ -55,6 +57,22 @@ pub struct CitedRequest {
     /// If its result is the wrong one: what is wrong with it, or an empty string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wrong: Option<String>,
+    /// The least of these belongs to the most important request.
+    #[serde(default)]
+    rank: u64,
+}
+
+impl Example {
+    /// Leaves out the least important request. Returns false if only two are left.
+    pub(crate) fn drop_request(&mut self) -> bool {
+        if self.requests.len() <= 2 {
+            return false;
+        }
+        let last = (0..self.requests.len()).max_by_key(|&at| self.requests[at].rank).unwrap_or(0);
+        self.requests.remove(last);
+        self.more_requests += 1;
+        true
+    }
 }
 
 /// How much faults may have to do with a violation.
@@ -109,7 +127,7 @@ impl<'j> Examples<'j> {
     pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
         let operations = evidence(&self.known, anomaly, self.judged.history);
         let shown = shown(&operations, anomaly);
-        let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op)));
+        let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op, &shown)));
         let has_mark = anomaly.mark().is_some() && requests.iter().any(|request| request.wrong.is_some());
         let mut explanation = Vec::new();
         if !has_mark {
@@ -125,14 +143,19 @@ impl<'j> Examples<'j> {
             anomaly: anomaly.name.clone(),
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: operations.len() - requests.len(),
+            faults: self.faults_in_words(anomaly, &shown, &requests),
             requests,
             explanation,
-            faults: self.faults_in_words(anomaly),
             commands: Vec::from_iter(own_plan.map(|command| ("only this".to_owned(), command))),
         }
     }
 
-    fn faults_in_words(&self, anomaly: &Anomaly) -> Option<String> {
+    fn faults_in_words(
+        &self,
+        anomaly: &Anomaly,
+        shown: &[Operation<'_>],
+        requests: &[CitedRequest],
+    ) -> Option<String> {
         // The message of a suite names its fault, and a history of another tool may not record any.
         if sentence::is_of_suite(self.judged.judgement)
             || (self.judged.plan.is_none() && self.faults.is_empty())
@@ -142,11 +165,19 @@ impl<'j> Examples<'j> {
         match self.disturbance(anomaly) {
             Disturbance::None => Some("no fault was needed".to_owned()),
             Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
-            Disturbance::Meanwhile => sentence::few_faults(anomaly),
+            Disturbance::Meanwhile => {
+                let cited = shown.iter().zip(requests).map(|(op, request)| decisive_fault::Cited {
+                    op: *op,
+                    is_wrong: request.wrong.is_some(),
+                    is_read: request.exchange.is_read,
+                });
+                decisive_fault::in_words(&self.faults, &Vec::from_iter(cited))
+                    .or_else(|| sentence::faults(anomaly))
+            }
         }
     }
 
-    fn request(&self, anomaly: &Anomaly, op: &Operation<'_>) -> CitedRequest {
+    fn request(&self, anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>]) -> CitedRequest {
         let names = format::names(self.judged.history);
         let is_blamed = blamed(anomaly) == Some(op.index());
         let end = op.complete.unwrap_or(op.invoke);
@@ -158,11 +189,14 @@ impl<'j> Examples<'j> {
         if self.known.iter().any(|known| known.index() == op.index() && own_end(known) != own_end(op)) {
             place += ", retried";
         }
+        let exchange =
+            noted_exchange(anomaly, op).unwrap_or_else(|| exchange(anomaly, op, shown, &|_, _| None));
         CitedRequest {
             event: op.index(),
             span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
             place,
-            exchange: noted_exchange(anomaly, op).unwrap_or_else(|| exchange(anomaly, op, &|_, _| None)),
+            exchange: exchange.with_names(&names),
+            rank: rank(op, anomaly),
             wrong: is_blamed.then(|| names.in_message(anomaly.mark().unwrap_or_default())),
         }
     }
@@ -183,16 +217,33 @@ fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History
 /// The blamed one of these operations, and those that the anomaly cites first.
 fn shown<'h>(operations: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
     let mut shown = operations.to_vec();
-    sort_by_number(&mut shown, |op| match anomaly.events.iter().position(|index| *index == op.index()) {
-        Some(place) if blamed(anomaly) != Some(op.index()) => 1 + place as u64,
-        _ => 0,
-    });
+    sort_by_number(&mut shown, |op| rank(op, anomaly));
     shown.truncate(REQUESTS_MAX);
     sort_by_number(&mut shown, |op| op.call);
     shown
 }
 
-fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange {
+fn rank(op: &Operation<'_>, anomaly: &Anomaly) -> u64 {
+    match anomaly.events.iter().position(|index| *index == op.index()) {
+        Some(place) if blamed(anomaly) != Some(op.index()) => 1 + place as u64,
+        _ => 0,
+    }
+}
+
+/// The response to another of the shown operations with the same request: one that differs, and the wrong one first.
+fn twin(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], terms: Terms<'_>) -> Option<Value> {
+    let is_twin = |other: &&Operation<'_>| {
+        other.index() != op.index()
+            && (other.f(), other.key(), other.input()) == (op.f(), op.key(), op.input())
+    };
+    let twins = shown.iter().filter(is_twin);
+    let twin =
+        twins.min_by_key(|it| (it.output().is_none(), it.output() == op.output(), rank(it, anomaly)))?;
+    let response = terms(twin.invoke, twin.output()).map(|request| request.response);
+    Some(response.or_else(|| twin.output().cloned()).unwrap_or_default())
+}
+
+fn exchange(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], terms: Terms<'_>) -> Exchange {
     let text = anomaly.mark().unwrap_or_default();
     let mut ids = ids_in(text);
     // An operation on the key has nothing else; in any other, the key is the element to look for.
@@ -208,11 +259,25 @@ fn exchange(anomaly: &Anomaly, op: &Operation<'_>, terms: Terms<'_>) -> Exchange
         ids.extend(text.split([' ', ',', ':']).find(|word| word.parse::<i64>().is_ok()));
     }
     let output = op.complete.filter(|end| end.kind == EventKind::Ok).map(|end| &end.value);
-    Exchange::of(op, terms(op.invoke, output).as_ref(), Focus { ids: &ids, text })
+    let twin = twin(anomaly, op, shown, terms);
+    Exchange::of(op, terms(op.invoke, output).as_ref(), Focus { ids: &ids, text }, twin.as_ref())
+}
+
+/// The operations that an anomaly cites, from the most important one.
+pub(crate) fn by_rank<'h>(
+    known: &[Operation<'h>],
+    anomaly: &Anomaly,
+    history: &'h History,
+) -> Vec<Operation<'h>> {
+    let shown = shown(&evidence(known, anomaly, history), anomaly);
+    let mut cited = pairs::cited(known, anomaly, history);
+    let is_shown = |op: &Operation<'_>| shown.iter().any(|it| it.index() == op.index());
+    ordeal_core::sorting::sort_by_key(&mut cited, |op| (!is_shown(op), rank(op, anomaly)));
+    cited
 }
 
 /// What [`note_exchanges`] has noted about an operation.
-pub(crate) fn noted_exchange(anomaly: &Anomaly, op: &Operation<'_>) -> Option<Exchange> {
+fn noted_exchange(anomaly: &Anomaly, op: &Operation<'_>) -> Option<Exchange> {
     Exchange::deserialize(&anomaly.details[EXCHANGES][op.index().to_string()]).ok()
 }
 
@@ -221,9 +286,9 @@ pub fn note_exchanges(judgement: &mut Judgement, history: &History, terms: Terms
     let known = pairs::known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
         let mut exchanges = serde_json::Map::new();
-        let drawn = pairs::cited(&known, anomaly, history).into_iter().rev().take(DRAWN_MAX);
-        for op in shown(&evidence(&known, anomaly, history), anomaly).into_iter().chain(drawn) {
-            exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, &op, terms)));
+        let shown = shown(&evidence(&known, anomaly, history), anomaly);
+        for op in &shown {
+            exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, op, &shown, terms)));
         }
         if !exchanges.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
             anomaly.details[EXCHANGES] = exchanges.into();

@@ -236,9 +236,7 @@ fn remark(it: &Repetition) -> Option<String> {
 
 fn note_examination(execution: &mut Execution, result: Examination) {
     let (outcome, remark) = match result {
-        Examination::WrongAnswer { .. } => {
-            (Outcome::Failed, "a violation: it recurs with the fault, and not without")
-        }
+        Examination::WrongAnswer { .. } => (Outcome::Failed, "it recurs with the fault, and not without"),
         Examination::NoRecovery { .. } => {
             (Outcome::Failed, "a violation: the suite keeps failing after this fault")
         }

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use ordeal_core::internal::{DiskModel, NodeNames, Settings};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Timeline, Topology,
+    Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Role, Timeline, Topology,
 };
 use serde_json::Value;
 
@@ -60,14 +60,27 @@ pub fn count(n: u64, noun: &str) -> String {
     format!("{} {noun}{plural}", thousands(n))
 }
 
-/// The number of nodes of a run, with their roles and regions.
+/// The number of nodes of a run, with their names and regions.
 pub(crate) fn nodes(plan: &Plan, history: &History) -> String {
     let mut text = match plan.joining {
         0 => count(plan.nodes as u64, "node"),
         more => format!("{} and {more} that join", count(plan.nodes as u64, "node")),
     };
-    for groups in Topology::of(&history.events).in_words().iter().chain(&plan.regions) {
-        let _ = write!(text, " ({groups})");
+    let names = names(history);
+    let topology = Topology::of(&history.events);
+    let of_role = |role: &Role| {
+        Vec::from_iter(role.nodes.iter().map(|&node| names.get(&ordeal_core::names::node(node)).to_owned()))
+            .join(" ")
+    };
+    if topology.roles().len() > 1 {
+        let _ = write!(text, " ({})", Vec::from_iter(topology.roles().iter().map(of_role)).join("; "));
+    }
+    if let Some(regions) = &plan.regions {
+        let _ = write!(
+            text,
+            " ({})",
+            String::from_iter(regions.split_inclusive(';').map(|it| names.in_message(it)))
+        );
     }
     text
 }
@@ -211,7 +224,7 @@ pub(crate) fn faults(judged: &Judged<'_>) -> BTreeMap<String, (u64, u64)> {
     counts
 }
 
-/// The faults that took effect, the most frequent first: `8 partitions (iptables), 4 kills`.
+/// The faults that took effect, the most frequent first: `8 partitions (iptables), 4 kills; longest: kill, 4.2 s`.
 pub(crate) fn faults_in_words(judged: &Judged<'_>) -> Option<String> {
     let mut counts = Vec::from_iter(faults(judged).into_iter().filter(|(_, (_, proved))| *proved > 0));
     sort_by_key(&mut counts, |(_, (_, proved))| std::cmp::Reverse(*proved));
@@ -230,7 +243,20 @@ pub(crate) fn faults_in_words(judged: &Judged<'_>) -> Option<String> {
         let counted = count(proved, &fault_noun(&kind));
         phrases.push(if notes.is_empty() { counted } else { format!("{counted} ({})", notes.join("; ")) });
     }
-    if phrases.is_empty() { None } else { Some(phrases.join(", ")) }
+    if phrases.is_empty() {
+        None
+    } else {
+        Some(phrases.join(", ") + &longest_fault(judged).unwrap_or_default())
+    }
+}
+
+/// `; longest: partition, 16.0 s`. A verdict says nothing about timeouts that are longer.
+pub(crate) fn longest_fault(judged: &Judged<'_>) -> Option<String> {
+    let mut faults = Timeline::of(&judged.history.events).faults;
+    faults.retain(|fault| fault.proved && fault.healing_ns != u64::MAX);
+    let (lasted_ns, kind) =
+        faults.iter().map(|it| (it.healing_ns.saturating_sub(it.in_force_ns), &it.fault)).max()?;
+    Some(format!("; longest: {kind}, {:.1} s", lasted_ns as f64 / 1e9))
 }
 
 /// What one injection is called: `kill`, `clock jump`, `power-loss fault`.

@@ -119,13 +119,15 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
 /// Settings and files of the run.
 fn facts(judged: &Judged<'_>) -> Markup {
     html! {
-        @if let Some(plan) = judged.plan { p { "Seed " (plan.seed) ", ordeal " (crate::release::RELEASE) "." } }
-        @if let Some(began) = judged.dir.and_then(format::began) { p { "Began " (began) " UTC." } }
         @for warning in judged.history.events.iter().filter(|it| it.process == Process::nemesis() && it.f == "warning") {
             p.unknown { "Warning: " (format::with_code(&format::unquoted(&warning.value))) }
         }
-        @if let Some(versions) = format::versions(judged) { p { "Versions: " (versions) "." } }
-        @if let Some(dir) = judged.dir { (files(judged, dir)) }
+        p {
+            @if let Some(plan) = judged.plan { "Seed " (plan.seed) ", ordeal " (crate::release::RELEASE) ". " }
+            @if let Some(began) = judged.dir.and_then(format::began) { "Began " (began) " UTC. " }
+            @if let Some(versions) = format::versions(judged) { "Versions: " (versions) ". " }
+            @if let Some(dir) = judged.dir { (files(judged, dir)) }
+        }
     }
 }
 
@@ -137,14 +139,14 @@ fn files(judged: &Judged<'_>, dir: &Path) -> Markup {
     let files = driver::output(judged).map(|file| (file, "output of your tests")).into_iter().chain(files);
     let repeated = if driver::repeats_only_faults(judged.judgement) { "only its faults" } else { "this run" };
     html! {
-        p {
-            @for (nth, (file, name)) in files.enumerate() {
-                @if nth > 0 { ", " }
-                a href=(file) { (name) }
-            }
-            ". " (service_logs(judged, dir))
+        "Files: "
+        @for (nth, (file, name)) in files.enumerate() {
+            @if nth > 0 { ", " }
+            a href=(file) { (name) }
         }
-        p { "Repeat " (repeated) ": " code id="repeat" { (driver::run_again(judged, dir)) } }
+        ". " (service_logs(judged, dir))
+        br;
+        "Repeat " (repeated) ": " code id="repeat" { (driver::run_again(judged, dir)) }
     }
 }
 

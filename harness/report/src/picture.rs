@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::blamed::blamed;
 use crate::during::Faults;
-use crate::example::{DRAWN_MAX, noted_exchange};
+use crate::example::DRAWN_MAX;
 use crate::format::seconds;
 use crate::layout::wrap;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
@@ -213,19 +213,14 @@ fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
 
 /// The text above an operation. `lacks`: the values that it should have read.
 fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
-    let sent = Wording::of(anomaly, op.invoke)
-        .map(|sent| format!("{} {}", sent.request, sent.body).trim_end().to_owned());
+    // The picture shows the timing. The values of requests stand in the example above it.
+    let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.request);
     if let Some(lacks) = lacks {
         return format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()));
     }
-    let Some(sent) = sent else {
-        // The key of the anomaly is in its title.
-        return cut(
-            &if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) },
-            BROAD.line_chars,
-        );
-    };
-    noted_exchange(anomaly, op).map_or(sent, |exchange| exchange.text(BROAD.line_chars))
+    // The key of the anomaly is in its title.
+    let in_history = || if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };
+    cut(&sent.unwrap_or_else(in_history), BROAD.line_chars)
 }
 
 /// Where a caption must begin to fit into the picture.

@@ -16,9 +16,11 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
         if faults.is_empty() {
             lacking.push("any fault".to_owned());
         } else if !groups.is_empty() {
-            lacking.push(format!("--faults {}", groups.join(",")));
+            lacking.push(format!("other faults, such as `--faults {}`", groups.join(",")));
         }
-        let missed = faults.iter().filter(|(_, (_, proved))| *proved == 0);
+        let has_reason =
+            |kind: &str| left_out(judgement).iter().any(|it| it.starts_with(&format!("{kind} (")));
+        let missed = faults.iter().filter(|(kind, (_, proved))| *proved == 0 && !has_reason(kind));
         lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
         lacking.extend(phrases(judgement, UNTRIED_LONG_FAULTS));
     }

@@ -3,9 +3,11 @@
 use ordeal_core::Verdict;
 use ordeal_core::internal::rules::RuleOutcome;
 
+use crate::cited_lines::{self, Margins};
 use crate::escape::line;
 use crate::example::{CitedRequest, Example};
 use crate::format::{self, count, thousands};
+use crate::gist::Detail;
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
@@ -13,6 +15,8 @@ use crate::rule_list::{ListedRule, RuleList, by_reason};
 /// The columns where the sentence of a rule begins, and what belongs to it.
 const RULE_INDENT: usize = 4;
 const DETAIL_INDENT: usize = 6;
+/// The lines of a broken rule with one example, unless its explanation is longer.
+const LINES_MAX: usize = 8;
 /// The broken rules that have an example in the short form.
 const EXAMPLES_MAX: usize = 5;
 /// The longest evidence or reason, and the longest line of an explanation, in characters.
@@ -105,11 +109,7 @@ pub(crate) fn period(request: &CitedRequest) -> String {
 
 /// What follows the result of a request: nothing, unless it is wrong.
 pub(crate) fn mark(request: &CitedRequest) -> String {
-    match request.wrong.as_deref() {
-        None => String::new(),
-        Some("") => "← wrong".to_owned(),
-        Some(wrong) => format!("← {wrong}"),
-    }
+    cited_lines::arrow(request.wrong.as_deref())
 }
 
 struct Lines {
@@ -161,16 +161,44 @@ impl Lines {
         {
             label += &format!(", key {key}");
         }
+        let start = self.text.len();
         self.title('✗', Verdict::Invalid, sentence, &label);
+        let lines_max = LINES_MAX.saturating_sub(self.text[start..].lines().count());
         for (nth, example) in rule.examples.iter().enumerate() {
             if has_examples {
-                self.example(example, if nth == 0 { rule.cause() } else { "" });
+                self.text +=
+                    &self.fitted(example.clone(), if nth == 0 { rule.cause() } else { "" }, lines_max);
                 self.gap();
             }
         }
     }
 
-    fn example(&mut self, example: &Example, cause: &str) {
+    /// An example in this many lines. It first loses the fields that are no evidence, then the usual cause, and then the
+    /// least important requests, down to two.
+    fn fitted(&self, mut example: Example, cause: &str, lines_max: usize) -> String {
+        use Detail::{Evidence, Full};
+        loop {
+            let forms = [
+                (Full, Full, cause),
+                (Full, Evidence, cause),
+                (Full, Evidence, ""),
+                (Evidence, Evidence, ""),
+            ];
+            let texts = forms.map(|(of_wrong, of_others, cause)| {
+                let mut out = Lines { text: String::new(), style: self.style };
+                out.example(&example, cause, [of_wrong, of_others]);
+                out.text
+            });
+            if let Some(text) = texts.iter().find(|text| text.lines().count() <= lines_max) {
+                return text.clone();
+            }
+            if !example.drop_request() {
+                return texts.into_iter().min_by_key(|text| text.lines().count()).unwrap_or_default();
+            }
+        }
+    }
+
+    fn example(&mut self, example: &Example, cause: &str, [of_wrong, of_others]: [Detail; 2]) {
         let widest = |text: &dyn Fn(&CitedRequest) -> String| {
             example.requests.iter().map(|request| columns(&text(request))).max().unwrap_or(0)
         };
@@ -179,7 +207,13 @@ impl Lines {
         for request in &example.requests {
             let start =
                 format!("{:>period_columns$}  {:place_columns$}  ", period(request), line(&request.place));
-            self.request(request, &start);
+            let indent = DETAIL_INDENT + columns(&start);
+            let margins = Margins { indent, indent_min: DETAIL_INDENT + 2, room: self.style.room(indent) };
+            let detail = if request.wrong.is_some() { of_wrong } else { of_others };
+            let (first, more) =
+                cited_lines::lines(&request.exchange, &mark(request), detail, margins, self.style);
+            self.push(DETAIL_INDENT, &(start + &first));
+            more.iter().for_each(|text| self.push(0, text));
         }
         for text in &example.explanation {
             self.detail(text);
@@ -190,34 +224,6 @@ impl Lines {
         }
         for (purpose, command) in &example.commands {
             self.push(DETAIL_INDENT, &line(&format!("{purpose}: {command}")));
-        }
-    }
-
-    fn request(&mut self, request: &CitedRequest, start: &str) {
-        let indent = DETAIL_INDENT + columns(start);
-        let room = self.style.room(indent);
-        let mark = line(&mark(request));
-        let narrower = room.saturating_sub(columns(&mark) + 2);
-        let beside = line(&request.exchange.text(narrower));
-        if !beside.ends_with('…')
-            && columns(&beside) <= narrower
-            && request.exchange.keeps_result(narrower, room)
-        {
-            let painted = if mark.is_empty() { mark } else { self.style.paint(Verdict::Invalid, &mark) };
-            return self.push(DETAIL_INDENT, &format!("{start}{beside}  {painted}"));
-        }
-        let mut before = start.to_owned();
-        let mut text = request.exchange.text(room);
-        if text.ends_with('…') {
-            // A second line is better than half a value.
-            text = request.exchange.text(room * 3 / 2);
-        }
-        for part in self.style.lines(&line(&text), indent) {
-            self.push(DETAIL_INDENT, &format!("{before}{part}"));
-            before = " ".repeat(columns(start));
-        }
-        for part in self.style.lines(&mark, indent).iter().filter(|part| !part.is_empty()) {
-            self.push(indent, &self.style.paint(Verdict::Invalid, part));
         }
     }
 

@@ -170,18 +170,6 @@ pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
     if faults.is_empty() { None } else { Some(faults.join("; ")) }
 }
 
-/// The same for an example, in which many faults are only counted.
-pub(crate) fn few_faults(anomaly: &Anomaly) -> Option<String> {
-    let number = |field: &str| anomaly.details[field].as_array().map_or(0, Vec::len);
-    match number(DURING) + number(BETWEEN) {
-        0..=FAULTS if number(DURING) == 0 => {
-            listed(&anomaly.details[BETWEEN]).map(|faults| format!("faults in between: {faults}"))
-        }
-        0..=FAULTS => faults(anomaly),
-        all => Some(format!("there were {all} different faults in this time")),
-    }
-}
-
 fn listed(faults: &Value) -> Option<String> {
     let faults: Vec<&str> = faults.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     match faults.len() {

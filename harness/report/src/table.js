@@ -90,12 +90,16 @@ function historyTable(rows, ops, data, timeline) {
     return line;
   }
 
-  // Shows what the nodes have logged around the operation at this place in `ops`.
+  // Shows what violations say about the operation at this place in `ops`, and what the nodes have logged around it.
   function select(at) {
-    const panel = document.getElementById('logs');
-    if (!panel) return;
     selected = at;
     for (const line of table.tBodies[0].rows) line.ariaSelected = Number(line.dataset.at) === at;
+    const notes = new Set(data.anomalies.flatMap(one => one.notes[ops.index[at]] || []));
+    const noted = document.getElementById('selected');
+    noted.textContent = [...notes].map(plain).join('\n');
+    noted.hidden = !notes.size;
+    const panel = document.getElementById('logs');
+    if (!panel) return;
     const from = Math.max(ops.from[at] - LOGS_AROUND_NS, 0);
     const to = ops.from[at] + Math.max(ops.took[at], 0) + LOGS_AROUND_NS;
     const lines = data.logs.filter(([, time]) => from <= time && time <= to).sort((a, b) => a[1] - b[1]);

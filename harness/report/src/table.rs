@@ -46,6 +46,7 @@ pub(crate) fn section(judged: &Judged<'_>, operations: &Operations) -> Markup {
         div.wide.rows {
             table id="rows" { thead { tr { @for title in COLUMNS { th { (title) } } } } tbody {} }
         }
+        pre.reasons id="selected" role="status" hidden {}
         @if let Some(dir) = judged.dir {
             div id="logs" data-command={ "ordeal show " (shell_word(&dir.to_string_lossy())) " --logs" } {
                 p role="status" { "Select an operation, here or on the timeline, to see the nodes' log lines of its time." }

@@ -4,15 +4,16 @@ use std::fmt::Write;
 
 use ordeal_core::internal::Alternatives;
 use ordeal_core::internal::NodeNames;
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement};
+use ordeal_core::internal::rules::Marked;
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Topology};
 
 use crate::escape::{line, without_commands};
 use crate::keys::shows;
 use crate::layout::{Style, wrap};
 use crate::request::Request;
-use crate::rule_list::RuleList;
+use crate::rule_list::{RuleList, with_simplest_anomalies};
 use crate::rule_text::{Length, rule_text};
-use crate::{Judged, Totals, driver, format, pairs, sentence};
+use crate::{Judged, Totals, curl, driver, format, pairs, sentence};
 
 /// Anomalies and events shown of each finding; the rest is in `verdict.json`.
 const ANOMALIES: usize = 3;
@@ -48,9 +49,11 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
     write_verdict(out, judged, style)?;
     writeln!(out)?;
     write_overview(out, judged, style)?;
-    writeln!(out, "{}", rule_text(&RuleList::of(judged), Length::WithoutExamples, style))?;
+    let rules = with_simplest_anomalies(judged);
+    writeln!(out, "{}", rule_text(&RuleList::with(judged, &rules), Length::WithoutExamples, style))?;
+    let examples = Vec::from_iter(rules.into_iter().flat_map(|(_, anomalies)| anomalies.into_iter().take(1)));
     for finding in sentence::by_importance(judged.judgement) {
-        write_finding(out, judged, finding, style)?;
+        write_finding(out, judged, finding, &examples, style)?;
     }
     if let Some(cut_off) = cut_off(judged) {
         writeln!(out, "  {}", line(&cut_off))?;
@@ -136,12 +139,16 @@ pub(crate) fn errors(judged: &Judged<'_>) -> Vec<String> {
 
 fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
     writeln!(out, "  {}", line(&extent(judged)))?;
+    if let Some(ids) = Topology::of(&judged.history.events).in_words() {
+        writeln!(out, "  ids in files: {}", line(&ids))?;
+    }
     let has_clients = !driver::is_without_clients(judged);
     let faults = format::faults(judged);
     if !faults.is_empty() {
         let each = faults.iter().map(|(name, (all, proved))| format!("{name} {all} ({proved} proved)"));
         let meaning = if has_clients { "" } else { "; proved means seen to take effect" };
-        writeln!(out, "  faults: {}{meaning}", line(&each.collect::<Vec<_>>().join(", ")))?;
+        let all = each.collect::<Vec<_>>().join(", ") + &format::longest_fault(judged).unwrap_or_default();
+        writeln!(out, "  faults: {}{meaning}", line(&all))?;
     }
     if let Some(versions) = format::versions(judged) {
         writeln!(out, "  versions: {}", line(&versions))?;
@@ -153,7 +160,14 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     writeln!(out)
 }
 
-fn write_finding(out: &mut String, judged: &Judged<'_>, finding: &Finding, style: Style) -> std::fmt::Result {
+/// With its first anomalies, and those of the `examples` that are its own.
+fn write_finding(
+    out: &mut String,
+    judged: &Judged<'_>,
+    finding: &Finding,
+    examples: &[&Anomaly],
+    style: Style,
+) -> std::fmt::Result {
     let verdict = style.paint(finding.verdict, &format!("{:<8}", finding.verdict.as_str()));
     let is_below =
         driver::is_without_clients(judged) && sentence::decisive(judged.judgement) == Some(finding);
@@ -173,12 +187,17 @@ fn write_finding(out: &mut String, judged: &Judged<'_>, finding: &Finding, style
         }
         None => writeln!(out, "  {verdict} {checker:<26} {summary}")?,
     }
-    for anomaly in finding.anomalies.iter().take(ANOMALIES).skip(is_below.into()) {
-        write_anomaly(out, judged, anomaly, style)?;
+    let mut more = 0;
+    for (nth, anomaly) in finding.anomalies.iter().enumerate().skip(is_below.into()) {
+        if nth < ANOMALIES || examples.iter().any(|example| std::ptr::eq(*example, anomaly)) {
+            write_anomaly(out, judged, anomaly, style)?;
+        } else {
+            more += 1;
+        }
     }
-    if finding.anomalies.len() > ANOMALIES {
+    if more > 0 {
         let place = if judged.dir.is_some() { "in verdict.json" } else { "with --json" };
-        writeln!(out, "      … and {} more {place}", finding.anomalies.len() - ANOMALIES)?;
+        writeln!(out, "      … and {more} more {place}")?;
     }
     Ok(())
 }
@@ -193,6 +212,16 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
         write_wrapped(out, "      ", line, style)?;
     }
     write_events(out, judged, anomaly, style)?;
+    if let Some((index, mark)) = anomaly.blamed().zip(anomaly.mark()) {
+        write_wrapped(out, "      ", &line(&format!("#{index} ← {}", names.in_message(mark))), style)?;
+    }
+    let commands = curl::commands(anomaly);
+    if !commands.is_empty() {
+        writeln!(out, "      {}:", curl::TITLE)?;
+    }
+    for (_, command) in commands {
+        writeln!(out, "{:EVENT_INDENT$}{}", "", line(&command))?;
+    }
     writeln!(out)
 }
 

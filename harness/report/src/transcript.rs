@@ -20,7 +20,8 @@ use self::fold::Folder;
 use self::harness::Harness;
 use self::lines::Columns;
 use self::row::{Content, Row};
-use crate::exchange::{Exchange, Focus};
+use crate::exchange::Exchange;
+use crate::gist::Focus;
 use crate::judged::LogLine;
 use crate::keys::ids_in;
 use crate::layout::Style;
@@ -81,7 +82,7 @@ impl<'a> Transcript<'a> {
             unchosen_faults: Vec::new(),
             logs: options.logs.into(),
             folder: Folder::new(options.folds_faults),
-            columns: Columns::of(harness, options.style),
+            columns: Columns::of(harness, options.style, options.key.is_some()),
         }
     }
 
@@ -151,8 +152,8 @@ impl<'a> Transcript<'a> {
         if is_only_listed && request.is_none() {
             ids.extend(self.key);
         }
-        // Beside the fields that the mark names, these tell most: the state of an object, and which requests are retries.
-        let telling = format!("{} status request_id", mark.unwrap_or_default());
+        // Beside the fields that the mark names, the state of an object tells most.
+        let telling = format!("{} status", mark.unwrap_or_default());
         let focus = Focus { ids: &ids, text: &telling };
         let read = narrow::read(op, request.as_ref());
         Row {
@@ -165,8 +166,8 @@ impl<'a> Transcript<'a> {
             }],
             is_cited: citation.is_some(),
             content: Content::Operation {
-                exchange: Exchange::of(op, request.as_ref(), focus),
-                wrong: mark.map(str::to_owned),
+                exchange: Exchange::of(op, request.as_ref(), focus, None),
+                wrong: mark.map(|mark| self.harness.names.in_message(mark)),
                 read,
                 is_final: self.harness.is_final(op.invoke.time),
                 times: 1,

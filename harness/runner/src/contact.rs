@@ -13,7 +13,7 @@ use std::time::Duration;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{EventKind, Op};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use crate::RunError;
 use crate::load::{CLIENT_ERRORS_MAX, Cause, Clients, Ended, Source, Worker};
@@ -61,7 +61,7 @@ impl Clients {
             let mut backoff = Backoff::default();
             for place in (0..self.serving_founders).cycle() {
                 let Ended { kind, error, cause } = Worker::new(self, &source, place).invoke(&op).await?;
-                if kind == EventKind::Ok || *stop.borrow() {
+                if kind == EventKind::Ok || self.unimplemented.contains(&op.f) || *stop.borrow() {
                     break;
                 }
                 let why = error.unwrap_or_default();
@@ -119,6 +119,10 @@ impl Clients {
             if succeeded && (over || (enough && !tried.values().any(Attempts::is_misfit))) {
                 break;
             }
+            // The verdict says what the server lacks.
+            if enough && self.unimplemented.rules_out(|_| true) {
+                break;
+            }
             let nobody_serves = tried.values().all(|of| of.hopeless >= CLIENT_ERRORS_MAX);
             let deserted = !succeeded && all_exited();
             if !succeeded && (deserted || begun.elapsed() >= EXPLAIN_AFTER) {
@@ -139,12 +143,8 @@ impl Clients {
                 backoff.wait().await;
             }
         }
-        // Clients first release what others need, such as locks.
         for worker in &mut workers {
-            while !worker.may_go() && Instant::now() < deadline {
-                let Ok(Some(op)) = timeout_at(deadline, worker.next(stop)).await else { break };
-                worker.invoke(&op).await?;
-            }
+            worker.release(deadline, stop).await?;
         }
         Ok(())
     }

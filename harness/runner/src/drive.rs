@@ -1,14 +1,15 @@
 //! Executes the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
 mod conditions;
+mod first_use;
 mod held;
 mod injections;
 mod locks;
 mod outages;
+mod primaries;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_core::internal::{
@@ -16,8 +17,7 @@ use ordeal_core::internal::{
 };
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Cluster, Condition, Decision, HarnessEvent, InjectionId, Observation, Order, RunEvent, Scheduler,
-    Trigger, names,
+    Condition, Decision, HarnessEvent, InjectionId, Observation, Order, RunEvent, Scheduler, Trigger, names,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -40,6 +40,14 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// That pause is also this many times as long as the query, for which a target may start programs.
 const WATCH_SHARE: u32 = 10;
 
+/// What the run has learnt about its primaries.
+#[derive(Default)]
+pub(crate) struct Primaries {
+    /// Those of the healthy system: the longest answer before the first fault.
+    pub(crate) usual: Vec<usize>,
+    longest_failover: Duration,
+}
+
 /// The state shared by the tasks of all faults.
 #[derive(Clone)]
 pub(crate) struct Driver {
@@ -51,8 +59,8 @@ pub(crate) struct Driver {
     locks: Arc<LockTable>,
     /// The kinds of fault that can be injected.
     pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
-    /// How many primaries the system has while it is healthy: the most that were seen before the first fault.
-    usual_primaries: Arc<AtomicUsize>,
+    primaries: Arc<Mutex<Primaries>>,
+    promises_failover: bool,
     /// The shortest outage, if the schedule depends on outages.
     outage_ms_min: Option<u64>,
 }
@@ -75,7 +83,8 @@ impl Driver {
             progress: Arc::clone(&config.progress),
             locks: Arc::default(),
             faults,
-            usual_primaries: Arc::default(),
+            primaries: Arc::default(),
+            promises_failover: plan.settings().failover_ms.is_some(),
             outage_ms_min: plan.settings().in_service.map(|_| outage_ms_min(plan)),
         }
     }
@@ -181,22 +190,12 @@ impl Driver {
             let begun = Instant::now();
             if !self.progress.faults().is_empty() {
                 tokio::time::sleep(AIM_INTERVAL).await;
-            } else if self.count_primaries().await {
+            } else if self.ask_for_primaries().await.is_some() {
                 tokio::time::sleep(in_real_time(WATCH_INTERVAL).max(begun.elapsed() * WATCH_SHARE)).await;
             } else {
                 return;
             }
         }
-    }
-
-    /// Asks for the primaries, and returns whether the target can tell. One query may miss a slow node, and after a
-    /// fault, a former primary may still answer as one.
-    async fn count_primaries(&self) -> bool {
-        let primaries = self.cluster.primaries().await;
-        if !self.injections.have_begun() {
-            self.usual_primaries.fetch_max(primaries.as_ref().map_or(0, Vec::len), Ordering::Relaxed);
-        }
-        primaries.is_some()
     }
 
     /// Waits for a condition, and returns what the scheduler learns.
@@ -221,11 +220,20 @@ impl Driver {
         mut stop: watch::Receiver<bool>,
         held: Option<Held>,
     ) -> Result<Vec<Observation<'static>>, RecorderError> {
-        let step = Step::of(&step);
+        let mut step = Step::of(&step);
         if step.marks.until == Some(Condition::NewPrimary) && !self.injections.have_begun() {
-            self.count_primaries().await;
+            self.ask_for_primaries().await;
         }
         let is_long_outage = step.marks.after == Some(Condition::Ready) && step.for_ms >= LONG_FAULT_MS;
+        let finished =
+            |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
+        if let Some(position) = step.marks.standby
+            && !self.aim_at_standby(&mut step, position).await
+        {
+            let why = "the primary has no further standby".to_owned();
+            return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]);
+        }
+        let is_trial = step.marks.until == Some(Condition::Service);
         let step = step.without_conditions();
         let mark = step.marks.scenario.clone().unwrap_or_default();
         // It may wait for an operation, or need one for its proof.
@@ -233,10 +241,12 @@ impl Driver {
         // The writes before a fault go on while it begins, so that it meets operations in flight.
         let is_passive = matches!(mark.part, Some(TrialPart::Injection | TrialPart::Recording));
         let burst = (mark.writes_before.is_some() && !is_passive).then(|| self.clients.bursts.demand());
-        let finished =
-            |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
         let lull = if is_long_outage && held.is_none() { self.clients.lull(&mut stop).await } else { None };
-        let due = if lull.is_some() { Instant::now() } else { start + Duration::from_millis(step.at_ms) };
+        if let Some(moment) = &step.marks.first_use {
+            first_use::wait(moment, &self.cluster, &mut stop).await;
+        }
+        let has_waited = lull.is_some() || step.marks.first_use.is_some();
+        let due = if has_waited { Instant::now() } else { start + Duration::from_millis(step.at_ms) };
         let planned = Duration::from_millis(step.for_ms);
         let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
         let turn = match &step.trigger {
@@ -252,6 +262,9 @@ impl Driver {
             Ok(turn) => turn,
             Err(why) => return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]),
         };
+        if is_trial {
+            self.wait_for_lease(&permit.aim.targets, &mut stop).await;
+        }
         // A fault that others have delayed is shortened, so that the schedule catches up.
         let mut end = Instant::now() + planned.saturating_sub(delay);
         let hit = permit.aim.targets.clone();
@@ -293,6 +306,12 @@ impl Driver {
             if let Some(wait) = until.filter(|_| attempt.report.proved) {
                 let met = self.wait_for(&Expectation { hit, ..wait.into() }, start, &stop, None).await?;
                 observations.push(Observation::Waited { condition: wait.condition, met });
+                if let (Condition::NewPrimary, true, Some(began)) =
+                    (wait.condition, met, attempt.in_force_since)
+                {
+                    let longest = &mut self.known_primaries().longest_failover;
+                    *longest = began.elapsed().max(*longest);
+                }
             }
         }
         let (healed, _) = self.injections.heal(attempt.id).await?;

@@ -1,6 +1,7 @@
 //! One round of final reads. Each read is repeated until it succeeds or the time is up.
 
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{CLIENT_EXITED, EventKind};
@@ -28,6 +29,8 @@ pub(crate) struct Round {
     pub(crate) stop: watch::Receiver<bool>,
     /// The first read that the system refused until the deadline.
     pub(crate) refused: Arc<OnceLock<RefusedRead>>,
+    /// The functions of its reads.
+    pub(crate) functions: Arc<Mutex<BTreeSet<String>>>,
 }
 
 pub(crate) struct RefusedRead {
@@ -73,6 +76,12 @@ impl Round {
         join_workers(&mut tasks).await
     }
 
+    /// Whether the server lacks the reads, so that no further round can show more.
+    pub(crate) fn is_unimplemented(&self, clients: &Clients) -> bool {
+        let functions = self.functions.lock().unwrap_or_else(PoisonError::into_inner);
+        clients.unimplemented.rules_out(|f| functions.contains(f))
+    }
+
     async fn read_all(
         &self,
         clients: &Clients,
@@ -88,12 +97,17 @@ impl Round {
         {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
+            self.functions.lock().unwrap_or_else(PoisonError::into_inner).insert(op.f.to_string());
             let (begun, mut backoff, mut client_errors) = (Instant::now(), Backoff::default(), 0);
             let limit = (self.deadline.end(awaited(&node)) - begun).max(clients.op_timeout);
             let wait = clients.progress.waits.begin(format!("a final `{}` to succeed", op.f), limit);
             for _ in 0..attempts_max {
                 let ended = worker.invoke(&op).await?;
                 if ended.kind == EventKind::Ok {
+                    break;
+                }
+                if clients.unimplemented.contains(&op.f) {
+                    overtime += begun.elapsed();
                     break;
                 }
                 if self.only_primary {

@@ -11,6 +11,7 @@ mod damage;
 mod end_state;
 mod exec;
 mod faults;
+mod leaders;
 mod lifecycle;
 mod load;
 pub(crate) mod recovery;
@@ -121,6 +122,7 @@ impl LiveCluster {
             config.progress.enter(Phase::Start, None);
             let topology = config.target.topology();
             config.progress.names.get_or_init(|| NodeNames::of(&topology));
+            let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             if past.is_empty() {
                 journal.note(&HarnessEvent::Phase(Phase::Start)).await?;
                 if topology != Topology::default() {
@@ -130,8 +132,13 @@ impl LiveCluster {
                     journal.note_run(RunEvent::Workload(declaration)).await?;
                 }
                 journal.record(Obligation::event(journal.now())).await?;
+                let ports =
+                    spec.nodes.iter().filter_map(|it| Some((it.id.clone(), config.target.http_port(it)?)));
+                let ports = BTreeMap::from_iter(ports);
+                if !ports.is_empty() && config.plan.load_command().is_none() {
+                    journal.note_run(RunEvent::HttpPorts(ports)).await?;
+                }
             }
-            let spec = cluster_spec(config.plan.nodes, config.plan.joining, &config.dir);
             let shared = SharedState::of(&spec);
             let plan = TypedPlan::of(&config.plan);
             let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), Arc::clone(&shared)));
@@ -278,6 +285,10 @@ impl LiveCluster {
         if let Err(error) = &outcome {
             // Tells checkers that this history is incomplete.
             let _ = self.journal.note(&HarnessEvent::Failed(error.to_string())).await;
+        }
+        let functions = self.clients.unimplemented.functions();
+        if !functions.is_empty() {
+            let _ = self.journal.note_run(RunEvent::NotImplemented { functions }).await;
         }
         self.assertions.lock().await.finish().await;
         let _ = self.enter(Phase::Stop).await;

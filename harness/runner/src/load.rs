@@ -3,9 +3,13 @@
 //! A *place* is a position among the nodes that serve clients. Generators know only places.
 
 mod bursts;
+mod crowd;
 mod lull;
+mod probes;
+mod service;
 mod source;
 mod unanswered;
+mod unimplemented;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -24,9 +28,11 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use self::bursts::Bursts;
+use self::service::Service;
 pub(crate) use self::source::Source;
 use self::unanswered::Unanswered;
 pub(crate) use self::unanswered::is_unanswered;
+use self::unimplemented::Unimplemented;
 pub(crate) use self::worker::{Cause, Ended, Worker, join_workers};
 use crate::cluster::SharedState;
 use crate::{Journal, Progress, RunConfig};
@@ -48,7 +54,7 @@ pub(crate) struct Clients {
     /// As the workload sees it.
     pub(crate) plan: Plan,
     pub(crate) spec: ClusterSpec,
-    topology: Topology,
+    pub(crate) topology: Topology,
     /// The node at each place.
     pub(crate) serving: Vec<usize>,
     /// How many of them are initial members.
@@ -56,6 +62,8 @@ pub(crate) struct Clients {
     pub(crate) op_timeout: Duration,
     pub(crate) progress: Arc<Progress>,
     pub(crate) bursts: Bursts,
+    pub(crate) service: Option<Service>,
+    pub(crate) unimplemented: Unimplemented,
     is_in_lull: AtomicBool,
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
     next_process: AtomicU64,
@@ -67,7 +75,7 @@ pub(crate) struct Clients {
 
 /// A client with its number in the history.
 pub(crate) struct Connection {
-    process: u64,
+    pub(crate) process: u64,
     /// The place that it uses.
     place: usize,
     /// Made at the first operation.
@@ -99,6 +107,8 @@ impl Clients {
             op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
             progress: Arc::clone(&config.progress),
             bursts: Bursts::default(),
+            service: config.workload.demand(&plan).map(Service::new),
+            unimplemented: Unimplemented::default(),
             is_in_lull: AtomicBool::new(false),
             next_process: AtomicU64::new(0),
             shared,
@@ -116,6 +126,9 @@ impl Clients {
         for event in events {
             let Some(process) = event.process.client() else { continue };
             self.next_process.fetch_max(process + 1, Ordering::Relaxed);
+            if event.kind == EventKind::Ok {
+                self.unimplemented.observe(&event.f, None);
+            }
             if event.kind == EventKind::Invoke {
                 open.insert(
                     process,
@@ -146,6 +159,11 @@ impl Clients {
     pub(crate) fn are_consumers_silent(&self, since_ns: u64) -> bool {
         let consumers = self.end_state().map(|state| state.consumers()).unwrap_or_default();
         consumers.iter().map(|consumer| consumer.delivered_ns).max().is_some_and(|ns| ns < since_ns)
+    }
+
+    /// Whether no write can be expected to succeed, because the server lacks one and none has so far.
+    pub(crate) fn lacks_writes(&self) -> bool {
+        self.unimplemented.rules_out(|f| self.workload.mutates(f))
     }
 
     /// Whether members have different copies now. The history gets none of these: only the final reads are evidence.

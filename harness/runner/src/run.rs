@@ -5,10 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::internal::Probes;
 use ordeal_core::{BoxFuture, CheckTime, Phase, Scheduler, scheduler_for};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::load::Clients;
 use crate::pause::wait_until;
 use crate::{LiveCluster, RunConfig, RunError, Summary};
 
@@ -36,7 +38,9 @@ pub fn run_on<'a>(
         let phases = async {
             cluster.start().await?;
             if !*cluster.config.interrupt.borrow() {
-                warm_up_and_load(cluster, scheduler).await?;
+                // A scenario tries one thing only, on a load that may rest.
+                let probing = if cluster.plan.has_scenarios() { Probing::Off } else { Probing::On };
+                warm_up_and_load(cluster, scheduler, probing).await?;
             }
             cluster.finish().await
         };
@@ -56,23 +60,74 @@ pub fn run_load<'a>(
     cluster: &'a LiveCluster,
     scheduler: &'a mut dyn Scheduler,
 ) -> BoxFuture<'a, Result<(), RunError>> {
-    Box::pin(warm_up_and_load(cluster, scheduler))
+    Box::pin(warm_up_and_load(cluster, scheduler, Probing::Off))
+}
+
+/// Whether the workload's probes run beside the load.
+#[derive(PartialEq, Eq)]
+enum Probing {
+    On,
+    Off,
+}
+
+/// `None` if there is no future, or `stop` becomes true before it ends.
+async fn until_stopped<T>(
+    future: Option<BoxFuture<'static, T>>,
+    mut stop: watch::Receiver<bool>,
+) -> Option<T> {
+    tokio::select! {
+        output = future? => Some(output),
+        _ = stop.wait_for(|stopped| *stopped) => None,
+    }
+}
+
+/// Runs what no fault may disturb: the first round of the probes, and then the burst. Returns the later rounds, and what
+/// is left of the warm-up.
+async fn prepare(
+    cluster: &LiveCluster,
+    probes: Option<Box<dyn Probes>>,
+) -> Result<(Option<BoxFuture<'static, ()>>, Duration), RunError> {
+    let warmup = Duration::from_millis(cluster.plan.warmup_ms);
+    let burst_clients = cluster.plan.settings().burst_clients.filter(|clients| *clients > 0);
+    if probes.is_none() && burst_clients.is_none() {
+        return Ok((None, warmup));
+    }
+    let mut interrupt = cluster.config.interrupt.clone();
+    let first_round = probes.map(|probes| probes.begin(Arc::<Clients>::clone(&cluster.clients)));
+    let first_round = until_stopped(first_round, interrupt.clone());
+    if warmup.is_zero() {
+        return Ok((first_round.await, warmup));
+    }
+    // The load first creates its objects, and the system has the other half to recover.
+    cluster.start_load().await?;
+    let (later_rounds, _) =
+        tokio::join!(first_round, wait_until(Instant::now() + warmup / 2, &mut interrupt));
+    if let Some(clients) = burst_clients {
+        cluster.burst(clients).await?;
+    }
+    Ok((later_rounds, warmup / 2))
 }
 
 /// The load, first without faults, then with them. Clients continue across the boundary and keep what they hold, such
 /// as locks.
-async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) -> Result<(), RunError> {
+async fn warm_up_and_load(
+    cluster: &LiveCluster,
+    scheduler: &mut dyn Scheduler,
+    probing: Probing,
+) -> Result<(), RunError> {
     let plan = &cluster.plan;
     let workload = &cluster.config.workload;
     if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.clients.plan).is_empty() {
         cluster.enter(Phase::WarmUp).await?;
     }
     cluster.make_contact().await?;
+    let probes = if probing == Probing::On { workload.probes(&cluster.clients.plan) } else { None };
+    let (later_probes, rest) = prepare(cluster, probes).await?;
     if plan.warmup_ms == 0 {
         // Before the first client starts, because clients may keep this thread busy.
         cluster.begin_faults().await?;
     }
-    let start = Instant::now() + Duration::from_millis(plan.warmup_ms);
+    let start = Instant::now() + rest;
     let (end_load, has_ended) = watch::channel(false);
     let stop = stop_flag(cluster, start + Duration::from_millis(plan.load_limit_ms()), has_ended);
     cluster.start_load().await?;
@@ -101,8 +156,9 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
             let Some(driver) = &cluster.driver else { return Ok(()) };
             let watch = async {
                 if plan.has_scenarios() && plan.settings().bursts == Some(true) {
-                    // The primary is not watched either: its probe can cost more than an idle system.
                     cluster.clients.bursts.enable();
+                    // The primary is not watched either: its probe can cost more than an idle system.
+                    driver.ask_for_primaries().await;
                 } else if !driver.faults.is_empty() {
                     driver.watch_primary().await;
                 }
@@ -115,7 +171,8 @@ async fn warm_up_and_load(cluster: &LiveCluster, scheduler: &mut dyn Scheduler) 
         };
         tokio::join!(scheduled, command, cluster.run_checks(CheckTime::Load, &stop)).0
     };
-    let (loaded, injected) = tokio::join!(load, faults);
+    let probes = until_stopped(later_probes, stop.clone());
+    let (loaded, injected, _) = tokio::join!(load, faults, probes);
     loaded.and(injected)
 }
 

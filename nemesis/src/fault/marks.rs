@@ -23,6 +23,10 @@ pub(crate) fn check(marks: &Marks, spec: &Spec, nodes: usize) -> Result<(), Args
     if marks.minority.iter().any(|limit| limit.most == 0) {
         return refuse("`most` must be at least 1");
     }
+    if let Some(first_use) = &marks.first_use {
+        selection::checked(&[first_use.node], nodes)?;
+        selection::checked(&first_use.to, nodes)?;
+    }
     let mut lists = marks.among.iter().chain(marks.minority.iter().map(|limit| &limit.nodes));
     Ok(lists.try_for_each(|list| selection::checked(list, nodes).map(drop))?)
 }

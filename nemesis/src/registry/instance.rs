@@ -123,6 +123,9 @@ impl Nemesis for Instance {
                 let reserved = self.in_force.away.reserve(cluster, &step.marks.minority, &wanted).await;
                 self.fault.relist(&mut step.args, &reserved.map_err(FaultError::NoTarget)?);
             }
+            if let (Some(_), Some(standby)) = (step.marks.standby, &step.marks.among) {
+                self.fault.relist(&mut step.args, standby);
+            }
             if step.marks.follower == Some(true) {
                 self.spare_primaries(cluster, &mut step).await;
             }

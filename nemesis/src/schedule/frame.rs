@@ -5,6 +5,7 @@
 
 use ordeal_core::{Condition, Effect, FaultStep, Rng, Role, Topology, Words};
 
+use super::leeway::{Leeway, Schedule, covers};
 use super::pacing::Failovers;
 use super::{Asked, Clause, Setting, When, arguments, plan};
 use crate::fault::kinds::Feature;
@@ -20,30 +21,6 @@ const FAILOVER_PARTS: u64 = 12;
 const OUTAGE_MS: u64 = 15_000;
 /// The same with the time after it, in which the others can reconnect.
 const OUTAGE_PERIOD_MS: u64 = OUTAGE_MS + 3_000;
-
-/// What a schedule may do beyond its clauses.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Leeway<'a> {
-    /// Whether faults may wait for the system.
-    pub is_paced: bool,
-    /// Whether the clauses are Ordeal's own. Their times may then move, and their nodes are no limit.
-    pub are_defaults: bool,
-    /// Whether the frame is added to the duration of the load. Otherwise, it is taken from that.
-    pub may_prolong: bool,
-    /// The faults that the system claims to survive; `None`: all.
-    pub survived: Option<&'a [Clause]>,
-    /// The nodes that run once and exit, so that they cannot be away.
-    pub jobs: &'a [usize],
-}
-
-/// The faults of a load.
-#[derive(Debug)]
-pub struct Schedule {
-    /// Sorted by time.
-    pub steps: Vec<FaultStep>,
-    /// The planned duration of the load.
-    pub duration_ms: u64,
-}
 
 /// A schedule with conditions that adapt the drawn faults to the pace of the system. Waiting would move faults with a
 /// fixed time too, so a schedule that has any gets no conditions.
@@ -85,8 +62,9 @@ pub fn schedule_framed(
         let fitting = (setting.duration_ms / 2 / OUTAGE_PERIOD_MS) as usize;
         outages.drain(..outages.len().saturating_sub(fitting));
     }
+    let troubles_ms = leeway.troubles.map_or(0, |troubles| troubles.duration_ms);
     let lengths_ms = |outages: &[FaultStep]| {
-        let frame_ms = opening_ms + outages.len() as u64 * OUTAGE_PERIOD_MS;
+        let frame_ms = opening_ms + troubles_ms + outages.len() as u64 * OUTAGE_PERIOD_MS;
         let all_ms = if leeway.may_prolong { setting.duration_ms + frame_ms } else { setting.duration_ms };
         (all_ms - frame_ms, all_ms)
     };
@@ -107,14 +85,25 @@ pub fn schedule_framed(
         first.set_after(Condition::Ready);
     }
     steps.extend(body);
+    // The troubles alone are no reason to pace a schedule.
+    let has_conditions = is_paced && (!outages.is_empty() || steps.iter().any(|step| step.after().is_some()));
+    for step in leeway.troubles.iter().flat_map(|troubles| &troubles.steps) {
+        let step = FaultStep { at_ms: opening_ms + body_ms + step.at_ms, ..step.clone() };
+        steps.push(if has_conditions { step } else { step.without_conditions() });
+    }
     for (number, mut outage) in (0..).zip(outages) {
-        outage.at_ms = opening_ms + body_ms + number * OUTAGE_PERIOD_MS;
+        outage.at_ms = opening_ms + body_ms + troubles_ms + number * OUTAGE_PERIOD_MS;
         if is_paced {
             outage.set_after(Condition::Ready);
         }
         steps.push(outage);
     }
-    Ok(Schedule { steps, duration_ms })
+    let mut schedule = Schedule { steps, duration_ms };
+    if let (Some(troubles), true) = (leeway.troubles, leeway.may_prolong) {
+        super::troubles::lose_responses_again(&mut schedule, troubles, has_conditions);
+    }
+    super::standbys::append(&mut schedule, asked, setting, leeway)?;
+    Ok(schedule)
 }
 
 /// An outage of each role without clients, as far as the clauses allow it. A role comes before those that it needs,
@@ -166,13 +155,6 @@ fn outage(
     let mut step = FaultStep { at_ms: 0, for_ms: OUTAGE_MS, fault, args, trigger: None };
     Registry::BUILT_IN.change(&mut step, Change::StayDown);
     Some(step)
-}
-
-/// Whether a clause allows a fault on all nodes of the role at once.
-fn covers(clause: &Clause, role: &Role, topology: &Topology) -> bool {
-    let (named, others) = clause.named_nodes(topology);
-    let limits_count = others.iter().any(|word| *word != "one" || role.nodes.len() != 1);
-    !limits_count && (named.is_empty() || role.nodes.iter().all(|node| named.contains(node)))
 }
 
 #[cfg(test)]

@@ -7,6 +7,14 @@ use ordeal_workloads::custom::{self, Custom};
 use super::Manifest;
 use crate::names::is_plain_name;
 
+/// Whether more clients can come for a moment. A client program would need a process for each, and the user's generator
+/// or model may not be made for so many.
+pub fn allows_burst(manifest: &Manifest) -> bool {
+    let has_own_programs =
+        manifest.has_client_program() || manifest.generator.is_some() || manifest.model.is_some();
+    !has_own_programs && !manifest.speaks_maelstrom()
+}
+
 impl Manifest {
     /// Makes `custom` the default workload if the manifest has operations and names no other, and checks their keys.
     pub(super) fn check_custom(&mut self) -> Result<(), String> {

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use ordeal_core::{
-    Actions, BoxFuture, Client, ClusterSpec, Container, Home, Launch, Membership, NodeSpec, Primary, Role,
-    Target, TargetError, Topology, Versions, Workload, assertions,
+    Actions, BoxFuture, Client, ClusterSpec, Container, Home, Launch, Membership, NodeSpec, Plan, Primary,
+    Role, Target, TargetError, Topology, Versions, Workload, assertions,
 };
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
@@ -236,7 +236,12 @@ impl ManifestTarget {
             None if role.once || role.is_readiness_guessed() => Ok(()),
             Some(Ready::Condition(Condition::Ports(ports))) => ready::any_port(node, ports).await,
             None => ready::port(address).await,
-            Some(Ready::Path(path)) => ready::path(address, path).await,
+            Some(Ready::Path(path)) => {
+                // A server of Ordeal's own protocol may be unfinished. To other systems, 501 can mean "not initialised".
+                let serves = self.layout.topology.role_of(node.index).is_none_or(|role| role.clients);
+                let has_contract = self.manifest.workload != Plan::COMMAND && role.client.is_none();
+                ready::path(address, path, serves && has_contract).await
+            }
             Some(Ready::Condition(Condition::Port(port))) => ready::any_port(node, &[*port]).await,
             Some(Ready::Condition(Condition::Log(text))) => {
                 let logs = lock(&self.logs);
@@ -372,6 +377,11 @@ impl Target for ManifestTarget {
 
     fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
         self.connect(workload.name(), workload.http_client(self.address(node)), node)
+    }
+
+    fn http_port(&self, node: &NodeSpec) -> Option<u16> {
+        let role = self.of(node);
+        if role.client.is_none() && self.manifest.maelstrom.is_empty() { role.port } else { None }
     }
 
     fn primary(&self) -> Option<&dyn Primary> {

@@ -23,7 +23,7 @@ pub(crate) mod commands;
 mod conduct;
 mod configure;
 mod contained;
-mod custom;
+pub(crate) mod custom;
 mod defaults;
 mod described;
 mod entrypoint;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::{DiskModel, Settings};
-use ordeal_core::{Plan, TargetError, Workload};
+use ordeal_core::{Plan, Promise, TargetError, Workload};
 use ordeal_workloads::Entry;
 use serde_json::Value;
 
@@ -33,9 +33,12 @@ impl Manifest {
         if self.answers == Answers::Primary {
             promised.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
         }
-        promised.retain(|name, _| {
-            Settings::PROMISED.contains(&name.as_str())
-                || workload.promises().iter().any(|promise| promise.name == name)
+        // Several workloads have `reads`, each with values of its own.
+        promised.retain(|name, value| {
+            let is_own = |promise: &Promise| {
+                promise.name == name && (name != "reads" || (promise.check)(value).is_ok())
+            };
+            Settings::PROMISED.contains(&name.as_str()) || workload.promises().iter().any(is_own)
         });
         promised
     }
@@ -56,7 +59,8 @@ impl Manifest {
                 checked.map_err(|e| self.refuse(&format!("[promise] {name}: {}", e.expected)))?;
                 continue;
             }
-            let Some(promise) = promises.iter().find(|promise| promise.name == name) else {
+            let mut named = promises.iter().filter(|promise| promise.name == name);
+            let Some(promise) = named.clone().find(|it| (it.check)(&value).is_ok()).or(named.next()) else {
                 let known = listed(promises.iter().map(|promise| promise.name).chain(Settings::PROMISED));
                 return Err(
                     self.refuse(&format!("its workloads have no promise `{name}`; they have {known}"))

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use ordeal_core::NodeSpec;
+use ordeal_core::internal::HttpStatus;
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use tokio::net::TcpStream;
@@ -70,14 +71,15 @@ pub(super) async fn any_port(node: &NodeSpec, ports: &[u16]) -> Result<(), Strin
     Err(refusals.join(", "))
 }
 
-/// Whether the path answers 2xx.
+/// Whether the path answers 2xx, or 501 if the server may lack it.
 ///
 /// # Errors
 /// As [`port`].
-pub(super) async fn path(address: SocketAddr, path: &str) -> Result<(), String> {
+pub(super) async fn path(address: SocketAddr, path: &str, may_lack_it: bool) -> Result<(), String> {
     let asked = format!("GET http://{address}{path}");
     match crate::probe::send(&mut HttpClient::new(address), Method::GET, path, &[]).await {
         Ok(reply) if (200..=299).contains(&reply.status) => Ok(()),
+        Ok(reply) if may_lack_it && HttpStatus(reply.status) == HttpStatus::NOT_IMPLEMENTED => Ok(()),
         Ok(reply) => Err(format!("{asked}: {}", reply.quote())),
         Err(e) => Err(format!("{asked}: {e}")),
     }

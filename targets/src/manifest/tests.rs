@@ -122,7 +122,7 @@ fn errors_in_a_manifest_name_their_remedy() {
         (
             "reads = \"linearizable\"",
             "reads = \"fresh\"",
-            "expected linearizable or after-write or stale, not `fresh`",
+            "expected linearizable or after-write or stale or eventual, not `fresh`",
         ),
         ("reads =", "level =", "have no promise `level`; they have reads"),
         ("ready =", "stop-signal = \"TERM\"\n        ready =", "one of SIGTERM, SIGINT"),

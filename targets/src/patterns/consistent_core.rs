@@ -10,7 +10,7 @@ use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{Reference, SERVE_MS, block_on, bug};
 use crate::{Config, Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -49,6 +49,7 @@ pub(crate) const ENTRY: Entry = Entry {
             ])
         },
         leads: Some("/raft/status"),
+        serve_ms: Some(SERVE_MS),
         ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
@@ -85,6 +86,8 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "adjusted-again", &["repeated-adjustment", "unexplained-premium"], "kill,pause,partition"),
     bug(KNOWN, "watch-gap", &["contradicts-core"], DATA_NODES_LAG),
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
+    bug(KNOWN, "all-homes-needed", &["stopped-serving"], "kill(n4) at 1s until end"),
+    bug(KNOWN, "lease-never-expires", &["lease-not-taken-over"], "kill(primary) at 1s until end"),
 ];
 
 fn core_nodes(config: &Config) -> Result<usize, TargetError> {

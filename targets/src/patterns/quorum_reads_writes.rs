@@ -8,7 +8,7 @@ use ordeal_core::{Bug, TargetError};
 use ordeal_quorum_reads_writes::{AllArgs, BUGS as KNOWN};
 use ordeal_workloads::patients;
 
-use super::reference::{self, Reference, block_on, bug};
+use super::reference::{self, Reference, SERVE_MS, block_on, bug};
 use crate::config::VERSION;
 use crate::{Config, Entry, Kind, OptionSpec};
 
@@ -32,7 +32,10 @@ pub(crate) const ENTRY: Entry = Entry {
     ],
     kind: Kind::Reference(Reference {
         flags: |config| {
-            let (read, write) = quorums(config)?;
+            let (read, mut write) = quorums(config)?;
+            if config.bug.as_deref() == Some(ONE_SPARE_NODE) {
+                write = write.max(config.nodes - 1);
+            }
             let version = config.number(VERSION, &(1..=2))?;
             let mut flags = vec![(READ_QUORUM, read.to_string()), (WRITE_QUORUM, write.to_string())];
             flags.extend(version.map(|version| ("node-version", version.to_string())));
@@ -41,6 +44,7 @@ pub(crate) const ENTRY: Entry = Entry {
             }
             Ok(flags)
         },
+        serve_ms: Some(SERVE_MS),
         ..Reference::of::<AllArgs>(KNOWN, |matches| block_on(AllArgs::from_arg_matches(matches)?.run()))
     }),
 };
@@ -48,6 +52,7 @@ pub(crate) const ENTRY: Entry = Entry {
 const READ_QUORUM: &str = "read-quorum";
 const WRITE_QUORUM: &str = "write-quorum";
 const NO_CATCH_UP: &str = "no-catch-up";
+const ONE_SPARE_NODE: &str = "one-spare-node";
 
 /// The planted bugs, with the anomalies that reveal them and the faults that trigger them.
 const BUGS: &[Bug] = &[
@@ -69,6 +74,12 @@ const BUGS: &[Bug] = &[
         about: "a replica gets an update that it has missed only if somebody reads it",
         anomalies: &["copy-behind"],
         faults: "partition,kill,pause",
+    },
+    Bug {
+        name: ONE_SPARE_NODE,
+        about: "a write waits for all replicas but one, so the loss of a second one stops all writes",
+        anomalies: &["stopped-serving"],
+        faults: "kill(n1, n2) at 1s until end",
     },
 ];
 

@@ -33,6 +33,9 @@ pub(crate) const PORT: u16 = 8080;
 /// The timeout of asking a node whether it leads.
 const LEADS_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How soon the patterns serve without a minority. They need about two seconds, and a load of the usual length outlasts it.
+pub(crate) const SERVE_MS: u64 = 15_000;
+
 /// Names without dashes, and values.
 type Flags = Vec<(&'static str, String)>;
 
@@ -45,6 +48,8 @@ pub(crate) struct Reference {
     pub(crate) flags: fn(&Config) -> Result<Flags, TargetError>,
     /// The defaults, for so many nodes, of the options that state a promise of the use case.
     pub(crate) stated: fn(usize) -> Vec<(&'static str, u64)>,
+    /// Its promise `serve-ms`, if that is not the default.
+    pub(crate) serve_ms: Option<u64>,
     /// The path at which a node says whether it leads; `None` if there are no leaders.
     pub(crate) leads: Option<&'static str>,
     /// How many of the first nodes can never leave; `None`: no node can leave.
@@ -67,6 +72,7 @@ impl Reference {
             roles: |_| Vec::new(),
             flags: |_| Ok(Vec::new()),
             stated: |_| Vec::new(),
+            serve_ms: None,
             leads: None,
             permanent: |_| None,
             known_bugs,
@@ -229,6 +235,10 @@ impl Target for ReferenceTarget {
     fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
         let usual = self.client(workload.name(), node)?;
         Ok(workload.http_client(address(node)).unwrap_or(usual))
+    }
+
+    fn http_port(&self, _node: &NodeSpec) -> Option<u16> {
+        Some(PORT)
     }
 
     fn survives(&self) -> Option<&str> {

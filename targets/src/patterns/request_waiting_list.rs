@@ -8,7 +8,7 @@ use ordeal_core::{Bug, Role};
 use ordeal_request_waiting_list::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::trades;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{Reference, SERVE_MS, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -39,6 +39,7 @@ pub(crate) const ENTRY: Entry = Entry {
             let expiry_ms = config.number(EXPIRY_MS, &(50..=60_000))?.unwrap_or(800);
             Ok(vec![(EXPIRY_MS, expiry_ms.to_string())])
         },
+        serve_ms: Some(SERVE_MS),
         ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
@@ -70,6 +71,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "unclear-is-pending", &["went-back"], "partition(ring)"),
     bug(KNOWN, "following-stops", &["confirmed-trade-missing"], "partition"),
     bug(KNOWN, "ack-before-sync", &["confirmed-without-majority"], "power-loss"),
+    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];
 
 /// A trade is reported as confirmed without a majority.

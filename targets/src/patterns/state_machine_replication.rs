@@ -7,7 +7,7 @@ use ordeal_core::Bug;
 use ordeal_state_machine_replication::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::iot;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{Reference, SERVE_MS, block_on, bug};
 use crate::{Entry, Kind};
 
 /// The target's entry in the registry.
@@ -24,6 +24,7 @@ pub(crate) const ENTRY: Entry = Entry {
         // Below the clients' default timeout, so that they learn that the outcome is unknown, and retry.
         flags: |_| Ok(vec![("request-timeout-ms", "800".to_owned())]),
         leads: Some("/raft/status"),
+        serve_ms: Some(SERVE_MS),
         ..Reference::of::<Args>(KNOWN, |matches| block_on(run(Args::from_arg_matches(matches)?)))
     }),
 };
@@ -46,4 +47,5 @@ const BUGS: &[Bug] = &[
     ),
     bug(KNOWN, "retry-applied-twice", &["applied-twice", "nonlinearizable"], "partition,kill,pause"),
     bug(KNOWN, "event-skipped-after-restart", &["event-gap"], "kill"),
+    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];

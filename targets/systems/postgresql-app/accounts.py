@@ -1,7 +1,7 @@
 """The business core of `accounts`."""
 from flaws import FLAW, LOCK
 from receipts import idempotent
-from web import Database, Fields, Refusal, route
+from web import Database, Fields, Refusal, require, require_ids, require_range, route
 
 SCHEMA = """
 create table accounts (id text primary key, opened_with bigint not null, balance bigint not null);
@@ -16,6 +16,8 @@ def find(db: Database, ids: list[str], lock: str = "") -> dict[str, Fields]:
 
 @route("POST", "/accounts")
 def open_account(db: Database, body: Fields) -> Fields:
+    require_ids(body["request_id"], body["id"])
+    require_range(body, "balance", 0, 10**15)
     db.all("insert into accounts values (%s, %s, %s) on conflict do nothing", body["id"], body["balance"], body["balance"])
     account = db.one("select id, opened_with as balance from accounts where id = %s", body["id"])
     if account["balance"] != body["balance"]:
@@ -34,6 +36,7 @@ def read(db: Database, _: Fields, account: str) -> Fields:
 @route("GET", "/balances")
 def balances(db: Database, query: Fields) -> Fields:
     ids = query["ids"].split(",")
+    require(len(ids) <= 1000, "at most 1000 accounts")
     # One query for each account: at READ COMMITTED, each has its own snapshot.
     if FLAW == "read-skew":
         return {"balances": {account: find(db, [account]).get(account) for account in ids}}
@@ -43,6 +46,8 @@ def balances(db: Database, query: Fields) -> Fields:
 @route("POST", "/transfers")
 @idempotent
 def transfer(db: Database, body: Fields) -> Fields:
+    require(body["from"] != body["to"], "two different accounts")
+    require_range(body, "amount", 1, 10**15)
     both = find(db, [body["from"], body["to"]], LOCK)
     if len(both) < 2:
         raise Refusal(404, "a transfer needs two accounts that exist")

@@ -1,7 +1,9 @@
 """The business core of `iot`."""
+import functools
+
+import receipts
 from flaws import FLAW, LOCK
-from receipts import idempotent
-from web import Database, Fields, route
+from web import Database, Fields, require, require_ids, route
 
 SCHEMA = """
 create table machines (machine text primary key, state text not null default 'running');
@@ -9,6 +11,8 @@ create table machines (machine text primary key, state text not null default 'ru
 
 THRESHOLDS = {"temperature": (80, 120), "vibration": (7, 11), "energy": (50, 80)}
 ESCALATED = {"running": "alert", "alert": "slowed", "slowed": "shutdown", "shutdown": "shutdown"}
+
+idempotent = functools.partial(receipts.idempotent, is_global=True)
 
 
 def reaches(value: float, threshold: int) -> bool:
@@ -21,9 +25,12 @@ def read(db: Database, _: Fields, machine: str) -> Fields:
     return db.one("select state from machines where machine = %s", machine) or {"state": "running"}
 
 
-@route("POST", "/machines/*/readings")
+@route("POST", "/machines/*/readings", body_kib_max=16)
 @idempotent
 def reading(db: Database, body: Fields, machine: str) -> Fields:
+    require_ids(body["sensor"])
+    require(body["kind"] in THRESHOLDS, "a known kind")
+    require(abs(body["value"]) <= 10**6 and round(body["value"], 3) == body["value"], "a value in range, in thousandths")
     db.all("insert into machines values (%s) on conflict do nothing", machine)
     state = db.one("select state from machines where machine = %s" + LOCK, machine)["state"]
     alert, shutdown = THRESHOLDS[body["kind"]]
@@ -34,7 +41,7 @@ def reading(db: Database, body: Fields, machine: str) -> Fields:
     return db.one("update machines set state = %s where machine = %s returning state", state, machine)
 
 
-@route("POST", "/machines/*/reset")
+@route("POST", "/machines/*/reset", body_kib_max=16)
 @idempotent
 def reset(db: Database, _: Fields, machine: str) -> Fields:
     db.all("update machines set state = 'running' where machine = %s", machine)

@@ -1,7 +1,7 @@
 """The business core of `patients`."""
 from flaws import FLAW, LOCK
 from receipts import idempotent
-from web import Database, Fields, route
+from web import Database, Fields, require, route
 
 SCHEMA = """
 create table patients (id text primary key, summary text, chart jsonb not null default '{"entries": []}');
@@ -20,6 +20,7 @@ def entries(db: Database, _: Fields, patient: str) -> Fields:
 @route("POST", "/patients/*/entries")
 @idempotent
 def append_entry(db: Database, body: Fields, patient: str) -> Fields:
+    require(body["kind"] in ("history", "lab", "prescription"), "a known kind")
     db.all("insert into patients values (%s) on conflict do nothing", patient)
     chart = db.one("select chart from patients where id = %s" + LOCK, patient)["chart"]
     chart["entries"].append({"kind": body["kind"], "text": body["text"]})

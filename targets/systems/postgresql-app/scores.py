@@ -1,7 +1,7 @@
 """The business core of `scores`."""
 from flaws import FLAW
 from receipts import idempotent
-from web import Database, Fields, route
+from web import Database, Fields, require, require_range, route
 
 SCHEMA = """
 create table matches (id text primary key, score jsonb);
@@ -21,6 +21,9 @@ def standing(db: Database, _: Fields, match: str) -> Fields:
 @route("PUT", "/matches/*/score")
 @idempotent
 def goal(db: Database, body: Fields, match: str) -> Fields:
+    require_range(body, "home", 0, 10**6)
+    require_range(body, "away", 0, 10**6)
+    require(1 <= len(body["event"].encode()) <= 1000, "an event of 1 to 1000 bytes")
     score = {field: body[field] for field in ("home", "away", "event")}
     db.all("insert into matches values (%s) on conflict do nothing", match)
     # The lock makes the goals of a match commit in the order of their lines.

@@ -1,7 +1,7 @@
 """The business core of `telecom`."""
 from flaws import FLAW, LOCK
 from receipts import idempotent
-from web import Database, Fields, route
+from web import Database, Fields, require, require_range, route
 
 SCHEMA = """
 create table customers (name text primary key, plan text, balance bigint not null default 0);
@@ -23,6 +23,8 @@ def read(db: Database, _: Fields, region: str, customer: str) -> Fields:
 @route("PUT", "/customers/*/*")
 @idempotent
 def record_call(db: Database, call: Fields, region: str, customer: str) -> Fields:
+    require(len(call["plan"].encode()) <= 128, "a plan of at most 128 bytes")
+    require_range(call, "cost", 0, 10**9)
     name = f"{region}/{customer}"
     db.all("insert into customers values (%s) on conflict do nothing", name)
     balance = db.one("select balance from customers where name = %s" + LOCK, name)["balance"] - call["cost"]

@@ -1,6 +1,6 @@
 """The business core of `trades`."""
 from flaws import LOCK, RETRY
-from web import Database, Fields, Refusal, route
+from web import Database, Fields, Refusal, require_ids, require_range, route
 
 SCHEMA = """
 create table trades (correlation_id text primary key, status text not null, details jsonb not null);
@@ -18,6 +18,9 @@ def read(db: Database, _: Fields, trade: str) -> Fields:
 @route("POST", "/trades")
 def submit(db: Database, details: Fields) -> Fields:
     trade = details.pop("correlation_id")
+    require_ids(trade, details["counterparty"])
+    require_range(details, "price", 1, 10**9)
+    require_range(details, "volume", 1, 10**9)
     new = db.one("insert into trades values (%s, 'confirmed', %s) on conflict do nothing returning 1", trade, details)
     stored: Fields = read(db, {}, trade)
     if stored["details"] != details:

@@ -35,6 +35,17 @@ pub(crate) enum Requests {
     WithId,
 }
 
+impl Requests {
+    /// What all attempts of this operation have in common; `None` unless it is one of these requests.
+    pub(crate) fn identity(self, op: &Operation<'_>) -> Option<String> {
+        let is_request = match self {
+            Requests::Of(functions) => functions.contains(&op.f()),
+            Requests::WithId => has_request_id(op),
+        };
+        is_request.then(|| format!("{} {:?} {}", op.f(), op.key(), op.input()))
+    }
+}
+
 /// An attempt, or all of a request that were not refused: from the earliest invocation to the earliest acknowledgement.
 struct Attempt {
     invoke: Event,
@@ -65,14 +76,8 @@ impl Attempts {
             .filter(|_| matches!(self.merged, Requests::Of(_)))
             .and_then(|end| Some(Event { value: wrapped_result(&end.value)?.clone(), ..end.clone() }));
         let op = Operation { complete: unwrapped.as_ref().or(op.complete), ..*op };
-        let is_request = match self.merged {
-            Requests::Of(functions) => functions.contains(&op.f()),
-            Requests::WithId => has_request_id(&op),
-        };
-        if !is_request {
-            return emit(&op);
-        }
-        let request = self.requests.entry(format!("{} {:?} {}", op.f(), op.key(), op.input())).or_default();
+        let Some(identity) = self.merged.identity(&op) else { return emit(&op) };
+        let request = self.requests.entry(identity).or_default();
         if op.kind() != EventKind::Fail {
             request.sent.push(((op.index(), op.complete.map(|end| end.index)), op.call));
         }

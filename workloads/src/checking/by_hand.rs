@@ -14,7 +14,9 @@ use crate::rules::rules_of;
 /// The folders that group modules, and name no workload.
 const FOLDERS: [&str; 5] = ["objects", "custom", "use_cases", "parts", "checking"];
 /// The modules whose checkers several workloads use, each with the one that keeps their examples.
-const SHARED: [(&str, &str); 6] = [
+const SHARED: [(&str, &str); 8] = [
+    ("serving", "patients"),
+    ("probes", "claims"),
     ("refusals", "inventory"),
     ("absences", "accounts"),
     ("consumers", "jobs"),

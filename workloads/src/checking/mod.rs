@@ -7,6 +7,7 @@ pub(crate) mod contrast;
 pub(crate) mod fixed_finding;
 pub(crate) mod mismatch;
 pub(crate) mod operation_copy;
+pub(crate) mod probes;
 pub(crate) mod real_time;
 pub(crate) mod report;
 pub(crate) mod responses;

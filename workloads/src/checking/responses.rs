@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::checking::attempts::{Merged, Requests};
 use crate::checking::contrast::contrast;
 use crate::checking::mismatch::{Mismatch, wrapped_result};
+use crate::checking::probes::ProbeResults;
 use crate::checking::report::{Report, anomaly, answered, which};
 
 const NAME: &str = "responses";
@@ -25,17 +26,26 @@ const DESCRIPTION_CHARS: usize = 100;
 const FIELDS: Rule = Rule {
     sentence: "A response is well-formed and matches its request",
     anomalies: &["wrong-field"],
-    cause: "the handler does not sort a list, or fills a field from the wrong source",
+    cause: "",
     evidence: "response(s)",
 };
 /// Broken if two operations differ in a [`Constant`].
 const CONSTANTS: Rule = Rule {
     sentence: "Responses agree on what never changes",
     anomalies: &["contradictory-responses"],
-    cause: "a retry is not given the stored response, or a fixed value is overwritten",
+    cause: "",
     evidence: "repeated value(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FIELDS, CONSTANTS]);
+/// Those of a contract whose only constants are [responses to retries](response_to).
+pub(crate) const RULES_OF_RETRIES: CheckerRules = RULES.with_optional(&[
+    FIELDS,
+    Rule {
+        sentence: "A retry gets the response of its first attempt",
+        evidence: "answered retry attempt(s)",
+        ..CONSTANTS
+    },
+]);
 
 /// Something that never changes in a run: a unique description such as "the amount of claim c1", and its value. Null
 /// means that the operation does not show it.
@@ -52,8 +62,11 @@ pub(crate) fn with_shared_checkers(
 ) -> Vec<Box<dyn Checker>> {
     let own =
         own.into_iter().map(|checker| Box::new(Merged { checker, requests: Requests::Of(merged) }) as _);
-    let shared: [Box<dyn Checker>; 2] =
-        [Box::new(Responses { constants, has_contract: true }), Box::new(Stats)];
+    let shared: [Box<dyn Checker>; 3] = [
+        Box::new(Responses { constants, has_contract: true, retried: Requests::Of(merged) }),
+        Box::new(ProbeResults),
+        Box::new(Stats),
+    ];
     own.chain(shared).collect()
 }
 
@@ -67,6 +80,8 @@ pub(crate) struct Responses {
     pub(crate) constants: Constants,
     /// Whether the client compares the fields with a contract.
     pub(crate) has_contract: bool,
+    /// The operations that are retries if they equal an earlier one.
+    pub(crate) retried: Requests,
 }
 
 impl Checker for Responses {
@@ -91,6 +106,8 @@ struct First {
     value: String,
     operation: String,
     events: Vec<u64>,
+    /// What its retries have in common, if it can have any.
+    request: Option<String>,
 }
 
 struct Comparison {
@@ -134,12 +151,15 @@ impl Intake for Comparison {
                         value: text,
                         operation: which(op),
                         events: op.events().collect(),
+                        request: self.checker.retried.identity(op),
                     });
                 }
                 Entry::Occupied(known) => {
                     self.repetitions += usize::from(op.output().is_some());
                     if known.get().value != text {
-                        self.report.add(contradiction(op, known.key(), &value, known.get()));
+                        let request = self.checker.retried.identity(op);
+                        let is_retry = request.is_some() && request == known.get().request;
+                        self.report.add(contradiction(op, known.key(), &value, known.get(), is_retry));
                     }
                 }
             }
@@ -163,7 +183,7 @@ impl Intake for Comparison {
 }
 
 /// The anomaly of an operation that shows another value of a constant than the first one did.
-fn contradiction(op: &Operation<'_>, subject: &str, value: &Value, first: &First) -> Anomaly {
+fn contradiction(op: &Operation<'_>, subject: &str, value: &Value, first: &First, is_retry: bool) -> Anomaly {
     let message = format!(
         "{} contradicts {} about {subject}, which never changes. It is {value} instead of {}.",
         which(op),
@@ -171,11 +191,13 @@ fn contradiction(op: &Operation<'_>, subject: &str, value: &Value, first: &First
         first.value
     );
     let mut found = anomaly("contradictory-responses", op.key(), &[op], message);
-    if !first.events.contains(&op.index()) {
+    let is_other = !first.events.contains(&op.index());
+    if is_other {
         found.events.splice(..0, first.events.iter().copied());
     }
     let earlier = serde_json::from_str(&first.value).unwrap_or_default();
-    found.marking(difference(subject, value, &earlier))
+    let guess = if is_retry && is_other { "; as if the retry was applied again" } else { "" };
+    found.marking(difference(subject, value, &earlier) + guess)
 }
 
 /// How a value has changed; of an object, only the first field that differs.
@@ -198,8 +220,11 @@ mod tests {
     use crate::checking::mismatch::Fields;
 
     /// As for `inventory`, the second element of the input is the id of the request.
-    const RESPONSES: Responses =
-        Responses { constants: |op, output| vec![response_to(&op.input()[1], output)], has_contract: true };
+    const RESPONSES: Responses = Responses {
+        constants: |op, output| vec![response_to(&op.input()[1], output)],
+        has_contract: true,
+        retried: Requests::Of(&["move"]),
+    };
 
     fn finding(responses: impl IntoIterator<Item = (u64, Value)>) -> Finding {
         let line = |(n, (id, output))| Line::new(10 * n, "move", json!([5, id]), output).on("m0");
@@ -214,9 +239,15 @@ mod tests {
     fn the_mark_names_the_field_its_value_and_what_was_due() {
         assert_eq!(marks(&finding([(1, other_sku())])), ["sku: `m1`, but must be `m0`"]);
         let retried = finding([(1, json!(5)), (1, json!(10))]);
-        assert_eq!(marks(&retried), ["the response to request 1 is 10, but was 5"]);
+        assert_eq!(
+            marks(&retried),
+            ["the response to request 1 is 10, but was 5; as if the retry was applied again"]
+        );
         let of_level = |level: u64| (1, json!({"at": "n1", "stock": {"level": level}}));
-        assert_eq!(marks(&finding([of_level(5), of_level(10)])), ["level is 10, but was 5"]);
+        let lines = [(10, of_level(5)), (20, of_level(10))];
+        let lines = lines.map(|(ms, (id, output))| Line::new(ms, "move", json!([ms, id]), output));
+        let of_other_requests = checked(&RESPONSES, &history(&lines, Vec::new()));
+        assert_eq!(marks(&of_other_requests), ["level is 10, but was 5"]);
     }
 
     #[test]

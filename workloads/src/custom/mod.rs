@@ -1,5 +1,5 @@
 //! The user's own operations. The workload `custom` has those that a manifest declares, checked by the user's
-//! [model](crate::model). With [`command`](crate::command), the whole load is a program of the user.
+//! [model](crate::model), or with `reads=eventual` only for the agreement of their final reads. With [`command`](crate::command), the whole load is a program of the user.
 //!
 //! A run records the names of its operations, but no command. So checking its directory cannot start a program.
 
@@ -15,9 +15,10 @@ pub(crate) mod saved;
 #[cfg(test)]
 mod tests;
 
-use ordeal_checkers::{Options, Stats};
+use ordeal_checkers::internal::eventual_convergence;
+use ordeal_checkers::{Convergence, Options, Stats};
 use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Ask, Checker, EndState, Finding, Generator, Op, Plan, Rng, Verdict, Workload};
+use ordeal_core::{Ask, Checker, EndState, Finding, Generator, Next, Op, Plan, Rng, Verdict, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -32,6 +33,9 @@ use crate::custom::program::Program;
 use crate::load::draw::{MIX, SKEW};
 use crate::load::read_back::ReadBack;
 use crate::load::retries::Retries;
+use crate::objects::eventual::end_state::Converging;
+use crate::objects::eventual::is_eventual;
+use crate::objects::eventual_promises::READS;
 use crate::objects::{ANSWERS, Call, UNUSED, final_key};
 use crate::registry::Entry;
 
@@ -129,6 +133,18 @@ impl Custom {
         self.functions.iter().filter(|(_, fields)| is_wanted(fields)).map(|(f, _)| *f).collect()
     }
 
+    fn checkers_of_convergence(&self) -> Vec<Box<dyn Checker>> {
+        let agreement = Convergence::new(self.names(|fields| fields.read)).of_computed();
+        let mut checkers: Vec<Box<dyn Checker>> =
+            vec![Box::new(eventual_convergence(agreement)), Box::new(Stats)];
+        if self.model.is_some() || self.saved.is_some() {
+            let unused =
+                Finding::new(NO_MODEL, Verdict::Valid, "it would demand linearizability, so it was not used");
+            checkers.push(Box::new(Fixed(unused.with(LEFT_OUT, ["the `model` (reads=eventual)"]))));
+        }
+        checkers
+    }
+
     /// An operation for each function that is drawn, with values that no load has. A generator has its own values.
     fn examples(&self, plan: &Plan, attempt: u64) -> Vec<Op> {
         let mut values =
@@ -147,7 +163,17 @@ impl Custom {
 
 impl Workload for Custom {
     named_by_constants!();
-    configured_by!(ANSWERS; MIX, SKEW);
+    configured_by!(READS, ANSWERS; MIX, SKEW);
+
+    /// The final reads before any write, because they only test convergence if the writes change them.
+    fn opening(&self, plan: &Plan) -> Vec<Op> {
+        let mut reads = self.final_generator(plan);
+        let next = || match reads.next(Ask { process: 0, thread: 0, node: 0 }) {
+            Next::Op(op) if is_eventual(plan) => Some(op),
+            _ => None,
+        };
+        std::iter::from_fn(next).collect()
+    }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Retries::at_any_node(self.names(|fields| fields.retry).leak()).around(plan, self.load(plan))
@@ -158,7 +184,8 @@ impl Workload for Custom {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(Finals::new(self.functions.clone(), plan)))
+        let finals = Box::new(Finals::new(self.functions.clone(), plan));
+        Some(if is_eventual(plan) { Box::new(Converging::new(finals, None, false)) } else { finals })
     }
 
     /// Only some operations may be possible on a fresh key, so each gets its turn.
@@ -169,7 +196,10 @@ impl Workload for Custom {
         writes.get(passes.checked_rem(writes.len())?).cloned()
     }
 
-    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        if is_eventual(plan) {
+            return self.checkers_of_convergence();
+        }
         let model: Box<dyn Checker> = match (&self.model, &self.saved) {
             (Some(program), _) => {
                 let reads = self.names(|it| it.read);

@@ -37,7 +37,7 @@ const REPETITION: Duration = Duration::from_secs(10);
 const ALLOWED: Rule = Rule {
     sentence: "Your model explains all results in some real-time order",
     anomalies: &["nonlinearizable"],
-    cause: "a read is stale, an update is lost or repeated, or the model is wrong",
+    cause: "",
     evidence: "answer(s) after a change",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[ALLOWED]).with_main(&[ALLOWED]);
@@ -55,7 +55,7 @@ pub(crate) fn one_result() -> Box<dyn Checker> {
         let result = if output.is_null() { "(no value)".into() } else { output.clone() };
         vec![(format!("the result of `{} {}`{key}", op.f(), op.input()), result)]
     };
-    Box::new(Responses { constants, has_contract: false })
+    Box::new(Responses { constants, has_contract: false, retried: Requests::WithId })
 }
 
 /// The search by this model, with functions that are known to only read.

@@ -11,8 +11,8 @@ use serde_json::Value;
 type Row = (&'static str, &'static [(&'static [&'static str], &'static [&'static str])]);
 
 const READS: &[Row] = &[
-    ("register", &[(&["write", "cas"], &["read"])]),
-    ("set", &[(&["add"], &["read"])]),
+    ("register", &[(&["write", "cas", "delete"], &["read"])]),
+    ("set", &[(&["add", "remove"], &["read"])]),
     ("counter", &[(&["add"], &["read"])]),
     ("queue", &[(&["enqueue"], &["drain"])]),
     ("log", &[(&["append"], &["read"])]),

@@ -8,6 +8,9 @@ use ordeal_core::{BoxFuture, Client, Op, Outcome};
 use super::{Call, wire};
 use crate::http::{HttpClient, Method, judge};
 
+/// The path of all requests.
+pub(crate) const OP_PATH: &str = "/op";
+
 /// A client of the node at `base`, for an object with these operations.
 pub fn client(base: SocketAddr, calls: &'static [Call]) -> Box<dyn Client> {
     Box::new(ObjectClient { http: HttpClient::new(base), calls, decoder: wire::Decoder::default() })
@@ -22,7 +25,7 @@ struct ObjectClient {
 impl Client for ObjectClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let answer = self.http.send(Method::POST, "/op", wire::request(op)).await;
+            let answer = self.http.send(Method::POST, OP_PATH, wire::request(op)).await;
             match judge(answer) {
                 Ok(reply) => self.decoder.outcome(self.calls, op, &reply.body),
                 Err(failure) => failure.outcome(wire::effect(self.calls, op)),

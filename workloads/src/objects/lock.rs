@@ -1,21 +1,24 @@
 //! `lock`: numbered locks, with fencing tokens if the system has them.
 //!
-//! Promise: a lock has one holder at a time, and tokens increase. A client that crashes may lose its lock. With a
-//! lease, no lock stays held for ever.
+//! Promise: a lock has one holder at a time, and tokens increase. A client that crashes may lose its lock. No lock
+//! stays held for ever: it ends with its lease or, without one, with its client's session.
 
 pub(crate) mod expiry;
+mod of_load;
 mod rounds;
 
 use std::collections::HashMap;
 
 use ordeal_checkers::{LockExclusivity, Stats};
+use ordeal_core::internal::TypedPlan;
 use ordeal_core::{
     Ask, Checker, Effect, Effects, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Promise, Rng,
     Sequence, Workload,
 };
 use serde_json::Value;
 
-use self::expiry::{CLOCKS, Expiry};
+use self::expiry::{CLOCKS, End, Expiry};
+use self::of_load::OfLoad;
 use self::rounds::Ungranted;
 use super::{Answer, Call, DONE, Missing, is_integer_or_null};
 use crate::load::draw::{Keys, SKEW};
@@ -80,7 +83,7 @@ impl Workload for Locks {
         Box::new(Load { rng, locks: Keys::new(plan, plan.keys.min(LOCKS_MAX)), held: HashMap::new() })
     }
 
-    /// None without a lease: a client that held a lock at the end of the load may hold it forever.
+    /// None without a lease, unless the holders have released their locks. Only the end state knows that.
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
         match self.end_state(plan) {
             Some(mut locks) => locks.next_round(),
@@ -89,12 +92,15 @@ impl Workload for Locks {
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        awaited_lease_ms(plan).ok()?;
-        Some(Box::new(Ungranted::new(plan.all_nodes())))
+        let session_wait = match awaited_end(plan).ok()? {
+            End::Lease { .. } => None,
+            End::Session { .. } => Some(TypedPlan::of(plan).recovery_wait()),
+        };
+        Some(Box::new(Ungranted::new(plan.all_nodes(), session_wait)))
     }
 
     fn settle_ms(&self, plan: &Plan) -> u64 {
-        awaited_lease_ms(plan).unwrap_or(0)
+        if let Ok(End::Lease { ms }) = awaited_end(plan) { ms } else { 0 }
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -102,8 +108,12 @@ impl Workload for Locks {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let exclusivity = LockExclusivity::default().lease_ms(lease_ms(plan));
-        vec![Box::new(exclusivity), Box::new(Expiry(awaited_lease_ms(plan))), Box::new(Stats)]
+        let exclusivity: Box<dyn Checker> = match lease_ms(plan) {
+            None => Box::new(OfLoad(LockExclusivity::default())),
+            lease_ms => Box::new(LockExclusivity::default().lease_ms(lease_ms)),
+        };
+        let expiry = Expiry { has_lease: lease_ms(plan).is_some(), end: awaited_end(plan) };
+        vec![exclusivity, Box::new(expiry), Box::new(Stats)]
     }
 }
 
@@ -111,17 +121,15 @@ fn lease_ms(plan: &Plan) -> Option<u64> {
     plan.promise.get(LEASE_MS)?.parse().ok()
 }
 
-/// The lease for whose end a run waits, or why it does not.
-fn awaited_lease_ms(plan: &Plan) -> Result<u64, &'static str> {
+/// The end of locks for which a run waits, or why it does not.
+fn awaited_end(plan: &Plan) -> Result<End, &'static str> {
     match lease_ms(plan) {
-        None => Err("no lease is promised; if locks expire, set `--promise lease-ms=N`"),
         Some(ms) if ms > AWAITED_MS_MAX => {
             Err("no run waits for a lease of over two minutes; configure a shorter one")
         }
-        Some(_) if plan.faults.iter().any(|step| Effects::of_step(step).has(Effect::ClockWrong)) => {
-            Err(CLOCKS)
-        }
-        Some(ms) => Ok(ms),
+        _ if plan.faults.iter().any(|step| Effects::of_step(step).has(Effect::ClockWrong)) => Err(CLOCKS),
+        Some(ms) => Ok(End::Lease { ms }),
+        None => Ok(End::Session { recovery_ms: TypedPlan::of(plan).settings().recovery_ms }),
     }
 }
 

@@ -13,7 +13,8 @@ macro_rules! described_by_constants {
 
         fn functions(&self) -> Vec<&'static str> {
             let has_dump = self.promises().iter().any(|promise| promise.name == super::dumps::DUMP.name);
-            CALLS.iter().map(|call| call.f).chain(has_dump.then_some(super::dumps::FUNCTION)).collect()
+            let own = CALLS.iter().map(|call| call.f).filter(|f| !super::eventual::is_only_eventual(NAME, f));
+            own.chain(has_dump.then_some(super::dumps::FUNCTION)).collect()
         }
 
         fn mutates(&self, f: &str) -> bool {
@@ -30,6 +31,8 @@ pub mod counter;
 pub(crate) mod dumps;
 pub mod echo;
 pub(crate) mod end_state;
+pub(crate) mod eventual;
+pub(crate) mod eventual_promises;
 mod http;
 pub mod ids;
 pub mod jobs;
@@ -55,6 +58,7 @@ use crate::load::draw::{Drawn, Keys, Readers};
 use crate::load::final_reads::on_every_node;
 
 pub(crate) use abilities::ANSWERS;
+pub(crate) use http::OP_PATH;
 pub use http::client;
 
 use crate::load::call::ANYTHING;

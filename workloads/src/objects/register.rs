@@ -3,6 +3,7 @@
 //! Every value written is unique in a run, so a read identifies the write that it saw. A read returns the value, or
 //! null if nothing was written. Systems that count the writes of a register return `[version, value]` from all three
 //! operations; versions give the order of the writes, which lets the checker decide long histories quickly.
+//! With `reads=eventual`, its variant in `eventual` runs instead.
 
 use std::collections::HashMap;
 
@@ -15,8 +16,9 @@ use serde_json::{Value, json};
 use super::abilities::{is_in_load, omit};
 use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
+use super::eventual_promises::{CLOCK_RESOLUTION, DELETES, READS as READS_PROMISE, SESSIONS};
 use super::resting::{RESTING, Resting};
-use super::{Answer, Call, Missing, convergence, is_integer_or_null, read_all};
+use super::{Answer, Call, DONE, Missing, convergence, is_integer_or_null, read_all};
 use crate::load::draw::{Keys, MIX, Readers, SKEW};
 use crate::load::typed_op::{NotMine, input};
 
@@ -46,6 +48,13 @@ pub const CALLS: &[Call] = &[
         value: "[7,8]",
         mutates: true,
         answer: WRITTEN,
+    },
+    Call {
+        f: "delete",
+        about: "empty the register `key`; only with `deletes=true`",
+        value: "null",
+        mutates: true,
+        answer: DONE,
     },
 ];
 
@@ -127,7 +136,7 @@ pub(crate) fn linearizable(read: &'static str, write: &'static str) -> Box<dyn C
 pub struct Register;
 
 impl Workload for Register {
-    described_by_constants!(DUMP; MIX, SKEW, omit!("cas"), RESTING);
+    described_by_constants!(READS_PROMISE, DELETES, SESSIONS, CLOCK_RESOLUTION, DUMP; MIX, SKEW, omit!("cas"), RESTING);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan))

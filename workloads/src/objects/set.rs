@@ -2,7 +2,7 @@
 //!
 //! Promise: every acknowledged element stays, and in the end all nodes return the same set. Before that, reads may be
 //! stale, unless `reads` promises more. An element that a read has shown stays too, unless `unacknowledged=may-vanish`.
-//! With `loss=latest`, a crash may lose the latest elements.
+//! With `loss=latest`, a crash may lose the latest elements. With `reads=eventual`, its variant in `eventual` runs instead.
 
 pub(crate) mod latest;
 #[cfg(test)]
@@ -16,6 +16,7 @@ use serde_json::json;
 
 use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
+use super::eventual_promises::{CLOCK_RESOLUTION, DELETES, EVENTUAL};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, read_all, reads_and_writes};
 use crate::load::draw::{MIX, SKEW};
 use crate::promises::{one_of, promised};
@@ -41,15 +42,22 @@ pub const CALLS: &[Call] = &[
             fits: are_integers,
         },
     },
+    Call {
+        f: "remove",
+        about: "remove an element; only with `deletes=true`",
+        value: "42",
+        mutates: true,
+        answer: DONE,
+    },
 ];
 
 /// Whether a read may miss an element that was acknowledged, or returned by another read, before it began.
 const READS: Promise = Promise {
     name: "reads",
     about: "`linearizable`: a read returns every element acknowledged or read before it began; \
-            `after-write`: at least the acknowledged ones; `stale`: it may miss some",
+            `after-write`: at least the acknowledged ones; `stale`: it may miss some; `eventual`: the nodes only converge",
     default: "stale",
-    check: |text| one_of(text, &["linearizable", "after-write", "stale"]),
+    check: |text| one_of(text, &["linearizable", "after-write", "stale", EVENTUAL]),
 };
 
 /// Whether an element whose addition has an unknown outcome must stay once a read has shown it.
@@ -61,7 +69,7 @@ const UNACKNOWLEDGED: Promise = Promise {
 };
 
 /// Which acknowledged elements a crash may lose.
-const LOSS: Promise = Promise {
+pub(super) const LOSS: Promise = Promise {
     name: "loss",
     about: "`none`: acknowledged elements are never lost; `latest`: a crash may lose only the most recent ones",
     default: "none",
@@ -85,7 +93,7 @@ pub(crate) fn linearizable(add: &'static str, read: &'static str) -> Box<dyn Che
 pub struct Set;
 
 impl Workload for Set {
-    described_by_constants!(READS, UNACKNOWLEDGED, LOSS, DUMP; MIX, SKEW);
+    described_by_constants!(READS, UNACKNOWLEDGED, LOSS, DELETES, CLOCK_RESOLUTION, DUMP; MIX, SKEW);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         // Every element is unique in a run.

@@ -110,6 +110,10 @@ pub(crate) fn record(plan: &Plan, bug: Option<&str>, operations: usize) -> Histo
     workload.opening(plan).iter().for_each(|op| drop(run.ask(0, op)));
     let mut load = workload.generator(plan);
     (0..operations).for_each(|n| _ = run.ask_all(n % CLIENTS, &mut *load));
+    let last_ops = |thread: usize| run.end_state.as_mut()?.last_ops(thread as u64).map(|ops| (thread, ops));
+    for (thread, ops) in Vec::from_iter((0..CLIENTS).filter_map(last_ops)) {
+        ops.iter().for_each(|op| drop(run.ask(thread, op)));
+    }
     for phase in [Phase::Settle, Phase::FinalReads] {
         let Some(end_state) = &mut run.end_state else { break };
         let (outstanding, mut reads) = (end_state.outstanding(), end_state.next_round());

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::checking::mismatch::wrapped_result;
 use crate::http::forward::Contract;
+use crate::objects::{OP_PATH, wire};
 use crate::use_cases::patterns::find_pattern;
 
 /// A request and its response, as far as the history has them.
@@ -22,10 +23,24 @@ pub struct HttpExchange {
     pub response: Value,
 }
 
+/// The request by which the workload's own HTTP client has sent an invocation, without a response.
+pub fn http_request(workload: &str, invoke: &Event) -> Option<HttpExchange> {
+    if find_pattern(workload).is_some() {
+        return http_exchange(workload, invoke, None);
+    }
+    let body = serde_json::from_slice(&wire::request(&op_of(invoke))).ok()?;
+    let url = OP_PATH.to_owned();
+    Some(HttpExchange { operation: "op", method: "POST".to_owned(), url, body, response: Value::Null })
+}
+
+fn op_of(invoke: &Event) -> Op {
+    Op { f: invoke.f.clone(), key: invoke.key.clone(), value: invoke.value.clone() }
+}
+
 /// `None` unless the workload is a use case, and its contract has this operation. `output` is that of a success.
 pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> Option<HttpExchange> {
     let use_case = find_pattern(workload)?.use_case;
-    let op = Op { f: invoke.f.clone(), key: invoke.key.clone(), value: invoke.value.clone() };
+    let op = op_of(invoke);
     let exchange = use_case.exchange(&op, output.map(|output| wrapped_result(output).unwrap_or(output)))?;
     let Value::Object(mut fields) = exchange.request else { return None };
     let (method, url) = Contract::of(workload)?.request_line(exchange.operation, &mut fields)?;

@@ -161,6 +161,15 @@ impl Model for Claim {
         Some(if given.is_empty() { "no department has voted".to_owned() } else { given.join(", ") })
     }
 
+    fn due(&self, state: &Verdicts, call: &ClaimCall) -> Vec<String> {
+        let after = if self.reads_only(call) {
+            *state
+        } else {
+            self.step(state, &ClaimCall { status: None, ..*call }).flatten()
+        };
+        Vec::from_iter(after.map(|verdicts| format!("{:?}", status(verdicts)).to_lowercase()))
+    }
+
     fn reads_only(&self, call: &ClaimCall) -> bool {
         call.action == ClaimAction::Read
     }

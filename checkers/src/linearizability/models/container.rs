@@ -76,6 +76,14 @@ impl ContainerNames {
 }
 
 impl ContainerCall {
+    /// Its right answer if this value comes next.
+    pub(super) fn due(&self, next: Option<impl ToString>) -> Vec<String> {
+        match self {
+            ContainerCall::Put(_) => Vec::new(),
+            _ => vec![next.map_or_else(|| "null".to_owned(), |next| next.to_string())],
+        }
+    }
+
     /// The value that it names.
     pub(crate) fn value(self) -> Option<Atom> {
         match self {

@@ -80,6 +80,10 @@ impl Model for Counter {
         }
     }
 
+    fn due(&self, state: &i64, call: &CounterCall) -> Vec<String> {
+        if self.reads_only(call) { vec![state.to_string()] } else { Vec::new() }
+    }
+
     fn reads_only(&self, call: &CounterCall) -> bool {
         matches!(call, CounterCall::Read(_) | CounterCall::Add(0))
     }

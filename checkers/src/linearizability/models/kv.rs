@@ -90,6 +90,10 @@ impl Model for KeyValue {
         }
     }
 
+    fn due(&self, state: &Self::State, call: &KvCall) -> Vec<String> {
+        if self.reads_only(call) { vec![state.as_deref().unwrap_or("null").to_owned()] } else { Vec::new() }
+    }
+
     fn reads_only(&self, call: &KvCall) -> bool {
         matches!(call, KvCall::Get(_))
     }

@@ -60,6 +60,14 @@ impl Model for Lock {
         }
     }
 
+    fn describe_state(&self, held: &bool) -> Option<String> {
+        Some(if *held { "held" } else { "free" }.to_owned())
+    }
+
+    fn state_noun(&self) -> &'static str {
+        ABOUT.name
+    }
+
     fn open_calls(&self, calls: &[LockCall], open: &[usize]) -> Vec<Open> {
         open.iter().map(|&i| Open::Class(u32::from(calls[i] == LockCall::Acquire))).collect()
     }

@@ -170,6 +170,15 @@ impl Model for Machine {
         }
     }
 
+    fn describe_state(&self, state: &MachineState) -> Option<String> {
+        Some(format!("{state:?}").to_lowercase())
+    }
+
+    fn due(&self, state: &MachineState, call: &MachineCall) -> Vec<String> {
+        let after = self.step(state, &MachineCall { state: None, ..*call });
+        Vec::from_iter(after.and_then(|after| self.describe_state(&after)))
+    }
+
     fn reads_only(&self, call: &MachineCall) -> bool {
         matches!(call.action, MachineAction::Read | MachineAction::Calm)
     }

@@ -71,6 +71,10 @@ impl Model for PriorityQueue {
         NAMES.describe(call)
     }
 
+    fn due(&self, state: &Prioritized, call: &ContainerCall) -> Vec<String> {
+        call.due(state.0.max())
+    }
+
     fn reads_only(&self, call: &ContainerCall) -> bool {
         call.reads_only()
     }

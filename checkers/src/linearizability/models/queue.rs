@@ -144,6 +144,10 @@ impl Model for Queue {
         NAMES.describe(call)
     }
 
+    fn due(&self, state: &Queued, call: &ContainerCall) -> Vec<String> {
+        call.due(state.dequeue().map(|(next, _)| next))
+    }
+
     fn reads_only(&self, call: &ContainerCall) -> bool {
         call.reads_only()
     }

@@ -80,6 +80,10 @@ impl Model for Stack {
         NAMES.describe(call)
     }
 
+    fn due(&self, state: &Stacked, call: &ContainerCall) -> Vec<String> {
+        call.due(state.0.split().map(|((top, _), _)| top))
+    }
+
     fn reads_only(&self, call: &ContainerCall) -> bool {
         call.reads_only()
     }

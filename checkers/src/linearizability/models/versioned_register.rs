@@ -98,6 +98,14 @@ impl Model for VersionedRegister {
         call.describe()
     }
 
+    fn due(&self, state: &Versioned, call: &RegisterCall) -> Vec<String> {
+        let after = self.step(state, &RegisterCall { version: None, echo: None, ..*call });
+        match call.action {
+            RegisterAction::Read(_) => vec![format!("{state:?}")],
+            _ => Vec::from_iter(after.map(|after| format!("{after:?}"))),
+        }
+    }
+
     fn reads_only(&self, call: &RegisterCall) -> bool {
         matches!(call.action, RegisterAction::Read(_) | RegisterAction::NotCas(_))
     }

@@ -52,7 +52,8 @@ pub(crate) struct TestArgs {
     /// part is then a violation
     #[arg(long, value_name = "DURATION", value_parser = load_time)]
     completes_within: Option<Duration>,
-    /// Promise that an application in the tests' process recovers: a broken connection fails at most one test
+    /// Promise that an application in the tests' process recovers: it does not hang, and with pytest or Jest, a
+    /// broken connection fails at most one test
     #[arg(long)]
     reconnects: bool,
     /// For how long to try faults. Examining a failure may take longer [default: 2m]
@@ -71,8 +72,7 @@ pub(crate) struct TestArgs {
     /// An option of a manifest; may be repeated
     #[arg(long = "option", short = 'o', value_name = "NAME=VALUE")]
     options: Vec<String>,
-    /// Number of stacks that share the faults, each with its own copy of the services [default: one, and more while
-    /// CPUs and memory are free]
+    /// Number of stacks that share the faults, each with its own copy of the services [default: 1]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) jobs: Option<u16>,
     /// Try one part of the faults, e.g. 3/20 or `auto`, as for `ordeal search`

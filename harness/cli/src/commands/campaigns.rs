@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Parser;
 use ordeal_commands::compare::{self, BothRun};
 use ordeal_commands::repeat::{self, RepeatRequest};
+use ordeal_engine::exit::Body;
 use ordeal_engine::shrink::{self, ShrinkRequest};
 use ordeal_engine::{Conclusion, Exit, Options, RunCommand};
 use ordeal_planner::RunRequest;
@@ -20,7 +21,7 @@ use crate::args::{
 use crate::events::{engine, events};
 use crate::exit::{print, usage};
 use crate::summaries;
-use crate::terminal::{eprint, style};
+use crate::terminal::{eprint, is_quiet, style};
 
 pub(crate) fn repeat(args: &RepeatArgs) -> anyhow::Result<Exit> {
     summarise("repeat", repeated(args), &args.summaries)
@@ -141,7 +142,13 @@ pub(crate) fn bench_search(args: &BenchSearchArgs) -> anyhow::Result<Exit> {
 
 /// Prints a result for the width of the terminal.
 pub(super) fn conclude(conclusion: &Conclusion) -> Exit {
-    print(&conclusion.text(style()));
+    if is_quiet() && matches!(conclusion.body, Body::Verdict(_)) {
+        let verdict = conclusion.exit.verdict().as_str().to_uppercase();
+        let left_out = String::from_iter(conclusion.left_out.iter().map(|it| format!(" Left out: {it}.")));
+        print(&ordeal_report::plain(&format!("{verdict}  {}{left_out}\n", conclusion.headline)));
+    } else {
+        print(&conclusion.text(style()));
+    }
     conclusion.exit
 }
 

@@ -5,16 +5,28 @@ use ordeal_checkers::About;
 use ordeal_engine::Exit;
 use ordeal_nemesis::Severity;
 use ordeal_report::internal::Grid;
+use ordeal_targets::Entry;
 use ordeal_workloads::internal::{PATTERNS, Pattern};
 use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
-use crate::exit::print;
+use crate::exit::{print, usage};
 use crate::terminal::style;
 
 pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
+    let of = args.of.as_deref();
+    if let Some(name) = of {
+        if args.what != Some(Listed::Bugs) {
+            return usage(format!("only `bugs` can be listed for one system: leave out `{name}`"));
+        }
+        if with_bugs(of).next().is_none() {
+            return usage(format!(
+                "no use case or target `{name}` has planted bugs (see `ordeal list bugs`)"
+            ));
+        }
+    }
     let listed = args.what.as_ref().map_or(Listed::value_variants(), std::slice::from_ref);
-    let lists = listed.iter().map(|what| (format!("{what:?}").to_lowercase(), List::of(*what)));
+    let lists = listed.iter().map(|what| (format!("{what:?}").to_lowercase(), List::of(*what, of)));
     if args.json {
         let lists: Map<String, Value> = lists.map(|(name, list)| (name, list.entries.into())).collect();
         print(&format!("{:#}\n", Value::Object(lists)));
@@ -28,6 +40,12 @@ pub(crate) fn main(args: &ListArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Valid)
 }
 
+/// The targets with planted bugs; only those with this name or default workload, if one is given.
+fn with_bugs(name: Option<&str>) -> impl Iterator<Item = &'static Entry> {
+    let is_named = move |it: &Entry| name.is_none_or(|name| [it.name, it.default_workload].contains(&name));
+    ordeal_targets::TARGETS.iter().filter(move |target| !target.bugs.is_empty() && is_named(target))
+}
+
 /// One registry in both forms.
 #[derive(Default)]
 struct List {
@@ -36,14 +54,14 @@ struct List {
 }
 
 impl List {
-    fn of(what: Listed) -> List {
+    fn of(what: Listed, system: Option<&str>) -> List {
         let mut list = List::default();
         match what {
             Listed::Targets => list.targets(),
             Listed::Workloads => list.workloads(),
             Listed::Faults => list.faults(),
             Listed::Checkers => list.checkers(),
-            Listed::Bugs => list.bugs(),
+            Listed::Bugs => list.bugs(system),
             Listed::Violations => list.violations(),
             Listed::Patterns => list.patterns(),
         }
@@ -127,8 +145,8 @@ impl List {
         self.row("--model CHECKER", &format!("one of the above: {}", judges.join(", ")));
     }
 
-    fn bugs(&mut self) {
-        for target in ordeal_targets::TARGETS {
+    fn bugs(&mut self, system: Option<&str>) {
+        for target in with_bugs(system) {
             for bug in target.bugs {
                 self.row(&format!("{} --bug {}", target.name, bug.name), bug.about);
                 self.row("    seen as", &bug.anomalies.join(", "));

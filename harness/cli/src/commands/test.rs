@@ -1,9 +1,6 @@
 //! `ordeal test`.
 
-use std::path::Path;
-
 use ordeal_engine::pool::Engine;
-use ordeal_test::further;
 use ordeal_test::stacks::{self, TestRequest};
 
 use super::campaigns::{conclude, write_summaries};
@@ -21,12 +18,6 @@ pub(crate) fn main(args: &TestArgs) -> anyhow::Result<u8> {
     }
     let request = TestRequest { run, run_options: args.options(), options: args.campaign() };
     test(args, &request).inspect_err(write_error)
-}
-
-/// The process that starts the further stacks of this run.
-pub(crate) fn keep_further_stacks(run: &Path) -> anyhow::Result<u8> {
-    further::keep(&engine(None)?.program, run)?;
-    Ok(0)
 }
 
 fn test(args: &TestArgs, request: &TestRequest) -> anyhow::Result<u8> {

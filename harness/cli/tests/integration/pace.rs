@@ -17,12 +17,19 @@ fn with<'a>(plan: &'a Value, condition: &str) -> Vec<&'a Value> {
 #[test]
 fn only_drawn_faults_wait_for_the_system() {
     let usual = plan("iot");
-    let args = &with(&usual, "until")[0]["args"];
+    let after_trials = |plan: &Value| {
+        with(plan, "until")
+            .iter()
+            .map(|it| it["args"].clone())
+            .find(|args| args["until"] != "service")
+            .unwrap()
+    };
+    let args = &after_trials(&usual);
     let pick = args["pick"].as_u64().unwrap();
     assert_eq!(*args, json!({ "shape": "primary", "pick": pick, "after": "ready", "until": "new-primary" }));
-    assert_eq!((&usual["duration_ms"], &usual["promise"]["extra-ms"]), (&json!(24_500), &json!("169000")));
-    assert_eq!(with(&plan("patients"), "until")[0]["args"]["until"], "writes");
-    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(24_500));
+    assert_eq!((&usual["duration_ms"], &usual["promise"]["extra-ms"]), (&json!(46_200), &json!("212400")));
+    assert_eq!(after_trials(&plan("patients"))["until"], "writes");
+    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(46_200));
 
     let limited = plan("iot --for 15s");
     assert!(limited["promise"]["extra-ms"].is_null() && with(&limited, "after").len() > 1, "{limited}");

@@ -20,7 +20,7 @@ fn nodes(stack: &Stack, kind: &str) -> Vec<Option<String>> {
 fn roles_start_in_order_and_clients_use_only_theirs() {
     let stack = Stack::new(&[]);
     let printed = stack.ordeal("run", "").exits(0);
-    printed.says("4 nodes (api: n1 n2; db: n3; worker: n4), 8 clients").says("2 nodes agree");
+    printed.says("4 nodes (api-1 api-2; db; worker), 8 clients").says("2 nodes agree");
     assert_eq!(nodes(&stack, "ok"), ["n1", "n2"].map(|node| Some(node.to_owned())));
     let plan = stack.plan();
     assert_eq!([&plan["duration_ms"], &plan["rate"], &plan["keys"]], [&json!(2000), &json!(50.0), &json!(3)]);

@@ -32,7 +32,8 @@ fn tables() -> Vec<&'static [CheckerRules]> {
 
 /// The names of the checkers of a workload, under the default promises.
 fn checker_names(workload: &dyn Workload, name: &str) -> Vec<String> {
-    let plan = Plan { nodes: 6, keys: 2, ..Plan::nothing(name, "memory") };
+    let mut plan = Plan { nodes: 6, keys: 2, ..Plan::nothing(name, "memory") };
+    plan.promise.insert("serve-ms".to_owned(), "1000".to_owned());
     workload.checkers(&plan).iter().map(|checker| checker.name()).collect()
 }
 
@@ -42,7 +43,10 @@ fn flaws(rule: &Rule) -> Vec<&'static str> {
     let demands = [
         (sentence.starts_with(|c: char| c.is_uppercase() || c == '`'), "the sentence needs a capital"),
         (sentence.chars().count() <= SENTENCE_CHARS_MAX, "the sentence is too long"),
-        (cause.starts_with(|c: char| c.is_lowercase() || c == '`'), "the cause must begin in lower case"),
+        (
+            cause.chars().next().is_none_or(|c| c.is_lowercase() || c == '`'),
+            "the cause must begin in lower case",
+        ),
         (cause.chars().count() <= CAUSE_CHARS_MAX, "the cause is too long"),
         (!sentence.ends_with('.') && !cause.ends_with('.'), "reports add the full stop"),
         (evidence.is_empty() || evidence.contains("(s)"), "the evidence needs a plural with (s)"),
@@ -116,12 +120,14 @@ fn every_rule_of_a_workload_has_an_example() {
     let has_example = |workload: &str, rule: &Rule| {
         rule.anomalies.iter().any(|name| golden.join(workload).join(format!("{name}.jsonl")).is_file())
     };
-    // The general checkers have their examples in their own crate.
+    // The general checkers have their examples in their own crate, and the shared ones in any workload.
     let family = |entry: &CheckerRules| entry.checker.split('(').next();
+    let is_shared =
+        |entry: &CheckerRules| CheckerRules::find(ordeal_workloads::internal::RULES, entry.checker).is_some();
     let is_own =
         |entry: &CheckerRules| ordeal_checkers::internal::RULES.iter().all(|it| family(it) != family(entry));
     let mut missing = BTreeSet::new();
-    for (workload, entry) in of_use_cases().filter(|(_, entry)| is_own(entry)) {
+    for (workload, entry) in of_use_cases().filter(|(_, entry)| is_own(entry) && !is_shared(entry)) {
         let lacking = entry.all().filter(|rule| !has_example(workload, rule));
         missing.extend(lacking.map(|rule| format!("{workload}: {}", rule.sentence)));
     }

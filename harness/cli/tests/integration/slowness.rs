@@ -58,5 +58,5 @@ fn a_loop_of_errors_is_no_progress() {
 #[ignore = "long"]
 fn reads_that_are_still_growing_have_lost_nothing() {
     let printed = run("lagging", "--rate 300 --faults none --ready-timeout 2s").exits(3);
-    printed.says("the reads were still growing").says("raise `--ready-timeout`");
+    printed.says("the reads were still changing").says("raise `--ready-timeout`");
 }

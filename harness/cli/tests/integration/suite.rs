@@ -3,7 +3,6 @@
 mod calls;
 mod commits;
 mod compose_run;
-mod further;
 mod selection;
 
 use serde_json::Value;
@@ -73,9 +72,8 @@ fn a_correct_stack_is_valid_and_is_found_from_a_folder_below() {
 #[ignore = "long"]
 fn a_lost_write_is_found_and_its_run_can_be_checked_and_repeated() {
     let dir = stack();
-    let test = dir.call(
-        "test --for 10m --faults 'kill(store)' -o flaw=forgets --out run python3 tests/run.py with_fixture",
-    );
+    let test = dir
+        .call("test --for 10m --faults 'kill(store)' -o flaw=forgets --out run python3 tests/run.py notes");
     let words = "`GET /*` #1 got 200 without a body instead of 200 `milk`, with kill store ";
     test.exits(1).prints(words).prints("ordeal run --plan");
     dir.call("check run").exits(1).prints(words);
@@ -83,6 +81,13 @@ fn a_lost_write_is_found_and_its_run_can_be_checked_and_repeated() {
     dir.call("run --plan run/plan.json --out again").exits(1).prints(words);
     dir.call("run --plan run/plan.json -o flaw=none --load 'python3 tests/run.py notes' --out mended")
         .exits(0);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_wrong_answer_beside_a_broken_fixture_is_undecided() {
+    let test = "test --for 1s --faults 'kill(store)' -o flaw=forgets python3 tests/run.py with_fixture";
+    stack().call(test).exits(3).prints("instead of 200 `milk`, but a broken connection");
 }
 
 #[test]
@@ -134,8 +139,27 @@ fn an_application_in_the_tests_process_must_reconnect() {
     let passed = dir.call(&format!("{test} --quiet --junit junit.xml python3 tests/run.py in_process"));
     passed.exits(0).prints("all answers (not judged").prints("Not counted: `FAILED test_");
     assert!(dir.read("junit.xml").contains("does not count: `FAILED test_"));
-    dir.call(&format!("{test} python3 tests/run.py stuck")).exits(3).prints("--reconnects");
-    dir.call(&format!("{test} --reconnects python3 tests/run.py stuck")).exits(1).prints("never reconnected");
+    dir.call(&format!("{test} --reconnects python3 tests/run.py stuck")).exits(3).prints("never reconnected");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_test_of_pytest_that_fails_after_the_restart_breaks_the_promise_to_reconnect() {
+    ordeal_testing::need_program("pytest", "python3-pytest");
+    let dir = stack();
+    let tests = "import socket, pytest
+store = socket.create_connection(('store', 7000))
+
+@pytest.mark.parametrize('number', range(10))
+def test_ping(number):
+    store.sendall(b'ping\\n')
+    assert store.recv(5)
+";
+    dir.write("test_stuck.py", tests);
+    let test =
+        "test --for 1s --faults kill --seed 1 --reconnects -- pytest -p no:cacheprovider test_stuck.py";
+    dir.call(test).exits(1).prints("never reconnected");
+    dir.call(&format!("{test} -x")).exits(3).prints("ended too soon");
 }
 
 #[test]

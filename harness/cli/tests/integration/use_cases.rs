@@ -1,6 +1,7 @@
 //! Tests the use cases on services other than the reference nodes.
 
 mod accounts;
+mod demands;
 mod iot;
 mod orders;
 mod patients;

@@ -11,6 +11,9 @@ pub const NOT_SENT: &str = "not sent: ";
 pub struct HttpStatus(pub u16);
 
 impl HttpStatus {
+    /// The server says that it lacks the operation.
+    pub const NOT_IMPLEMENTED: HttpStatus = HttpStatus(501);
+
     /// The status at the beginning of an error.
     pub fn of_error(error: &str) -> Option<Self> {
         error.strip_prefix(PREFIX)?.get(..3)?.parse().ok().map(HttpStatus)

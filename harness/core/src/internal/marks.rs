@@ -81,6 +81,8 @@ marks! {
     among: Option<Vec<usize>> = NODES;
     /// Whether another node takes the place of its node if that is a primary.
     follower: Option<bool> = FLAG;
+    /// The step takes the standby at this position, counted from 0, for at least as long as a failover has taken.
+    standby: Option<usize> = "a number";
     /// The nodes that `primary` stood for when a fault on links was aimed. Plans never have it.
     primaries: Option<Vec<usize>> = NODES;
     /// The limits of a fault on a minority; the first has the nodes from which it is drawn.
@@ -89,6 +91,22 @@ marks! {
     adaptive: Option<bool> = FLAG;
     /// Whether an adaptive fault may report that it does not apply to a system without files.
     optional: Option<bool> = FLAG;
+    /// Whether Ordeal has added the step to the faults of the plan. It is not tried again, and need not take effect.
+    extra: Option<bool> = FLAG;
+    /// The restart of a server that the step waits for.
+    first_use: Option<FirstUse> = r#"an object like {"node": "n1", "to": ["n3"], "lag_ms": 20}"#;
+}
+
+/// The moment at which a restarted server has begun to use its store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FirstUse {
+    /// The server.
+    pub node: usize,
+    /// The nodes of the store.
+    pub to: Vec<usize>,
+    /// How long after the first data between them.
+    pub lag_ms: u64,
 }
 
 /// How many nodes of a group may be away at a time.

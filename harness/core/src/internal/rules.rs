@@ -111,6 +111,10 @@ pub trait Evidence {
     /// the rule's own name. Without this, a rule is not held beside any violation of its checker.
     #[must_use]
     fn independent(self, rule: &Rule, others: &[Rule]) -> Self;
+
+    /// The same for violations with these names.
+    #[must_use]
+    fn independent_of(self, rule: &Rule, anomalies: &[&str]) -> Self;
 }
 
 impl Evidence for Finding {
@@ -123,11 +127,14 @@ impl Evidence for Finding {
     }
 
     fn independent(self, rule: &Rule, others: &[Rule]) -> Self {
+        self.independent_of(rule, &Vec::from_iter(others.iter().flat_map(|other| other.anomalies).copied()))
+    }
+
+    fn independent_of(self, rule: &Rule, anomalies: &[&str]) -> Self {
         if self.verdict != Verdict::Invalid {
             return self;
         }
-        let names = others.iter().flat_map(|other| other.anomalies).copied().collect();
-        with_entry(self, INDEPENDENT, rule, names)
+        with_entry(self, INDEPENDENT, rule, anomalies.into())
     }
 }
 

@@ -201,7 +201,7 @@ pub struct Repetition {
     /// The test, or the file of tests, that was run in place of the whole suite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selection: Option<String>,
-    /// The number of the further stack on which it ran; `None` on the run's own stack.
+    /// In a run of version 0.3.0: the number of the other stack on which it ran, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stack: Option<u32>,
     /// When it began, in the history's time.
@@ -221,6 +221,9 @@ pub struct Repetition {
     /// If it failed: the first answer that was not the usual one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub difference: Option<Box<Difference>>,
+    /// If it failed: an answer that may be an honest refusal, and then explains the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unusual: Option<Box<UnusualAnswer>>,
     /// What the suite's process did after a fault at its own connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reconnection: Option<Reconnection>,
@@ -286,6 +289,19 @@ pub struct Difference {
     pub got: Quote,
 }
 
+/// An answer of which only the user can say whether it is wrong, or an honest refusal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnusualAnswer {
+    /// The request.
+    pub call: Call,
+    /// The answer without faults.
+    pub usual: Quote,
+    /// This answer.
+    pub got: Quote,
+    /// A value of `--refusal` that matches this answer and not the usual one, if there is any.
+    pub refusal: Option<String>,
+}
+
 /// A part of an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quote {
@@ -322,7 +338,7 @@ pub enum Reconnection {
     Reconnected,
     /// The suite did not end.
     Hung,
-    /// It opened no new connection, and more tests failed than connections broke.
+    /// It opened no new connection, and more of the tests that began later failed than connections broke.
     Never,
     /// The same, although it opened one.
     KeptFailing,

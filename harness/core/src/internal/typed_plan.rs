@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use super::step::Step;
+use super::time_limit::TimeLimit;
 use crate::settings::Settings;
 use crate::{Check, CheckTime, Plan};
 
@@ -49,6 +50,15 @@ impl TypedPlan {
     pub fn ready_timeout(&self) -> Duration {
         let recovery_ms = self.settings.recovery_ms.unwrap_or(0);
         Duration::from_millis(self.ready_timeout_ms.max(recovery_ms)).saturating_mul(self.speed())
+    }
+
+    /// How long a healed system gets to free its locks, and to be left with one primary. Neither shows any progress, so
+    /// without a promise it gets as long as a system that does.
+    pub fn recovery_wait(&self) -> Duration {
+        match self.settings.recovery_ms {
+            Some(ms) => Duration::from_millis(ms).saturating_mul(self.speed()),
+            None => TimeLimit::chosen(self.ready_timeout()).bound(),
+        }
     }
 
     /// See [`Plan::load_limit_ms`].

@@ -181,6 +181,7 @@ impl MemoryTarget {
                 Outcome::Ok(json!([version, value]))
             }
             ("write", value) => self.write(register, value),
+            ("delete", _) => self.write(register, &Value::Null),
             ("cas", Value::Array(pair)) if pair.len() == 2 => {
                 if register.value == pair[0] {
                     self.write(register, &pair[1])

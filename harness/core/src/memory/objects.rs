@@ -149,6 +149,10 @@ impl State {
                 }
                 Outcome::Ok(op.value.clone())
             }
+            "remove" => {
+                self.sets.entry(op.key.clone()).or_default().retain(|element| *element != op.value);
+                Outcome::Ok(op.value.clone())
+            }
             "read" => Outcome::Ok(self.sets.get(&op.key).cloned().unwrap_or_default().into()),
             _ => unknown(op),
         }

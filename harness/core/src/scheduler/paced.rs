@@ -2,8 +2,9 @@
 //!
 //! The plan's times are those of a clock that stands still while a condition is waited for, so a long wait delays all
 //! later steps alike. Invariants:
-//! - No wait is longer than [`WAIT_MS`]. A condition that was not met in that time is only waited for briefly, until it
-//!   is met again.
+//! - No wait is longer than [`WAIT_MS`], or than it takes to test a promised failover. A condition that was not met in
+//!   that time is only waited for briefly, until it is met again. The runner limits a wait for service, by the time
+//!   that the workload demands.
 //! - If the plan sets a share of the load in service, the clock also stands still while the system makes up for its
 //!   outages: after each wait, and before the load ends.
 //! - Waiting never takes the time that is needed to inject each kind of fault once, and every step that changes
@@ -25,6 +26,8 @@ use crate::{Condition, Effects, Plan};
 const WAIT_MS: u64 = 45_000;
 /// The same for a condition that was last not met.
 const BRIEF_WAIT_MS: u64 = 2_000;
+/// By how much a wait outlasts a promised failover, besides the time in which the writes after it time out.
+const BEYOND_FAILOVER_MS: u64 = 5_000;
 /// A shorter wait delays only the next faults, which are shortened, so that a fast system gets as many as were planned.
 const CATCH_UP_MS: u64 = 1_500;
 /// How long a system that recovered late works before the next fault.
@@ -87,6 +90,8 @@ pub struct PacedPlan {
     delay_ms: u64,
     duration_ms: u64,
     limit_ms: u64,
+    /// The time after which a promised failover has certainly been missed.
+    failover_ms: Option<u64>,
     /// The end of the last step of a lasting change.
     lasting_ms: u64,
     has_ended: bool,
@@ -138,7 +143,8 @@ impl PacedPlan {
             plan.steps().iter().partition(|step| facts(step).is_lasting);
         let gates = plan.steps().iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
-        for step in repeatable.into_iter().filter(|step| step.trigger.is_none()) {
+        let is_owed = |step: &&Step| step.trigger.is_none() && step.marks.extra != Some(true);
+        for step in repeatable.into_iter().filter(is_owed) {
             unproved.entry(kind(step, facts)).or_default().steps.push(step.clone());
         }
         PacedPlan {
@@ -154,6 +160,10 @@ impl PacedPlan {
             delay_ms: 0,
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
+            failover_ms: plan
+                .settings()
+                .failover_ms
+                .map(|ms| ms + BEYOND_FAILOVER_MS + 3 * plan.op_timeout_ms),
             lasting_ms: lasting.into_iter().map(Step::end_ms).max().unwrap_or(0),
             has_ended: false,
         }
@@ -174,7 +184,12 @@ impl PacedPlan {
     /// The wait that holds the clock at `at_ms`; `None` if there is no time for it.
     fn wait(&self, condition: Condition, at_ms: u64, now_ms: u64) -> Option<Wait> {
         let from_ms = now_ms.max(at_ms + self.delay_ms);
-        let longest_ms = if self.unmet.contains(&condition) { BRIEF_WAIT_MS } else { WAIT_MS };
+        let longest_ms = match self.failover_ms {
+            _ if self.unmet.contains(&condition) => BRIEF_WAIT_MS,
+            _ if condition == Condition::Service => self.limit_ms,
+            Some(ms) if condition == Condition::NewPrimary || ms > WAIT_MS => ms,
+            _ => WAIT_MS,
+        };
         let latest_ms = match condition {
             // A long step at the end of the load would leave no time for a failover.
             Condition::NewPrimary => self.latest_for(at_ms, |step| step.for_ms < LONG_FAULT_MS),
@@ -320,7 +335,8 @@ impl Scheduler for PacedPlan {
                 if has_failed_to_fail_over || step.for_ms >= LONG_FAULT_MS {
                     self.service.excuse(step.at_ms + self.delay_ms, now_ms);
                 }
-                if tag == RETRY || step.trigger.is_none() && step.marks.until.is_some() {
+                let may_last_longer = step.marks.until.is_some() || step.marks.standby.is_some();
+                if tag == RETRY || step.trigger.is_none() && may_last_longer {
                     self.resume(step.end_ms(), now_ms, 0);
                 }
             }

@@ -5,10 +5,10 @@ use ordeal_core::internal::{Caveat, TypedPlan};
 use ordeal_core::{Event, HarnessEvent, History, Phase, RunEvent, Verdict, names};
 use ordeal_runner::RunDir;
 
-use super::{Doubt, Unfinished, Unreadable};
+use super::{Doubt, Unfinished, Unreadable, needs_claim};
 use crate::findings::{Findings, Subject};
 use crate::node_logs::record;
-use crate::{caveats, crash_test, maelstrom, stalls};
+use crate::{caveats, crash_test, maelstrom, recovery, stalls};
 
 /// The file in a node's folder that quotes a surplus answer of its client.
 const SURPLUS_FILE: &str = "surplus-answer.txt";
@@ -27,7 +27,9 @@ const PROOFS: &[&str] = &[
     "node-not-ready",
     "node-started",
     "node-stopped",
+    "not-implemented",
     "phase",
+    "primaries-awaited",
     "session-ended",
     "stalled",
     "still-progressing",
@@ -60,6 +62,10 @@ pub(crate) fn of_run(dir: &RunDir, plan: &TypedPlan, history: &History, stage: S
     if !is_crash_test {
         doubts.extend(caveats::doubt(events).map(|why| Doubt::Caveat { why }));
     }
+    doubts.extend(events.iter().find_map(|event| match RunEvent::of(event)? {
+        RunEvent::NotImplemented { functions } => Some(Doubt::NotImplemented { functions }),
+        _ => None,
+    }));
     if plan.speed() > 1 {
         doubts.push(Doubt::Speed);
     }
@@ -103,6 +109,12 @@ pub(crate) fn of_end(events: &[Event], stage: Stage) -> Vec<Doubt> {
         unfinished.map(Doubt::Unfinished).or(stopped_at.map(|anomaly| Doubt::Unconfirmed { anomaly })),
     );
     doubts
+}
+
+/// `None` unless a promised time was missed, and the faults excuse that as they would a node that does not recover.
+pub(crate) fn excused(plan: &TypedPlan, history: &History, findings: &Findings) -> Option<Doubt> {
+    findings.iter().flat_map(|(_, finding)| &finding.anomalies).find(|anomaly| needs_claim(anomaly))?;
+    recovery::excuse(plan, &history.events).map(|why| Doubt::Excused { why })
 }
 
 /// The first piece of evidence that is there, but cannot be read.

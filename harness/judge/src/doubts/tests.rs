@@ -69,8 +69,10 @@ fn the_readme_has_the_table() {
         Doubt::Unconfirmed { anomaly: text() },
         Doubt::Misaddressed { node: text(), what: text() },
         Doubt::Caveat { why: text() },
+        Doubt::NotImplemented { functions: Vec::new() },
         Doubt::Speed,
         Doubt::Stall(Vec::new()),
+        Doubt::Excused { why: text() },
         Doubt::Unreadable(Unreadable::LastLine),
         Doubt::NoChance { checkers: Vec::new(), lacking: Vec::new() },
     ];
@@ -126,6 +128,28 @@ fn only_time_bound_violations_that_overlap_a_stall_are_undecided() {
         let mut findings = vec![(Answers, finding)];
         Doubt::Stall(stalls::all(&history.events)).apply(&mut findings, &history);
         assert_eq!(judgement(findings).verdict, expected, "{anomalies:?}");
+    }
+}
+
+#[test]
+fn a_fault_that_is_not_claimed_excuses_only_a_late_recovery() {
+    let history = History { events: failover::tests::pause("n1", 1, 2), truncated: None };
+    for (unclaimed, anomaly, expected) in [
+        ("pause", "several-primaries", Unknown),
+        ("pause", "orphan-lock", Unknown),
+        ("pause", "late-failover", Unknown),
+        ("pause", "stuck-lock", Invalid),
+        ("kill", "several-primaries", Invalid),
+    ] {
+        let mut plan = Plan::nothing("lock", "mine");
+        plan.promise.insert("unclaimed".to_owned(), unclaimed.to_owned());
+        let mut findings = vec![(Answers, invalid("checker", &[anomaly]))];
+        if let Some(doubt) =
+            detect::excused(&ordeal_core::internal::TypedPlan::of(&plan), &history, &findings)
+        {
+            doubt.apply(&mut findings, &history);
+        }
+        assert_eq!(judgement(findings).verdict, expected, "{unclaimed} {anomaly}");
     }
 }
 

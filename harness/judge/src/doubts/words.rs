@@ -40,7 +40,12 @@ impl fmt::Display for Doubt {
                 &format!("the load ended early, at `{anomaly}`, but the whole history does not show it")
             }
             Doubt::Misaddressed { node, what } => &format!("{node} sent {what}"),
-            Doubt::Caveat { why } => why,
+            Doubt::Caveat { why } | Doubt::Excused { why } => why,
+            Doubt::NotImplemented { functions } => {
+                let names = Vec::from_iter(functions.iter().map(|f| format!("`{f}`"))).join(", ");
+                let (verb, whose) = if functions.len() == 1 { ("is", "its") } else { ("are", "their") };
+                &format!("{names} {verb} not implemented (HTTP 501), so {whose} rules are not tested")
+            }
             Doubt::Speed => "a faster run gives no verdict about time; run the plan again with --speed 1",
             Doubt::Stall(_) => "Ordeal itself was stalled then; run again on a less busy machine",
             Doubt::Unreadable(Unreadable::Event { index, f }) => {

@@ -107,7 +107,7 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
             *state = new.into();
         }
     };
-    for pointer in ["/possible_states", "/longest_order/before"] {
+    for pointer in ["/possible_states", "/due/states", "/longest_order/before"] {
         items(details, pointer).iter_mut().for_each(&mut restate);
     }
     items(details, ORDER).iter_mut().filter_map(|op| op.get_mut("state")).for_each(restate);

@@ -1,6 +1,7 @@
 //! Restates that replicas differ, with the fields of their responses.
 
 use ordeal_checkers::format::Asked;
+use ordeal_core::internal::rules::Marked;
 use ordeal_core::{Anomaly, Operation};
 use ordeal_report::internal::{Terms, abridged};
 use serde_json::Value;
@@ -24,7 +25,7 @@ pub(super) fn restate(anomaly: &mut Anomaly, cited: &[Operation<'_>], terms: Ter
     let group = |one: usize| Vec::from_iter((0..reads.len()).filter(|other| agree(one, *other)));
     let majority = (0..reads.len()).rev().map(group).max_by_key(Vec::len)?;
     let (asked, odd) = &reads[(0..reads.len()).find(|at| !majority.contains(at))?];
-    let (_, usual) = &reads[*majority.first()?];
+    let (first, usual) = &reads[*majority.first()?];
     let [actual, expected] = [(odd, usual), (usual, odd)].map(|(one, other)| {
         abridged(&only_in(&one.response, &other.response), None, CHARS).replace('`', "'")
     });
@@ -34,9 +35,11 @@ pub(super) fn restate(anomaly: &mut Anomaly, cited: &[Operation<'_>], terms: Ter
         asked.did("answered", odd.operation),
         Vec::from_iter(majority.iter().map(|at| reads[*at].0.place())).join(", "),
     );
+    let mark = format!("{} answered {expected}", first.place());
     for (answer, (_, request)) in answers.iter_mut().zip(reads) {
         answer["response"] = request.response;
     }
+    *anomaly = anomaly.clone().marking(mark);
     Some(())
 }
 

@@ -139,34 +139,11 @@ impl Healed<'_> {
     }
 
     fn is_damaged(&self, node: &str) -> bool {
-        self.timeline.injections.iter().any(|fault| fault.effects.may_affect(Effect::DataDamaged, node))
+        is_damaged(&self.timeline, node)
     }
 
-    /// Checks that all faults were healed, and that the system claims to survive them.
     fn check_faults(&self) -> Result<(), Reason> {
-        for event in self.events {
-            if let Some(HarnessEvent::Healed(report)) = HarnessEvent::of(event)
-                && report.error.is_some()
-            {
-                return Err(Reason::Unhealed { fault: report.fault });
-            }
-        }
-        let unclaimed = self.plan.settings().unclaimed.as_deref().unwrap_or_default();
-        let is_handled = self.plan.settings().damage == Some(Damage::Handled);
-        for fault in &self.timeline.injections {
-            if unclaimed.contains(&fault.fault) || fault.effects.has(Effect::DataDamaged) && !is_handled {
-                return Err(Reason::Unclaimed { fault: fault.fault.clone() });
-            }
-        }
-        let all = Vec::from_iter(0..self.plan.all_nodes());
-        let roles = self.topology.roles();
-        for nodes in roles.iter().map(|role| &role.nodes).chain(roles.is_empty().then_some(&all)) {
-            let damaged = nodes.iter().filter(|&&node| self.is_damaged(&names::node(node))).count();
-            if damaged > 0 && 2 * damaged >= nodes.len() {
-                return Err(Reason::DamagedMajority);
-            }
-        }
-        Ok(())
+        check_faults(self.plan, self.topology, self.events, &self.timeline)
     }
 
     /// Checks that no node has exited for good, which is for `crashes` to judge, or was killed from outside.
@@ -217,4 +194,40 @@ impl Healed<'_> {
         let stalled_ns = stalls.iter().map(|stall| stall.end - stall.start).fold(0, u64::saturating_add);
         stalled_ns > symptom.time_ns.saturating_sub(self.healed_ns) / 2
     }
+}
+
+fn is_damaged(timeline: &Timeline, node: &str) -> bool {
+    timeline.injections.iter().any(|fault| fault.effects.may_affect(Effect::DataDamaged, node))
+}
+
+/// Checks that all faults were healed, and that the system claims to survive them.
+pub(super) fn check_faults(
+    plan: &TypedPlan,
+    topology: &Topology,
+    events: &[Event],
+    timeline: &Timeline,
+) -> Result<(), Reason> {
+    for event in events {
+        if let Some(HarnessEvent::Healed(report)) = HarnessEvent::of(event)
+            && report.error.is_some()
+        {
+            return Err(Reason::Unhealed { fault: report.fault });
+        }
+    }
+    let unclaimed = plan.settings().unclaimed.as_deref().unwrap_or_default();
+    let is_handled = plan.settings().damage == Some(Damage::Handled);
+    for fault in &timeline.injections {
+        if unclaimed.contains(&fault.fault) || fault.effects.has(Effect::DataDamaged) && !is_handled {
+            return Err(Reason::Unclaimed { fault: fault.fault.clone() });
+        }
+    }
+    let all = Vec::from_iter(0..plan.all_nodes());
+    let roles = topology.roles();
+    for nodes in roles.iter().map(|role| &role.nodes).chain(roles.is_empty().then_some(&all)) {
+        let damaged = nodes.iter().filter(|&&node| is_damaged(timeline, &names::node(node))).count();
+        if damaged > 0 && 2 * damaged >= nodes.len() {
+            return Err(Reason::DamagedMajority);
+        }
+    }
+    Ok(())
 }

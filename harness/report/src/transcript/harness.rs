@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_core::internal::suite::{Repetition, SuiteEvent};
-use ordeal_core::internal::{NodeNames, TestEvent, TestOutcome};
+use ordeal_core::internal::{NodeNames, PROBE_EVENT, TestEvent, TestOutcome};
 use ordeal_core::{Event, FaultWindow, HarnessEvent, History, Phase, RunEvent, Timeline};
 
 use super::row::{Content, Row};
@@ -12,12 +12,12 @@ use crate::fields::abridged;
 use crate::format;
 
 /// Bookkeeping that is neither a [`HarnessEvent`] nor a [`RunEvent`].
-const BOOKKEEPING: [&str; 5] = ["obligations", "traffic", "calls", "examined", "explored"];
+const BOOKKEEPING: [&str; 6] = ["obligations", "traffic", "calls", "examined", "explored", PROBE_EVENT];
 /// The most characters of the value of an event that has no wording.
 const VALUE_CHARS: usize = 160;
 
 pub(super) struct Harness {
-    names: NodeNames,
+    pub(super) names: NodeNames,
     /// By the index of the event that begins the injection.
     faults: HashMap<u64, FaultWindow>,
     /// When all faults were healed.
@@ -119,6 +119,10 @@ impl Harness {
                 let verb = if names.len() == 1 { "is primary" } else { "are primaries" };
                 let text = format!("{} {verb}", names.join(" and "));
                 return Some(Content::Background { kind: "change of primary".to_owned(), text });
+            }
+            RunEvent::PrimariesAwaited { several, .. } if !several.is_empty() => {
+                let names = Vec::from_iter(several.iter().map(|node| self.name(node)));
+                format!("{} are still primaries", names.join(" and "))
             }
             RunEvent::Stalled { for_ms } => format!("Ordeal itself did not run for {for_ms} ms"),
             RunEvent::FinalWrite { operation, error, .. } => {

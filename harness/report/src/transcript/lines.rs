@@ -3,15 +3,17 @@
 use ordeal_core::{History, Verdict};
 
 use super::row::{Content, Row};
+use crate::cited_lines::{self, Margins, arrow};
 use crate::escape::{line, without_commands};
 use crate::exchange::Exchange;
 use crate::format::{self, seconds, thousands};
+use crate::gist::Detail;
 use crate::layout::{Style, columns, wrap};
 use crate::pairs::cut;
 
 /// The least room for the text of a row, even on a narrow terminal.
 const ROOM_MIN: usize = 30;
-/// The most lines of a note, a mark or a line of a log.
+/// The most lines of a note or a line of a log.
 const LINES_MAX: usize = 3;
 /// The nodes of folded reads are only counted if their names take more columns than this.
 const PLACES_COLUMNS_MAX: usize = 8;
@@ -24,11 +26,13 @@ pub(super) struct Columns {
     period: usize,
     place: usize,
     style: Style,
+    /// Whether each write shows its values, as in the history of one key.
+    shows_values: bool,
 }
 
 impl Columns {
     /// A run ends with an event of the harness, which so has the longest index and time.
-    pub(super) fn of(harness: &History, style: Style) -> Columns {
+    pub(super) fn of(harness: &History, style: Style, shows_values: bool) -> Columns {
         let (index, time_ns) = harness.events.last().map_or((0, 0), |last| (last.index, last.time));
         let names = format::names(harness);
         Columns {
@@ -36,6 +40,7 @@ impl Columns {
             period: columns(&format!("{0}–{0} s", seconds(time_ns))),
             place: names.0.values().map(|name| columns(name)).fold("n1".len(), usize::max),
             style,
+            shows_values,
         }
     }
 
@@ -62,16 +67,16 @@ impl Columns {
 
     fn texts(&self, row: &Row, room: usize) -> Vec<String> {
         match &row.content {
-            Content::Operation { exchange, wrong, times, .. } => {
-                let text = operation(exchange, &repetitions(*times, &row.places), room);
-                let Some(wrong) = wrong else { return vec![text] };
-                let mark = format!("← {}", if wrong.is_empty() { "wrong" } else { wrong });
-                let paint = |text: &String| self.style.paint(Verdict::Invalid, text);
-                let marks = Vec::from_iter(wrapped(&mark, room).iter().map(paint));
-                match &marks[..] {
-                    [mark] if columns(&text) + 2 + columns(mark) <= room => vec![format!("{text}  {mark}")],
-                    _ => [vec![text], marks].concat(),
-                }
+            Content::Operation { exchange, wrong, times: 1, .. }
+                if row.is_cited || (self.shows_values && exchange.has_body()) =>
+            {
+                let margins = Margins { indent: 0, indent_min: 0, room };
+                let (first, more) =
+                    cited_lines::lines(exchange, &arrow(wrong.as_deref()), Detail::Full, margins, self.style);
+                [vec![first], more].concat()
+            }
+            Content::Operation { exchange, times, .. } => {
+                vec![operation(exchange, &repetitions(*times, &row.places), room)]
             }
             Content::Background { text, .. } | Content::Note(text) => {
                 wrapped(text, room).iter().map(|text| self.style.paint(Verdict::Unknown, text)).collect()

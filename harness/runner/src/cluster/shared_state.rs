@@ -40,7 +40,7 @@ impl SharedState {
     }
 
     /// The node that last acknowledged a write.
-    pub(super) fn last_acknowledged(&self) -> Option<usize> {
+    pub(crate) fn last_acknowledged(&self) -> Option<usize> {
         self.acknowledged.load(Ordering::Relaxed).checked_sub(1)
     }
 

@@ -1,6 +1,6 @@
 //! Tells a program that sleeps from one in a deadlock: only the former will wake up by itself.
 //!
-//! Source: proc_pid_syscall(5).
+//! Source: proc_pid_syscall(5) and proc_pid_fdinfo(5).
 
 use std::fs;
 use std::path::Path;
@@ -76,8 +76,26 @@ fn sleeps(thread: &Path) -> bool {
     if HOUSEKEEPING.iter().any(|start| name.starts_with(start)) {
         return false;
     }
+    let call = read("syscall");
+    if may_wait_for_timer(&call) && has_armed_timer(thread) {
+        return true;
+    }
     // Not every kernel and container lets one read the call.
-    has_timeout(&read("syscall")).unwrap_or_else(|| read("wchan").contains("nanosleep"))
+    has_timeout(&call).unwrap_or_else(|| read("wchan").contains("nanosleep"))
+}
+
+/// Whether the call is one that a timerfd can end. A wait for a lock is not.
+fn may_wait_for_timer(call: &str) -> bool {
+    let Some(Ok(number)) = call.split(' ').next().map(str::parse::<libc::c_long>) else { return false };
+    number == libc::SYS_read || (number != libc::SYS_futex && WAITS.iter().any(|(wait, _)| *wait == number))
+}
+
+/// Whether the thread has a timerfd that is yet to expire.
+fn has_armed_timer(thread: &Path) -> bool {
+    numbered(&thread.join("fdinfo")).any(|(_, file)| {
+        let info = fs::read_to_string(file).unwrap_or_default();
+        info.lines().filter_map(|line| line.strip_prefix("it_value:")).any(|left| left.trim() != "(0, 0)")
+    })
 }
 
 /// `call`: its number and its arguments in hexadecimal.
@@ -109,5 +127,22 @@ mod tests {
             assert_eq!(has_timeout(&format!("{number} 0x3 0x1 0x1 {fourth} 0x0 0x0")), Some(expected));
         }
         assert_eq!(has_timeout("running"), None);
+    }
+
+    #[test]
+    fn a_wait_for_an_armed_timer_is_a_sleep() {
+        for (number, left, expected) in [
+            (libc::SYS_epoll_pwait, "(44, 120)", true),
+            (libc::SYS_read, "(0, 120)", true),
+            (libc::SYS_epoll_pwait, "(0, 0)", false),
+            (libc::SYS_flock, "(44, 120)", false),
+        ] {
+            let thread = tempfile::tempdir().unwrap();
+            let write = |name: &str, text: String| fs::write(thread.path().join(name), text).unwrap();
+            fs::create_dir(thread.path().join("fdinfo")).unwrap();
+            write("syscall", format!("{number} 0x3 0x1 0x1 0xffffffff 0x0 0x0"));
+            write("fdinfo/4", format!("ticks: 0\nit_value: {left}\nit_interval: (0, 0)\n"));
+            assert_eq!(sleeps(thread.path()), expected, "{number} {left}");
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! Waits for the conditions of a paced schedule, and records the waits that held it up.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ordeal_core::internal::Expectation;
@@ -20,6 +19,10 @@ use crate::{Progress, RecorderError, trigger};
 const EXITS_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval at which a wait looks whether a queue has delivered a job.
 const DELIVERY_INTERVAL: Duration = Duration::from_millis(50);
+/// A wait for service lasts this much longer than the workload allows, and two timeouts, so that it shows a violation.
+const SERVICE_MARGIN: Duration = Duration::from_secs(5);
+/// How long a fault waits for a request that may hold a lease.
+const LEASE_WAIT: Duration = Duration::from_secs(1);
 /// Shorter waits are not recorded.
 const NOTABLE_WAIT_MIN: Duration = Duration::from_secs(2);
 
@@ -35,7 +38,11 @@ impl Driver {
     ) -> Result<bool, RecorderError> {
         let &Expectation { condition, until_ms, .. } = expectation;
         let (begun, (give_up, given_up)) = (Instant::now(), watch::channel(false));
-        let (deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
+        let (mut deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
+        if let (Condition::Service, Some(service)) = (condition, &self.clients.service) {
+            let allowed = Duration::from_millis(service.demand.longest_ms());
+            deadline = deadline.min(begun + allowed + SERVICE_MARGIN + 2 * self.clients.op_timeout);
+        }
         let _wait = self.progress.waits.begin(condition.to_string(), deadline - begun);
         let mut is_abandoned = false;
         let limit = async {
@@ -58,6 +65,15 @@ impl Driver {
         Ok(met)
     }
 
+    /// Waits briefly until one of these nodes gets a request that takes a lease, if the workload has such requests.
+    pub(super) async fn wait_for_lease(&self, nodes: &[usize], stop: &mut watch::Receiver<bool>) {
+        let Some((f, _)) = self.clients.service.as_ref().and_then(|service| service.demand.lease) else {
+            return;
+        };
+        let sent = Awaited { f: Some(f.to_owned()), node: nodes.first().copied(), ..Awaited::default() };
+        _ = tokio::time::timeout(LEASE_WAIT, self.cluster.0.operations().wait(sent, 1, stop)).await;
+    }
+
     /// Waits until no node runs, and no fault is active whose healing could start one.
     async fn all_have_exited(&self) {
         loop {
@@ -72,12 +88,18 @@ impl Driver {
     /// enough other nodes.
     fn successors(&self, hit: &[usize]) -> usize {
         let others = self.cluster.0.members().len().saturating_sub(hit.len());
-        self.usual_primaries.load(Ordering::Relaxed).min(others).max(1)
+        self.known_primaries().usual.len().min(others).max(1)
     }
 
     async fn is_met(&self, expectation: &Expectation, mut stop: watch::Receiver<bool>) -> bool {
         let Expectation { condition, hit, writes, needs_all_nodes, compares, .. } = expectation;
         let cluster = &self.cluster.0;
+        if let (Condition::Service, Some(service)) = (condition, &self.clients.service) {
+            return tokio::select! {
+                () = service.wait(hit) => true,
+                _ = stop.wait_for(|stopped| *stopped) => false,
+            };
+        }
         let first = match condition {
             Condition::NewPrimary => tokio::select! {
                 found = trigger::other_primaries(&self.cluster, hit, self.successors(hit)) => found,
@@ -89,6 +111,10 @@ impl Driver {
                 let unshown = Progress::default();
                 let on_exit = if *needs_all_nodes { OnExit::GiveUp } else { OnExit::WaitForOthers };
                 let unready = cluster.wait_ready(cluster.members(), &never, on_exit, &stop, &unshown).await;
+                if unready.is_empty() && self.promises_failover {
+                    // A failure of the journal ends the run elsewhere.
+                    let _ = self.journal.note_run(RunEvent::NodesReady {}).await;
+                }
                 unready.is_empty() || !needs_all_nodes
             }
             _ => true,
@@ -97,7 +123,7 @@ impl Driver {
             self.cluster.note("copies-differ", Value::Null);
             return false;
         }
-        if !first || *writes == 0 {
+        if !first || *writes == 0 || self.clients.lacks_writes() {
             return first;
         }
         let _load = self.clients.bursts.demand();

@@ -139,7 +139,7 @@ impl Injections {
     }
 
     /// Whether there has been an injection.
-    pub(super) fn have_begun(&self) -> bool {
+    pub(crate) fn have_begun(&self) -> bool {
         !self.state().injections.is_empty()
     }
 

@@ -24,7 +24,7 @@ pub enum CaughtUp {
     Wholly,
     /// They lack something, and have stopped making progress.
     Partly,
-    /// The time was up while their reads were still growing.
+    /// The time was up while their reads were still changing.
     NotYet,
 }
 
@@ -45,7 +45,7 @@ impl Settling {
 }
 
 /// Reads at least once, because a write that timed out may remain half-finished until a read completes it. Only reads
-/// that lack less than before are progress here. `patience`: the longest time without any.
+/// that lack less than before are progress here, or any change if the workload says so. `patience`: the longest time without any.
 pub(super) async fn read_until_settled(
     cluster: &LiveCluster,
     patience: Duration,
@@ -67,7 +67,7 @@ pub(super) async fn read_until_settled(
         let time = limit.end(grown_at).min(grown_at.unwrap_or_default() + patience);
         wait.extend(time);
         let end = served + time;
-        if outstanding == 0 || Instant::now() >= end {
+        if outstanding == 0 || Instant::now() >= end || round.is_unimplemented(&cluster.clients) {
             break;
         }
         let pause = (served.elapsed() / 4).min(limit.window() / 4).max(PAUSE_MIN);
@@ -77,8 +77,8 @@ pub(super) async fn read_until_settled(
         read(cluster, round).await?;
         rounds += 1;
         outstanding = lacking();
-        if outstanding < fewest {
-            fewest = outstanding;
+        if outstanding < fewest || cluster.clients.end_state().is_some_and(|state| state.has_changed()) {
+            fewest = fewest.min(outstanding);
             grown_at = Some(served.elapsed());
         }
     }

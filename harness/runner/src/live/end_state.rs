@@ -8,8 +8,9 @@ use ordeal_core::{Ask, BoxFuture, CheckTime, Cluster, HarnessEvent, Next, Outcom
 use tokio::time::Instant;
 
 use super::catch_up::{CATCH_UP_TIMEOUT, CaughtUp, read, read_until_settled};
+use super::load::Staying;
 use super::slowness::{note_idle, note_progress};
-use super::{LiveCluster, consumers, copies, damage, lifecycle, stuck_keys};
+use super::{LiveCluster, consumers, copies, damage, leaders, lifecycle, stuck_keys};
 use crate::advance::{Awaited, Deadline};
 use crate::final_reads::{RefusedRead, Round};
 use crate::load::{answer, no_answer, shortened};
@@ -29,7 +30,7 @@ impl LiveCluster {
             let RunConfig { interrupt, progress, .. } = &self.config;
             self.disarm_all().await;
             *self.is_open.write().await = false;
-            self.disconnect().await?;
+            let staying = self.disconnect().await?;
             let violation = progress.violation().borrow().clone();
             self.note_violation(violation.clone()).await?;
             self.enter(Phase::Heal).await?;
@@ -37,8 +38,11 @@ impl LiveCluster {
             if !*interrupt.borrow() {
                 self.enter(Phase::Settle).await?;
                 let deadline = self.deadline();
-                self.settle_and_read(&deadline).await?;
+                self.settle_and_read(&deadline, staying).await?;
                 note_idle(&self.journal, &deadline).await?;
+            }
+            if !*interrupt.borrow() {
+                leaders::await_one(self).await?;
             }
             if !*interrupt.borrow() {
                 self.run_checks(CheckTime::Healed, interrupt).await;
@@ -62,7 +66,7 @@ impl LiveCluster {
     }
 
     /// Waits for the healed nodes, and makes the final reads.
-    async fn settle_and_read(&self, deadline: &Deadline) -> Result<(), RunError> {
+    async fn settle_and_read(&self, deadline: &Deadline, staying: Vec<Staying>) -> Result<(), RunError> {
         let mut absent = Absent::default();
         if let Some(driver) = &self.driver {
             let nodes = &driver.cluster.0;
@@ -74,6 +78,8 @@ impl LiveCluster {
             // The history gets the last change of primary.
             driver.cluster.primaries().await;
         }
+        // Their sessions last until the final reads are over.
+        let _connected = self.send_last_ops(staying).await?;
         let eventual = self.run_those(|check| self.plan.within_ms(check).is_some(), &self.config.interrupt);
         tokio::join!(observe(self, &absent, deadline), eventual).0
     }
@@ -100,8 +106,9 @@ async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> 
     let plan = &cluster.clients.plan;
     let has_processes = cluster.driver.is_some();
     let asker = Ask { process: 0, thread: 0, node: 0 };
-    let has_final_reads =
-        cluster.is_opened() && config.workload.final_generator(plan).next(asker) != Next::Exhausted;
+    let own_patience = cluster.clients.end_state().and_then(|state| state.patience());
+    let has_final_reads = cluster.is_opened()
+        && (own_patience.is_some() || config.workload.final_generator(plan).next(asker) != Next::Exhausted);
     let has_checks = plan.checks.iter().any(|check| check.when == CheckTime::Healed);
     // It has no replicas to wait for, and only gets that time if its reads lack something.
     let is_alone = config.plan.all_nodes() == 1 && only_stores(config.workload.name()) && !has_checks;
@@ -129,12 +136,15 @@ async fn observe(cluster: &LiveCluster, absent: &Absent, healing: &Deadline) -> 
         unready,
         stop: config.interrupt.clone(),
         refused: Arc::default(),
+        functions: Arc::default(),
     };
     let if_needed = Duration::from_millis(if_needed_ms);
-    let patience = if has_processes { CATCH_UP_TIMEOUT + if_needed } else { Duration::ZERO };
-    let limit = TimeLimit::chosen(cluster.plan.ready_timeout() + if_needed);
+    let patience =
+        if has_processes { own_patience.unwrap_or(CATCH_UP_TIMEOUT) + if_needed } else { Duration::ZERO };
+    let limit = TimeLimit::chosen(own_patience.unwrap_or(cluster.plan.ready_timeout()) + if_needed);
     let settling = read_until_settled(cluster, patience, limit, &round).await?;
-    if *config.interrupt.borrow() {
+    // Without final reads, no checker concludes anything from reads that the server lacks.
+    if *config.interrupt.borrow() || round.is_unimplemented(&cluster.clients) {
         return Ok(());
     }
     // A node that says that a lock is held does serve.
@@ -198,6 +208,10 @@ pub(super) async fn write(
             Some(Outcome::Fail(why) | Outcome::Info(why)) => Some(shortened(why)),
             None => Some(no_answer(clients.op_timeout)),
         };
+        clients.unimplemented.observe(&op.f, error.as_deref());
+        if clients.unimplemented.contains(&op.f) {
+            break;
+        }
         let after_ms = begun.elapsed().as_millis() as u64;
         wait.extend(deadline.end(Awaited::System) - begun);
         if error.is_none() || deadline.has_passed(Awaited::System) || *config.interrupt.borrow() {

@@ -112,7 +112,7 @@ pub(super) async fn start(
     until_formed(config, cluster, limit).await?;
     set_up_faults(driver, SetupStage::AfterStart).await?;
     // A target learns from this query how long its probe takes on a healthy cluster.
-    let primaries = handle.primaries().await;
+    let primaries = driver.ask_for_primaries().await;
     tracing::info!(nodes = spec.nodes.len(), ?primaries, "the cluster is ready");
     Ok(())
 }

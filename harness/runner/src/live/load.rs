@@ -8,8 +8,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{LiveCluster, LoadTask};
-use crate::load::{Source, Worker};
+use crate::load::{Connection, Source, Worker};
 use crate::{CallError, RunError};
+
+/// A client that stays connected after the load, with the operations that it sends after the healing.
+pub(super) type Staying = (Connection, Vec<Op>);
 
 impl LiveCluster {
     /// Starts the workload's load, unless it is running. After a stop it continues where it was.
@@ -36,6 +39,11 @@ impl LiveCluster {
             self.load.is_running.store(true, Ordering::Relaxed);
             Ok(())
         })
+    }
+
+    /// Runs the burst of the plan beside the load.
+    pub(crate) async fn burst(&self, clients: u16) -> Result<(), RunError> {
+        self.clients.burst(&self.source, clients, &self.config.interrupt).await
     }
 
     /// Stops the load, if it is running, and waits for its open operations.
@@ -101,12 +109,31 @@ impl LiveCluster {
         })
     }
 
-    /// Stops the load for good, and drops all clients.
-    pub(super) async fn disconnect(&self) -> Result<(), RunError> {
+    /// Stops the load for good, and drops all clients but those that the workload keeps, which it returns.
+    pub(super) async fn disconnect(&self) -> Result<Vec<Staying>, RunError> {
         let stopped = self.stop_load().await;
-        self.clients.parked().clear();
-        self.load.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
-        stopped
+        let parked = std::mem::take(&mut *self.clients.parked());
+        let idle = std::mem::take(&mut *self.load.idle.lock().unwrap_or_else(PoisonError::into_inner));
+        let stay = |connection: Connection| {
+            let ops = self.clients.end_state()?.last_ops(connection.process)?;
+            Some((connection, ops))
+        };
+        stopped.map(|()| parked.into_values().chain(idle.into_values()).filter_map(stay).collect())
+    }
+
+    /// Sends the last operations of these clients. Returns those whose operations have succeeded, and drops the others.
+    pub(super) async fn send_last_ops(&self, staying: Vec<Staying>) -> Result<Vec<Connection>, RunError> {
+        let (source, mut connected) = (Source::nothing(), Vec::new());
+        'clients: for (connection, ops) in staying {
+            let mut worker = Worker::resume(&self.clients, &source, 0, Some(connection));
+            for op in &ops {
+                if *self.config.interrupt.borrow() || worker.invoke(op).await?.kind != EventKind::Ok {
+                    continue 'clients;
+                }
+            }
+            connected.push(worker.into_connection());
+        }
+        Ok(connected)
     }
 
     /// Whether the workload was used at all.

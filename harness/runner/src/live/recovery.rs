@@ -286,6 +286,7 @@ impl Recovery {
             unready: Vec::new(),
             stop: self.cluster.config.interrupt.clone(),
             refused: Arc::default(),
+            functions: Arc::default(),
         }
     }
 }

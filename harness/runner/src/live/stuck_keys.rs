@@ -25,7 +25,7 @@ pub(super) async fn write_again(cluster: &LiveCluster) -> Result<(), RunError> {
         return Ok(());
     }
     let _wait = cluster.config.progress.waits.begin("each key to accept writes again", timeout);
-    for write in writes {
+    for write in writes.into_iter().filter(|write| !clients.unimplemented.contains(&write.f)) {
         if let Some(stuck) = until_answered(cluster, &write).await? {
             return Ok(cluster.journal.note_run(stuck).await?);
         }

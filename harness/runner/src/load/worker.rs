@@ -7,6 +7,7 @@ use ordeal_core::internal::{HttpStatus, upset_nodes};
 use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Next, Op, Outcome, Process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 
 use super::{Clients, Connection, Source, answer, is_unanswered, no_answer, shortened};
 use crate::RunError;
@@ -164,8 +165,24 @@ impl<'a> Worker<'a> {
     }
 
     /// Whether its client may be replaced now.
-    pub(crate) fn may_go(&self) -> bool {
+    fn may_go(&self) -> bool {
         self.source.may_go(self.connection.process)
+    }
+
+    /// Lets its client release what others need, such as locks.
+    pub(crate) async fn release(
+        &mut self,
+        deadline: Instant,
+        stop: &watch::Receiver<bool>,
+    ) -> Result<(), RunError> {
+        while !self.may_go() && Instant::now() < deadline {
+            let Ok(Some(op)) = timeout_at(deadline, self.next(stop)).await else { break };
+            self.invoke(&op).await?;
+            if self.clients.unimplemented.contains(&op.f) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Continues on the next node, as a new client.
@@ -226,7 +243,14 @@ impl<'a> Worker<'a> {
             }
         };
         let bound = clients.bound_node(place);
-        clients.journal.record(event(EventKind::Invoke, bound, op.value.clone(), None)).await?;
+        let tell_service = |event: &Event| {
+            if let Some(service) = &clients.service {
+                service.observe(clients.serving[place], event);
+            }
+        };
+        let invocation = event(EventKind::Invoke, bound, op.value.clone(), None);
+        tell_service(&invocation);
+        clients.journal.record(invocation).await?;
         tell_triggers(false, bound);
         let answered = answer(&mut **client, op, clients.op_timeout).await;
         let timed_out = answered.is_none();
@@ -261,7 +285,9 @@ impl<'a> Worker<'a> {
                 Some(_) => {}
             }
         }
+        clients.unimplemented.observe(&op.f, completion.error.as_deref());
         clients.progress.ended(completion.kind);
+        tell_service(&completion);
         self.source.observe(&completion);
         if let Some(mut end_state) = clients.end_state() {
             end_state.observe(op, &completion);

@@ -155,11 +155,6 @@ impl Proposal {
         layout.end(absence);
         plan.faults = layout.into_steps();
         plan.duration_ms = end_of_faults_ms(plan)? + RETURN_MS;
-        if plan.max_outage_ms.is_none() {
-            plan.max_outage_ms = Some(promised_ms);
-            // At the highest rate, and beside other runs, latency says nothing about a failover.
-            Settings::edit(plan, |settings| settings.slow_is_outage = Some(false));
-        }
         Some(())
     }
 

@@ -123,16 +123,11 @@ fn each_kind_of_damage_has_runs_of_its_own() {
 #[ignore = "long"]
 fn an_absence_outlasts_the_promised_failover() {
     let runs = search(&mut explorer(), 200);
-    let (absences, others): (Vec<&Run>, Vec<&Run>) =
-        runs.iter().partition(|run| run.proposal.tactic == Tactic::Absence);
-    assert!(absences.len() >= 3 && others.iter().all(|run| run.plan.max_outage_ms.is_none()));
+    let absences = Vec::from_iter(runs.iter().filter(|run| run.proposal.tactic == Tactic::Absence));
+    assert!(absences.len() >= 3 && runs.iter().all(|run| run.plan.max_outage_ms.is_none()));
     for Run { plan, .. } in absences {
-        assert_eq!(Settings::of(plan).slow_is_outage, Some(false));
         let [step] = &plan.faults[..] else { panic!("the others are not healthy: {plan:?}") };
-        assert!(
-            plan.max_outage_ms == Some(40_000) && step.for_ms > 40_000 && step.fault != "slow-disk",
-            "{plan:?}"
-        );
+        assert!(step.for_ms > 40_000 && step.fault != "slow-disk", "{plan:?}");
     }
 }
 

@@ -3,7 +3,7 @@
 //! `request_names` and `call_names` name requests and calls so that another repetition finds them again, and `polls`
 //! tells which calls the suite has not caused. `pattern` describes answers, and `predictions` makes them up from a
 //! `template`. `trace` groups calls by their cause, `due_writes` follows what is left of one request or job, and
-//! `recording` holds all of it together.
+//! `recording` holds all of it together. `unusual` finds the answers that may be honest refusals.
 
 mod answers;
 pub(crate) mod call_names;
@@ -17,6 +17,7 @@ pub(crate) mod series;
 mod template;
 pub(crate) mod test_index;
 pub(crate) mod trace;
+mod unusual;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -142,7 +143,10 @@ impl Baseline {
         for series in all {
             let last = series.last();
             // A refusal that a test happens to tolerate is still worth a retry.
-            if !last.is_unanswered() || self.expects(&series.call, last.form(), true) {
+            let is_usual_form = !last.is_unanswered() || self.expects(&series.call, last.form(), true);
+            // A test may also tolerate one that Ordeal does not recognise.
+            let may_be_refusal = last.has_met_fault && !last.is_read();
+            if is_usual_form && !may_be_refusal {
                 self.allow(&series.call, last);
             }
             if series.has_changed() {

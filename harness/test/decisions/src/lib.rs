@@ -7,7 +7,6 @@
 //! | `trials` | which faults to try, where, and in which order |
 //! | `evidence` | what one repetition says about the stack |
 //! | `tester` | the loop that tries the faults, and the further repetitions that confirm a failure |
-//! | [`sharing`] | when further stacks start, and how they share the trials |
 //! | [`verdict`] | the verdict and its messages, from the history alone |
 //!
 //! Source: Meiklejohn et al., Service-Level Fault Injection Testing (SoCC 2021). As there, a passing run shows the calls
@@ -20,7 +19,6 @@ mod baseline;
 mod counter;
 mod evidence;
 mod observation;
-pub mod sharing;
 mod tester;
 #[cfg(test)]
 mod testing;
@@ -41,7 +39,6 @@ pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
 pub use observation::services::Services;
 pub use observation::test_span::{Selection, TestSpan};
 pub use observation::{Aftermath, Injection, Observation, ProbeResult};
-pub use tester::further_stack::serve_trials;
 pub use tester::stack::Stack;
 pub use tester::test_stack;
 pub use trials::fault_spec::{FaultSpec, UnavailableFault};

@@ -7,7 +7,6 @@ pub(crate) mod request;
 pub(crate) mod service_call;
 pub(crate) mod services;
 pub(crate) mod test_span;
-pub(crate) mod totals;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,19 +4,16 @@
 //! whole services and links, and `at_call` for faults at calls. `narrow` lets the latter run one test in place of the suite.
 
 mod acknowledged;
-mod alone;
 mod at_call;
 mod attempts;
 mod confirm;
 mod examine;
 mod findings;
-pub(crate) mod further_stack;
 mod half_applied;
 mod health;
 mod list;
 mod narrow;
 mod open_question;
-mod own_stack;
 mod probe;
 mod record;
 mod recovery;
@@ -24,7 +21,7 @@ mod repeat;
 mod selections;
 pub(crate) mod stack;
 mod state;
-mod uncounted;
+mod unreported;
 mod waits;
 mod widen;
 
@@ -55,7 +52,6 @@ pub async fn test_stack<S: Stack>(
         return Ok(Vec::new());
     };
     let mut schedule = tester.list_faults(share).await?;
-    tester.share_calls(&schedule).await?;
     let tried = tester.try_faults(&mut schedule).await?;
     tester.widen().await?;
     tester.finish_examinations().await?;
@@ -68,10 +64,7 @@ impl<S: Stack> Tester<'_, S> {
     /// Runs trials until the schedule has no more. Returns the steps of all faults that were injected.
     async fn try_faults(&mut self, schedule: &mut Schedule) -> Result<Vec<FaultStep>, S::Error> {
         let mut tried = Vec::<FaultStep>::new();
-        loop {
-            let Some((script, origin)) = self.next_trial(schedule, &mut tried).await? else {
-                return Ok(tried);
-            };
+        while let Some((script, origin)) = schedule.next(self.stack.elapsed_ms()) {
             let confirmed_before = self.findings.confirmed().len();
             let is_at_call = script.at_call().is_some();
             let may_narrow = is_at_call && origin != Origin::PlanWithSuite;
@@ -104,6 +97,7 @@ impl<S: Stack> Tester<'_, S> {
             }
             self.adapt(schedule, &result, confirmed_before);
         }
+        Ok(tried)
     }
 
     /// Steers the schedule away from trials that can show nothing new after this one.

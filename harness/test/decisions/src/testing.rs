@@ -12,7 +12,7 @@ use crate::trials::script::PlacedFault;
 
 /// Reads `METHOD PATH STATUS WORD…; TCP WORD…; …`. A word is `=BODY`, `@LOCATION` or a flag. Requests go to node 0, which calls node 1,
 /// and connections go to node 1. `CALLER>CALLEE VERB OBJECT WORD…` is a call after the last request. `FAILED …` is a line of
-/// the output. `TEST FILE::NAME` begins a test that takes a second, and `BODY` ends its fixtures.
+/// the output, and fails the current test. `TEST FILE::NAME` begins a test that takes a second, and `BODY` ends its fixtures.
 pub(super) fn ran(text: &str) -> Observation {
     let mut observed = Observation { exit_code: Some(1), ..Observation::default() };
     let mut now_ms = 0;
@@ -27,6 +27,9 @@ pub(super) fn ran(text: &str) -> Observation {
         let has = |word| words.contains(&word);
         if words[0] == "FAILED" {
             observed.output += &format!("{line}\n");
+            if let Some(test) = observed.tests.last_mut() {
+                test.has_failed = true;
+            }
             continue;
         }
         let began_ms = if has("overlaps") { now_ms - 1 } else { now_ms + if has("sleep") { 500 } else { 2 } };
@@ -79,15 +82,16 @@ pub(super) fn ran(text: &str) -> Observation {
         }
         let body = words.iter().find_map(|word| word.strip_prefix('=')).unwrap_or_default();
         let status = words[2].parse().ok();
-        let is_refusal = matches!(status, Some(400 | 405..=408 | 413..)) || body.contains("error");
+        let is_refusal =
+            matches!(status, Some(400 | 405..=408 | 413..)) || body.contains("error") || has("named");
         let digest = ordeal_core::Rng::fork(0, body).next_u64();
         let reply = Reply {
             body: if has("encoded") { None } else { Some(body.into()) },
             digest,
             is_refusal,
+            is_named_refusal: has("named"),
             location: words.iter().find_map(|word| word.strip_prefix('@')).map(Into::into),
             head: Some("".into()),
-            ..Reply::default()
         };
         observed.requests.push(Request {
             place: observed.requests.len(),
@@ -132,6 +136,7 @@ fn note_test(observed: &mut Observation, name: Option<&str>, now_ms: u64) {
             began_ms: now_ms,
             body_ms: now_ms,
             ended_ms: now_ms,
+            has_failed: false,
         });
     }
 }

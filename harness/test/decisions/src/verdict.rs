@@ -19,9 +19,10 @@ mod wording;
 use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::suite::{NOT_COUNTED, NOTES};
 use ordeal_core::{Event, Finding, Plan, Verdict};
+use serde_json::json;
 
 use self::decision::Decision;
-use self::doubt::Scope;
+use self::doubt::{Doubt, Scope};
 use self::history::SuiteHistory;
 use self::progress::PROGRESS;
 pub use self::progress::Progress;
@@ -32,6 +33,8 @@ pub use self::tally::CallTally;
 const NAME: &str = "suite";
 /// Its measurement with a failure that leaves the run undecided, whatever its violations.
 pub const UNDECIDED: &str = "undecided";
+/// Its measurement with the answers about which it asks the user.
+const UNUSUAL_ANSWERS: &str = "unusual_answers";
 
 /// Judges a run of this plan.
 pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
@@ -70,6 +73,13 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
         });
         finding = finding.with(UNDECIDED, why);
     }
+    let unusual = decision.doubts.iter().filter_map(|doubt| match doubt {
+        Doubt::UnusualAnswer(failed, answer) => {
+            Some(json!({ "repetition": failed.number, "answer": answer }))
+        }
+        _ => None,
+    });
+    finding = finding.with(UNUSUAL_ANSWERS, Vec::from_iter(unusual));
     if verdict != Verdict::Unknown {
         finding = rules::with_chances(finding, &history, account);
     }
@@ -77,7 +87,7 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
         .calls
         .add_to(finding)
         .with(NOTES, notes)
-        .with("account", serde_json::json!(account))
+        .with("account", json!(account))
         .with("repetitions", trials)
         .with("conclusive", conclusive)
         .with("faults_met", history.faults_met())

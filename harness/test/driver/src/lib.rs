@@ -4,8 +4,6 @@
 
 #![doc(hidden)]
 
-mod channel;
-pub mod further;
 mod injector;
 mod observer;
 mod protocol;

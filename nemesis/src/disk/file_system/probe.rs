@@ -71,6 +71,8 @@ struct State {
     /// The kernel splits some writes. This is the last one, with its bytes so far.
     write: Option<(SystemCall, u64)>,
     hit: Option<(Hit, Instant)>,
+    /// The thread that has made the call of the hit.
+    caller: u32,
     /// The kernel reads a page once more before it reports an error, so that must fail too.
     unreadable: Option<Range<u64>>,
 }
@@ -191,6 +193,11 @@ impl Probe {
         let signal = self.listed_fault()?.failure.signal()?;
         let is_waiting = lock(&self.state).hit.as_ref().is_some_and(|(hit, _)| !hit.is_healed);
         is_waiting.then_some(signal)
+    }
+
+    /// The id of the thread whose call was hit; 0 if that is not known.
+    pub fn caller(&self) -> u32 {
+        lock(&self.state).caller
     }
 
     /// Ends the errors.
@@ -352,6 +359,7 @@ impl State {
             is_healed: false,
         };
         self.hit = Some((hit, Instant::now()));
+        self.caller = arrival.thread;
     }
 
     /// What the same system call has written before.

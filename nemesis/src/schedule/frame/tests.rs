@@ -7,8 +7,14 @@ use crate::fault::context::FaultContext;
 use crate::schedule::parse;
 
 const USUAL: &str = "partition, kill, pause";
-const PROLONGED: Leeway<'_> =
-    Leeway { is_paced: true, are_defaults: false, may_prolong: true, survived: None, jobs: &[] };
+const PROLONGED: Leeway<'_> = Leeway {
+    is_paced: true,
+    are_defaults: false,
+    may_prolong: true,
+    survived: None,
+    jobs: &[],
+    troubles: None,
+};
 
 /// Two servers need a worker, which needs a broker. Only the servers have clients.
 fn stack() -> Topology {
@@ -73,11 +79,28 @@ fn every_plan_begins_with_one_failover_of_each_kind() {
 #[test]
 fn only_default_times_make_room_for_failovers() {
     let text = "partition, kill; pause(n2) at 5s for 1s";
-    let pause_ms = |schedule: &Schedule| schedule.steps.iter().rfind(|it| it.fault == "pause").unwrap().at_ms;
+    let is_timed = |step: &&FaultStep| step.fault == "pause" && step.after().is_none();
+    let pause_ms = |schedule: &Schedule| schedule.steps.iter().rfind(is_timed).unwrap().at_ms;
     let given = with_primary(text, 1, PROLONGED);
     assert_eq!((opening(&given).len(), pause_ms(&given)), (0, 5_000));
     let default = with_primary(text, 1, Leeway { are_defaults: true, ..PROLONGED });
     assert_eq!((opening(&default).len(), pause_ms(&default)), (3, 9_500));
+}
+
+#[test]
+fn standbys_are_paused_last_if_any_node_may_be() {
+    let standby = |step: &FaultStep| ordeal_core::internal::Marks::of(&step.args).standby;
+    let schedule = with_primary(USUAL, 1, PROLONGED);
+    let last = Vec::from_iter(schedule.steps.iter().rev().take(2).map(|step| (&*step.fault, standby(step))));
+    assert_eq!(last, [("pause", Some(1)), ("pause", Some(0))]);
+    for schedule in [
+        with_primary("kill, partition", 1, PROLONGED),
+        with_primary("pause(primary)", 1, PROLONGED),
+        with_primary(USUAL, 1, Leeway { may_prolong: false, ..PROLONGED }),
+        of_stack(USUAL, 20_000, PROLONGED),
+    ] {
+        assert!(schedule.steps.iter().all(|step| standby(step).is_none()), "{schedule:?}");
+    }
 }
 
 #[test]

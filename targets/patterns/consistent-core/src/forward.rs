@@ -1,6 +1,7 @@
 //! Request routing: a node forwards requests that it cannot answer itself.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use ordeal_kit::{ApiError, PeerClient, PeerError, encode};
@@ -47,6 +48,8 @@ pub(crate) struct Node {
     pub(crate) peers: Arc<PeerClient>,
     /// The timeout of a request.
     pub(crate) timeout: Duration,
+    /// Counts the requests for which no node is known to answer. These try the nodes in turn.
+    pub(crate) turns: AtomicUsize,
 }
 
 impl Node {
@@ -55,9 +58,15 @@ impl Node {
     /// A mutation with an unknown outcome can be forwarded again, thanks to its request id. From then on, every error
     /// is indefinite.
     pub(crate) async fn handle(&self, request: Request) -> Result<Value, ApiError> {
-        let candidates = self.candidates(&request);
+        let mut candidates = self.candidates(&request);
         if candidates.contains(&self.own) {
             return self.answer(request).await;
+        }
+        // A node that hangs would use up the time of every request.
+        candidates.sort_by_key(|candidate| !self.peers.answering(*candidate));
+        if candidates.first().is_some_and(|first| !self.peers.answering(*first)) {
+            let turn = self.turns.fetch_add(1, Ordering::Relaxed) % candidates.len();
+            candidates.rotate_left(turn);
         }
         let mutates = request.mutates();
         let body = encode(&request).map_err(|e| ApiError::internal(e.to_string()))?;
@@ -65,16 +74,18 @@ impl Node {
         let mut last = ApiError::unavailable("no node can answer this request");
         let mut unknown_outcome = false;
         for candidate in candidates {
-            let reply =
-                timeout_at(deadline, self.peers.post::<Reply>(candidate, FORWARD, body.clone())).await;
-            last = match reply {
-                Ok(Ok(Ok(value))) => return Ok(value),
-                Ok(Ok(Err(failure))) => failure.into(),
-                Ok(Err(e @ (PeerError::Busy | PeerError::Unreachable))) => {
+            // The exchange outlives the request, so that a node that never answers is noticed.
+            let peers = Arc::clone(&self.peers);
+            let body = body.clone();
+            let exchange = tokio::spawn(async move { peers.post::<Reply>(candidate, FORWARD, body).await });
+            last = match timeout_at(deadline, exchange).await.ok().and_then(Result::ok) {
+                Some(Ok(Ok(value))) => return Ok(value),
+                Some(Ok(Err(failure))) => failure.into(),
+                Some(Err(e @ (PeerError::Busy | PeerError::Unreachable))) => {
                     ApiError::unavailable(e.to_string())
                 }
-                Ok(Err(e)) => ApiError::maybe_done(e.to_string()),
-                Err(_) => ApiError::maybe_done("no node answered in time"),
+                Some(Err(e)) => ApiError::maybe_done(e.to_string()),
+                None => ApiError::maybe_done("no node answered in time"),
             };
             unknown_outcome |= !last.definite;
             if last.status.is_client_error() || Instant::now() >= deadline {

@@ -87,7 +87,11 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             .with_context(|| format!("cannot open {}", data_dir.display()))?;
         let view = View::new(store.policies()?);
         let ignores_epoch = args.node.has(Bug::EpochIgnored);
-        let one_home_suffices = args.node.has(Bug::OneHomeSuffices);
+        let write_quorum = match args.node.bug {
+            Some(Bug::OneHomeSuffices) => 1,
+            Some(Bug::AllHomesNeeded) => placement.copies(),
+            _ => placement.quorum(),
+        };
         let peers = Arc::clone(&peers);
         let data = Arc::new(DataNode {
             own,
@@ -96,14 +100,23 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             store,
             placement,
             ignores_epoch,
-            one_home_suffices,
+            write_quorum,
             view,
         });
         let ignore_gaps = args.node.has(Bug::WatchGap);
         background.spawn(follow::follow(Arc::clone(&data), args.core, ignore_gaps));
         Role::Data(data)
     };
-    let node = Arc::new(Node { own, id: id.clone(), role, core: args.core, placement, peers, timeout });
+    let node = Arc::new(Node {
+        own,
+        id: id.clone(),
+        role,
+        core: args.core,
+        placement,
+        peers,
+        timeout,
+        turns: 0.into(),
+    });
     Ok((node, background))
 }
 

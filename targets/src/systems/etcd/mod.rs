@@ -327,7 +327,7 @@ fn text(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }
 
-/// What a target of the registry promises for a workload, as a manifest's `[promise]` does.
+/// What etcd promises for a workload, if it is the target.
 #[doc(hidden)]
 pub fn promised_by(target: &str, workload: &str) -> BTreeMap<String, String> {
     let has_dump = target == NAME && OF_NUMBERS.contains(&workload);

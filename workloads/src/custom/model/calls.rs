@@ -57,13 +57,6 @@ impl Asking {
         self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The results that the program allows for a call in a state, besides the recorded one.
-    pub(super) fn results(&self, state: &Json, call: &Call) -> Vec<String> {
-        let mut oracle = self.oracle();
-        let others = oracle.step(state, &call.question).iter().filter(|it| it.result != call.result);
-        others.filter_map(|it| Some(it.result.as_ref()?.text().to_owned())).collect()
-    }
-
     /// The call of a function with this input and output.
     pub(super) fn call_of(&self, f: &str, input: &Value, output: Option<&Value>) -> Call {
         let (input, result) = (without_request_id(input), output.map(|output| canonical(output.clone())));
@@ -136,6 +129,12 @@ impl Model for Asking {
             Some(result) => format!("{}: {result:?}", call.words),
             None => call.words.to_string(),
         }
+    }
+
+    fn due(&self, state: &Json, call: &Call) -> Vec<String> {
+        let mut oracle = self.oracle();
+        let outcomes = oracle.step(state, &call.question).iter();
+        outcomes.filter_map(|it| Some(it.result.as_ref()?.text().to_owned())).collect()
     }
 
     fn reads_only(&self, call: &Call) -> bool {

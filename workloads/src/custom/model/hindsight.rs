@@ -5,7 +5,7 @@ use std::time::Instant;
 use ordeal_checkers::internal::Hindsight;
 
 use super::calls::{Asking, Call};
-use super::oracle::{Json, Oracle};
+use super::oracle::Oracle;
 use crate::custom::program::Program;
 
 /// The hindsight of this program.
@@ -16,8 +16,8 @@ impl Hindsight<Asking> for OfProgram {
         call.unanswered()
     }
 
-    fn results(&self, model: &Asking, state: &Json, call: &Call) -> Vec<String> {
-        model.results(state, call)
+    fn leads_with_result(&self) -> bool {
+        true
     }
 
     /// A second process: the program may fail on a refused input, or in a state that no correct system reaches.
@@ -71,7 +71,10 @@ mod tests {
             assert!(sentence.contains(part), "{sentence}");
         }
         let mark = ordeal_core::internal::rules::Marked::mark(&finding.anomalies[0]).unwrap();
-        assert!(mark.starts_with("`82` was due; as if") && mark.ends_with("took effect twice"), "{mark}");
+        assert!(
+            mark.starts_with("82 was due; as if the retried") && mark.ends_with("took effect twice"),
+            "{mark}"
+        );
     }
 
     #[test]

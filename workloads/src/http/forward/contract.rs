@@ -9,7 +9,11 @@ use crate::load::call::Call;
 
 macro_rules! contracts {
     ($($name:literal),*) => {
-        vec![$(Contract::parse($name, include_str!(concat!("../../use_cases/", $name, "/openapi.yaml")))),*]
+        vec![$(Contract::parse(
+            $name,
+            include_str!(concat!("../../use_cases/", $name, "/openapi.yaml")),
+            include_str!(concat!("../../use_cases/", $name, "/probes.txt")),
+        )),*]
     };
 }
 
@@ -33,8 +37,10 @@ const ALL_METHODS: &str = "parameters";
 
 /// The HTTP contract of a use case.
 pub struct Contract {
-    name: &'static str,
+    pub(crate) name: &'static str,
     pub(crate) document: &'static str,
+    /// The table of its probes.
+    pub(crate) probes: &'static str,
     routes: Vec<Route>,
     calls: Vec<Call>,
     /// The parameters of queries: path, method or else [`ALL_METHODS`], and name.
@@ -82,7 +88,7 @@ impl Contract {
         &self.calls
     }
 
-    fn parse(name: &'static str, document: &'static str) -> Contract {
+    fn parse(name: &'static str, document: &'static str, probes: &'static str) -> Contract {
         let (mut routes, mut path, mut method) = (Vec::<Route>::new(), "", "");
         let mut queries = Vec::new();
         let mut parameter = "";
@@ -105,7 +111,7 @@ impl Contract {
             }
         }
         let calls = routes.iter().map(|route| Call::any(route.id, !route.is_read())).collect();
-        Contract { name, document, routes, calls, queries }
+        Contract { name, document, probes, routes, calls, queries }
     }
 
     /// The method and URL of an operation. Takes its parameters out of `fields`, which leaves the body.

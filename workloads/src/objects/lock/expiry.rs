@@ -1,4 +1,5 @@
-//! Checks that every lock can be taken again after the healing and one lease.
+//! Checks that every lock can be taken again after the healing: once its lease is over or, without a lease, once its
+//! holder has released it or lost its session.
 //!
 //! A refusal does not say whether the lock is held or the node is out of service. So it only counts between two grants
 //! of other locks by the same node.
@@ -6,20 +7,23 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::TimeBound;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::internal::{NOT_SENT, TimeBound};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, Operation, Phase, Phases,
+    Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, Operation, Phases,
     RunEvent, Timeline,
 };
 
+use super::of_load::is_after_healing;
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, ended_ns, place_at};
 
 const NAME: &str = "lock-expiry";
 const STUCK: &str = "stuck-lock";
+/// The anomaly of a lock without a lease that stays taken.
+pub const ORPHAN: &str = "orphan-lock";
 /// A system may look for expired locks only this often.
-const SLACK_NS: u64 = 5_000_000_000;
+pub(super) const SLACK_NS: u64 = 5_000_000_000;
 /// It may also begin a lease anew when it is back in service. One lease has passed since its nodes were ready, so that
 /// adds no more than this.
 const RENEWAL_NS_MAX: u64 = 20_000_000_000;
@@ -30,13 +34,30 @@ const EXPIRES: Rule = Rule {
     cause: "the lock and its expiry are set in two steps, or a restart loses the timer",
     evidence: "lock(s) without a confirmed release",
 };
-pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[EXPIRES]);
+const FREED: Rule = Rule {
+    sentence: "A lock that no client holds can be taken again",
+    anomalies: &[ORPHAN],
+    cause: "a failed attempt leaves its entry behind, or a lock outlives its session",
+    evidence: "lock(s) taken again after the load",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[EXPIRES, FREED]);
 
 /// Why the final reads cannot test the rule, and what would.
 pub(super) const CLOCKS: &str = "a wrong clock may prolong a lease; run once without clock faults";
 
-/// The checker, with the lease in milliseconds, or the reason why a run does not wait for one.
-pub(super) struct Expiry(pub(super) Result<u64, &'static str>);
+/// With what a lock ends that is not released.
+#[derive(Clone, Copy)]
+pub(super) enum End {
+    Lease { ms: u64 },
+    Session { recovery_ms: Option<u64> },
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Expiry {
+    pub(super) has_lease: bool,
+    /// The error says why a run does not wait for it.
+    pub(super) end: Result<End, &'static str>,
+}
 
 impl Checker for Expiry {
     fn name(&self) -> String {
@@ -45,7 +66,7 @@ impl Checker for Expiry {
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
         Some(Box::new(Observed {
-            lease_ms: self.0,
+            expiry: *self,
             phases: Phases::default(),
             events: Vec::new(),
             last_holders: BTreeMap::new(),
@@ -57,7 +78,7 @@ impl Checker for Expiry {
 }
 
 struct Observed {
-    lease_ms: Result<u64, &'static str>,
+    expiry: Expiry,
     phases: Phases,
     /// Those of the harness.
     events: Vec<Event>,
@@ -73,8 +94,8 @@ struct Observed {
 
 impl Intake for Observed {
     fn take(&mut self, op: &Operation<'_>) {
-        let Some(lock) = op.key().filter(|_| self.lease_ms.is_ok()) else { return };
-        let is_healed = matches!(self.phases.at(op.invoke), Some(Phase::Settle | Phase::FinalReads));
+        let (Some(lock), Ok(_)) = (op.key(), self.expiry.end) else { return };
+        let is_healed = is_after_healing(op, &self.phases);
         if op.f() != "acquire" {
             self.releases += usize::from(!is_healed && op.kind() == EventKind::Ok);
         } else if is_healed {
@@ -88,6 +109,9 @@ impl Intake for Observed {
             if holders.iter().all(|holder| holder.op().kind() == EventKind::Ok) {
                 holders.push(Kept::of(op));
             }
+        } else if !self.expiry.has_lease {
+            // Even a refusal may leave an entry behind.
+            self.last_holders.entry(lock.clone()).or_default();
         }
     }
 
@@ -102,11 +126,10 @@ impl Intake for Observed {
 
     fn finish(self: Box<Self>) -> Finding {
         let mut report = Report::default();
-        let lease_ms = match self.tested_lease_ms() {
-            Ok(lease_ms) => lease_ms,
-            Err(why) => {
-                return report.finding(NAME, "not tested".to_owned(), false).not_tested(&EXPIRES, why);
-            }
+        let rule = if self.expiry.has_lease { &EXPIRES } else { &FREED };
+        let end = match self.tested_end() {
+            Ok(end) => end,
+            Err(why) => return report.finding(NAME, "not tested".to_owned(), false).not_tested(rule, why),
         };
         let mut attempts = Vec::from_iter(self.attempts.iter().map(Kept::op));
         ordeal_core::sorting::sort_by_number(&mut attempts, |op| op.call);
@@ -114,55 +137,92 @@ impl Intake for Observed {
             let is_grant = |op: &Operation<'_>| op.key() == Some(lock) && op.kind() == EventKind::Ok;
             let until_granted = &attempts[..attempts.iter().position(is_grant).unwrap_or(attempts.len())];
             let was_granted = until_granted.len() < attempts.len();
-            match (late_refusal(until_granted, lock, lease_ms * 1_000_000), was_granted) {
-                (None, true) => {}
-                (Some(refusal), false) => report.add(stuck(holders, &refusal, lease_ms)),
-                (Some(refusal), true) => report.undecided(format!(
-                    "lock {lock} was granted again, but {} still refused it when its lease had long been over; see \
-                     whether the lease is longer than `lease-ms`, or the refusal has another reason",
+            match (late_refusal(until_granted, lock, end), was_granted, end) {
+                (None, true, _) | (_, true, End::Session { recovery_ms: None }) => {}
+                (Some(refusal), false, End::Lease { ms }) => report.add(stuck(holders, &refusal, ms)),
+                (Some(refusal), false, End::Session { recovery_ms: Some(ms) }) => {
+                    report.add(orphan(holders, &attempts[0], &refusal, ms));
+                }
+                (Some(refusal), false, End::Session { recovery_ms: None }) => report.undecided(format!(
+                    "lock {lock} was still refused by {}, although no client held it; if sessions last longer, or to \
+                     make this a violation, state the time for recovery, as in `--promise recovery=60s`",
                     place_at(&refusal)
                 )),
-                (None, false) => report.undecided(format!(
+                (Some(refusal), true, _) => report.undecided(format!(
+                    "lock {lock} was granted again, but {} still refused it when it had long had to be free; see whether \
+                     it lasts longer than `{}`, or the refusal has another reason",
+                    place_at(&refusal),
+                    if self.expiry.has_lease { "lease-ms" } else { "recovery" }
+                )),
+                (None, false, _) => report.undecided(format!(
                     "lock {lock} was not granted after the healing, nor refused for long by a node that granted \
                      others; see the errors of `acquire`"
                 )),
             }
         }
         let locks = self.last_holders.len();
-        report
-            .finding(NAME, format!("{} asked for again", count(locks, "lock")), false)
-            .tested(&EXPIRES, self.grants.saturating_sub(self.releases))
+        let chances = if self.expiry.has_lease { self.grants.saturating_sub(self.releases) } else { locks };
+        report.finding(NAME, format!("{} asked for again", count(locks, "lock")), false).tested(rule, chances)
     }
 }
 
 impl Observed {
-    fn tested_lease_ms(&self) -> Result<u64, &'static str> {
-        let lease_ms = self.lease_ms?;
+    fn tested_end(&self) -> Result<End, &'static str> {
+        let end = self.expiry.end?;
         if Timeline::of(&self.events).injections.iter().any(|fault| fault.effects.has(Effect::ClockWrong)) {
             return Err(CLOCKS);
         }
-        if !self.events.iter().any(|event| matches!(RunEvent::of(event), Some(RunEvent::Settled { .. }))) {
+        let has_settled =
+            self.events.iter().any(|it| matches!(RunEvent::of(it), Some(RunEvent::Settled { .. })));
+        if !has_settled || !self.expiry.has_lease && self.attempts.is_empty() {
             return Err("the history ends before the locks were asked for again; a complete run does that");
         }
-        Ok(lease_ms)
+        Ok(end)
     }
 }
 
-/// A refusal of this lock at a time when it had to be free. `attempts` are sorted by their start.
-fn late_refusal<'h>(attempts: &[Operation<'h>], lock: &Key, lease_ns: u64) -> Option<Operation<'h>> {
+/// A refusal of this lock at a time when it had to be free or, if no time is stated, the last one. `attempts` are sorted
+/// by their start.
+fn late_refusal<'h>(attempts: &[Operation<'h>], lock: &Key, end: End) -> Option<Operation<'h>> {
     let of_lock = || attempts.iter().filter(|op| op.key() == Some(lock));
     let is_late = |refusal: &&Operation<'h>| {
         let grants =
             || attempts.iter().filter(|op| op.kind() == EventKind::Ok && op.node() == refusal.node());
-        let has_passed = |since: &Operation<'_>, lease_ns: u64| {
-            ended_ns(since).saturating_add(lease_ns + SLACK_NS) < refusal.invoke.time
+        let has_passed = |since: &Operation<'_>, time_ns: u64| {
+            ended_ns(since).saturating_add(time_ns + SLACK_NS) < refusal.invoke.time
+        };
+        let (time_ns, is_due) = match end {
+            End::Lease { ms } => {
+                let lease_ns = ms * 1_000_000;
+                (lease_ns, grants().any(|grant| has_passed(grant, lease_ns.min(RENEWAL_NS_MAX))))
+            }
+            // The promise includes the time until the system serves. All holders have released before the first attempt.
+            End::Session { recovery_ms } => {
+                let recovery_ns = recovery_ms.unwrap_or(0) * 1_000_000;
+                let error = refusal.complete.and_then(|end| end.error.as_deref()).unwrap_or_default();
+                let was_asked =
+                    !error.starts_with(NOT_SENT) && grants().any(|grant| grant.ret < refusal.call);
+                (recovery_ns, was_asked && has_passed(&attempts[0], recovery_ns))
+            }
         };
         let mut unknown = of_lock().filter(|op| op.kind() == EventKind::Info && op.call < refusal.ret);
-        grants().any(|grant| has_passed(grant, lease_ns.min(RENEWAL_NS_MAX)))
-            && grants().any(|grant| refusal.ret < grant.call)
-            && unknown.all(|op| has_passed(op, lease_ns))
+        is_due && grants().any(|grant| refusal.ret < grant.call) && unknown.all(|op| has_passed(op, time_ns))
     };
     of_lock().filter(|op| op.kind() == EventKind::Fail).rfind(is_late).copied()
+}
+
+/// `first`: the first attempt on any lock after the healing.
+fn orphan(holders: &[Kept], first: &Operation<'_>, refusal: &Operation<'_>, recovery_ms: u64) -> Anomaly {
+    let holders = Vec::from_iter(holders.iter().map(Kept::op));
+    let after = seconds(refusal.invoke.time.saturating_sub(first.invoke.time));
+    let message = format!(
+        "{} refused the lock {after} after every holder had released or disconnected, although recovery is promised \
+         within {} s. That node granted other locks before and after.",
+        place_at(refusal),
+        recovery_ms as f64 / 1e3
+    );
+    let found = anomaly(ORPHAN, refusal.key(), &Vec::from_iter(holders.iter().chain([refusal])), message);
+    found.marking(format!("no client has held it for {after}")).time_bound()
 }
 
 fn stuck(holders: &[Kept], refusal: &Operation<'_>, lease_ms: u64) -> Anomaly {
@@ -191,10 +251,18 @@ mod tests {
     }
 
     /// The lock `a` is taken in the load. These lines follow the healing at 1 s.
-    fn finding(lines: &[Line], mut events: Vec<Event>) -> Finding {
+    fn finding(lines: &[Line], events: Vec<Event>) -> Finding {
+        judged(Expiry { has_lease: true, end: Ok(End::Lease { ms: 1_000 }) }, lines, events)
+    }
+
+    fn without_lease(recovery_ms: Option<u64>, lines: &[Line]) -> Finding {
+        judged(Expiry { has_lease: false, end: Ok(End::Session { recovery_ms }) }, lines, Vec::new())
+    }
+
+    fn judged(expiry: Expiry, lines: &[Line], mut events: Vec<Event>) -> Finding {
         let settled = RunEvent::Settled { after_ms: 0, rounds: 2, outstanding: 0 };
         events.extend([phase(1_000, "settle"), settled.at(40_000_000_000)]);
-        checked(&Expiry(Ok(1_000)), &history(&[&[acquire(0, "a", "ok")], lines].concat(), events))
+        checked(&expiry, &history(&[&[acquire(0, "a", "ok")], lines].concat(), events))
     }
 
     fn refused_until(ms: u64) -> Vec<Line> {
@@ -232,6 +300,49 @@ mod tests {
         }
         let skewed = finding(&refused_until(30_000), fault("clock-step", &json!({"nodes": [0]}), 100, 200));
         assert_eq!((skewed.verdict, outcomes(&skewed, &RULES)), (Verdict::Valid, vec!["not tested".into()]));
+    }
+
+    #[test]
+    fn a_lock_without_a_lease_is_an_orphan_only_after_the_stated_time() {
+        let refused = refused_until(30_000);
+        assert_eq!(outcomes(&without_lease(Some(10_000), &refused), &RULES), ["broken × 1"]);
+        assert_eq!(without_lease(Some(60_000), &refused).verdict, Verdict::Unknown);
+        let unstated = without_lease(None, &refused);
+        assert!(unstated.verdict == Verdict::Unknown && unstated.summary.contains("--promise recovery="));
+    }
+
+    #[test]
+    fn a_session_may_last_a_minute() {
+        let lines = [refused_until(59_000), vec![acquire(62_000, "a", "ok")]].concat();
+        for recovery_ms in [None, Some(60_000)] {
+            assert_eq!(
+                outcomes(&without_lease(recovery_ms, &lines), &RULES),
+                ["1 lock taken again after the load"]
+            );
+        }
+    }
+
+    #[test]
+    fn a_request_that_was_not_sent_is_no_refusal() {
+        let mut history = history(
+            &[vec![acquire(0, "a", "ok")], refused_until(30_000)].concat(),
+            vec![
+                phase(1_000, "settle"),
+                RunEvent::Settled { after_ms: 0, rounds: 2, outstanding: 1 }.at(40_000_000_000),
+            ],
+        );
+        let expiry = Expiry { has_lease: false, end: Ok(End::Session { recovery_ms: Some(1_000) }) };
+        assert_eq!(expiry.check(&history).verdict, Verdict::Invalid);
+        for event in history.events.iter_mut().filter(|event| event.kind == EventKind::Fail) {
+            event.error = Some(format!("{NOT_SENT}Connection refused"));
+        }
+        assert_eq!(expiry.check(&history).verdict, Verdict::Unknown);
+    }
+
+    #[test]
+    fn a_run_that_did_not_ask_again_stays_valid() {
+        let stored = without_lease(Some(1_000), &[]);
+        assert_eq!((stored.verdict, outcomes(&stored, &RULES)), (Verdict::Valid, vec!["not tested".into()]));
     }
 
     #[test]

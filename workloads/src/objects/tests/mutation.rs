@@ -1,5 +1,7 @@
 //! Corrupts one answer of a valid run at a time, and expects a violation.
 
+use ordeal_core::Phases;
+
 use super::*;
 
 /// A number that no run writes.
@@ -102,7 +104,10 @@ fn verdict(plan: &Plan, history: &History) -> Verdict {
 
 /// The history in which the last answer to `f` that has the field is corrupted.
 fn mutated(valid: &History, f: &str, mutation: Mutation) -> Option<History> {
-    let is_answer = |event: &Event| event.f == f && event.kind == EventKind::Ok;
+    let phases = Phases::of(valid);
+    // Without a lease, a grant after the healing only shows that the lock was freed.
+    let is_judged = |event: &Event| f != "acquire" || !phases.is_final(event);
+    let is_answer = |event: &Event| event.f == f && event.kind == EventKind::Ok && is_judged(event);
     let mut history = valid.clone();
     history.events.iter_mut().rev().filter(|event| is_answer(event)).find_map(|event| {
         let first = valid.events.iter().find(|first| is_answer(first) && first.key == event.key)?;

@@ -19,19 +19,20 @@ use super::checkers::BANK_RULES;
 use super::load::Load;
 use super::op::AccountOp;
 use super::{ABOUT, Accounts, NAME, RETRIES, final_reads, total_checker};
-use crate::checking::responses::{Constant, response_to, with_shared_checkers};
+use crate::checking::responses::{Constant, RULES_OF_RETRIES, response_to, with_shared_checkers};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
+use crate::use_cases::parts::serving::SERVE_MS_IN_MOVES;
 
-pub(super) const RULES: &[CheckerRules] = &[BANK_RULES, model::RULES];
+pub(super) const RULES: &[CheckerRules] = &[BANK_RULES, model::RULES, RULES_OF_RETRIES];
 
 /// The workload.
 pub(super) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS_IN_MOVES; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Accounts.is_well_formed(op)

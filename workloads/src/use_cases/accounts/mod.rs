@@ -16,12 +16,14 @@ mod load;
 mod op;
 mod overdrafts;
 mod refusals;
+mod serving;
 mod use_case;
 
 pub use answers::{Opening, Transfer};
 pub use http::client;
 pub use op::{AccountOp, NAME};
 
+use ordeal_core::internal::Demand;
 use ordeal_core::{Checker, EndState, Event, EventKind, Generator, Op, Plan, Workload};
 use serde_json::{Map, Value, json};
 
@@ -30,9 +32,10 @@ use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::on_every_node;
 use crate::load::retries::Retries;
 use crate::objects::bank;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, untested};
 use crate::use_cases::parts::adapter::Adapter;
 use crate::use_cases::parts::catching_up::{Progress, end_state};
+use crate::use_cases::parts::serving::{SERVE_MS_IN_MOVES, demand, moves};
 use checkers::{ORDER, effects_checker, moves_checker};
 use op::{OPENING, account_count, all_accounts};
 use overdrafts::WithOverdrafts;
@@ -95,7 +98,7 @@ pub struct Accounts;
 
 impl Workload for Accounts {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS_IN_MOVES; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         AccountOp::try_from(op).is_ok()
@@ -132,9 +135,14 @@ impl Workload for Accounts {
             Box::new(moves_checker(plan.nodes)),
         ];
         let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
+        checkers.extend(moves::checker(&Accounts, plan, serving::PLACEMENT));
         checkers
             .push(untested("transfers that compete for the same funds (only the business core sends them)"));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        demand(plan, serving::DEMAND)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -4,6 +4,30 @@ info:
   version: "1"
   summary: Bank accounts in a fixed number of partitions, with atomic transfers and nodes that join at runtime
   description: |
+    **Business core.** A bank keeps accounts, and transfers money between them. Each balance is linearizable and never
+    negative. A transfer changes both accounts or neither, so `/balances` of all accounts always has the same total.
+    Without the pattern, the response to a transfer may omit any field; those that it has are checked. Only then does
+    the load have concurrent transfers that a balance covers singly, but not together.
+
+    What a response says about a request:
+
+    - 200: done, durably, even if all nodes are killed at once.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
+    - 503 with `"definite": true`: no effect.
+    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    Every change has a request id chosen by its client. A retry, at any node, is the same request, and any number of
+    attempts have one effect. A later attempt may succeed although an earlier one was refused. A transfer's request id
+    is remembered in the partition of the account that pays, so use each request id for one transfer only. With
+    `--promise idempotency-keys=false`, no request is sent again, and request ids may be ignored. If an `open` is not
+    acknowledged and the account is still missing, a new one follows; it must not change an account that exists.
+
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The 3 s count from when all clocks are right again.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
     Every node serves this contract and can be asked about any account. A node that is running but not yet a member
     answers `/health` with 200; it forwards every other request or, if it cannot, answers with 503 and
     `"definite": true`.
@@ -25,27 +49,8 @@ info:
     it. When all nodes have been able to reach each other for 3 s, no transfer is undecided, and the partition counts of
     all members differ by at most one.
 
-    What a response says about a request:
-
-    - 200: done, durably, even if all nodes are killed at once.
-    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
-    - 503 with `"definite": true`: no effect.
-    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
-
-    Every change has a request id chosen by its client. A retry, at any node, is the same request, and any number of
-    attempts have one effect. A later attempt may succeed although an earlier one was refused. A transfer's request id
-    is remembered in the partition of the account that pays, so use each request id for one transfer only. With
-    `--promise idempotency-keys=false`, no request is sent again, and request ids may be ignored. If an `open` is not
-    acknowledged and the account is still missing, a new one follows; it must not change an account that exists.
-
-    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The 3 s count from when all clocks are right again.
-
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about partitions,
-    owners and versions. With `--promise pattern=false`, none of it is sent, required or checked. What remains: each
-    balance is linearizable and never negative, a transfer changes both accounts or neither, and `/balances` of all
-    accounts always has the same total. The response to a transfer may omit any field; those that it has are checked.
-    Only the load of the core has concurrent transfers that a balance covers singly, but not together.
+    **Availability.** While partitions move and no fault is active, the accounts of all other partitions go unserved for
+    at most 10 s. A system that needs longer states that with `--promise serve-ms=N`.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
@@ -57,7 +62,9 @@ info:
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
     - A write gets 404 only if it refers to a missing record: `refused-as-absent`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
 
     It also lists these rules, unless you set `pattern=false`:
 
@@ -76,10 +83,13 @@ info:
     - The epoch of a partition never goes back: `epoch-went-back`
     - Rebalancing moves no more partitions than necessary: `moved-needlessly`
     - In the end, the partitions are spread evenly: `unbalanced`
+    - During a move, data that is not moving is served within `serve-ms`: `stopped-by-move`
+    - Responses agree on what never changes: `contradictory-responses`
 
     With `pattern=false`, it adds these rules or anomalies:
 
     - A balance reflects every earlier transfer, once: `nonlinearizable`
+    - A retry gets the response of its first attempt: `contradictory-responses`
 
     <!-- rules: end -->
 servers:

@@ -20,14 +20,15 @@ use super::{ABOUT, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
+use crate::use_cases::parts::serving::SERVE_MS;
 
 /// The workload.
 pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, LEASE; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, LEASE, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Claims.is_well_formed(op)

@@ -7,7 +7,7 @@ use crate::use_cases::parts::use_case::DefaultFaults;
 
 pub(super) const LEASE: Promise = Promise {
     name: "lease-ms",
-    about: "how long a stalled adjustment of premiums keeps its lease; only used to plan the default faults",
+    about: "how long a stalled adjustment of premiums keeps its lease",
     default: "1000",
     check: positive,
 };
@@ -17,7 +17,7 @@ pub(super) const LEASE: Promise = Promise {
 const USUAL: &str = "partition, kill, pause(minority), clock-step, delay; \
                      partition(one, data) every 6s for 4s from 1s until 25s; \
                      pause(one, core) every 2s for 1500ms from 1s until 25s";
-const DURATION_MS: u64 = 60_000;
+const DURATION_MS: u64 = 44_000;
 /// Most drawn pauses outlast a lease of this length.
 const SHORT_LEASE_MS: u64 = 1_000;
 /// A default run does not wait for a longer lease.
@@ -27,8 +27,12 @@ const TAKEOVER_MS: u64 = 2_000;
 /// The fewest pauses that outlast a long lease.
 const PAUSES_MIN: u64 = 3;
 
+pub(super) fn lease_ms(plan: &Plan) -> u64 {
+    stated(plan, &LEASE).unwrap_or_else(|| number(plan, &LEASE))
+}
+
 pub(super) fn default_faults(plan: &Plan) -> DefaultFaults {
-    let lease_ms = stated(plan, &LEASE).unwrap_or_else(|| number(plan, &LEASE));
+    let lease_ms = lease_ms(plan);
     if lease_ms <= SHORT_LEASE_MS || lease_ms > LEASE_MS_MAX {
         return DefaultFaults { clauses: USUAL.to_owned(), duration_ms_min: DURATION_MS };
     }

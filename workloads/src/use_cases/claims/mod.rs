@@ -14,12 +14,14 @@ mod http;
 mod load;
 mod op;
 mod requests;
+mod serving;
 mod use_case;
 
 pub use http::client;
 pub use op::{Adjustment, ClaimOp, Confirmation, Document, NAME, NewClaim};
 
 use ordeal_checkers::{Claim, Linearizable, SetDurability};
+use ordeal_core::internal::Demand;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
@@ -27,8 +29,10 @@ use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::on_every_node;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, untested};
 use crate::use_cases::parts::catching_up::{Progress, end_state};
+use crate::use_cases::parts::serving::SERVE_MS;
+use crate::use_cases::parts::serving::absences::Absences;
 use op::{claim_name, policy_name};
 
 /// A one-line description.
@@ -63,7 +67,7 @@ pub struct Claims;
 
 impl Workload for Claims {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, faults::LEASE; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, faults::LEASE, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ClaimOp::try_from(op).is_ok()
@@ -86,7 +90,7 @@ impl Workload for Claims {
         Some(ClaimOp::PutPolicy(id.clone(), id).into())
     }
 
-    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(checkers::DECISIONS),
             Box::new(Linearizable::new(Claim).only(|f| matches!(f, "submit" | "confirm" | "read"))),
@@ -99,8 +103,13 @@ impl Workload for Claims {
         ];
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
         checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
-        checkers.push(untested("the speed of the core, and whether a lease changed hands"));
+        checkers.extend(Absences::of(&Claims, plan, serving::WITHOUT_ONE).map(Absences::boxed));
+        checkers.push(untested("the speed of the core"));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        serving::demand(plan)
     }
 
     fn functions(&self) -> Vec<&'static str> {

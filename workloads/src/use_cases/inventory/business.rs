@@ -11,7 +11,7 @@ mod totals;
 
 use std::net::SocketAddr;
 
-use ordeal_checkers::{Convergence, Linearizable};
+use ordeal_checkers::Convergence;
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
 use serde::Deserialize;
@@ -20,7 +20,7 @@ use super::http::send;
 use super::load::Load;
 use super::op::{InventoryOp, asked, business_sku, warehouse};
 use super::{ABOUT, CONVERGENCE_MS, Inventory, NAME, RETRIES, checkers};
-use crate::checking::responses::with_shared_checkers;
+use crate::checking::responses::{RULES_OF_RETRIES, with_shared_checkers};
 use crate::http::body::parse;
 use crate::http::{Effect, HttpClient, outcome};
 use crate::load::draw::{MIX, SKEW};
@@ -28,18 +28,19 @@ use crate::load::final_reads::on_every_node;
 use crate::load::typed_op::{client_with, perform};
 use crate::objects::convergence;
 use crate::objects::end_state::{Contents, replicas};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::amount_model::{Amount, Change};
 use crate::use_cases::parts::refusals::Refusals;
 
 const OWN_UPDATES: Rule = Rule {
     sentence: "A warehouse's stock level reflects its own updates",
     anomalies: &["nonlinearizable"],
-    cause: "an update is lost, applied twice, or applied although it was refused",
+    cause: "",
     evidence: "response(s) after an update",
 };
 
 pub(super) const RULES: &[CheckerRules] = &[
+    RULES_OF_RETRIES,
     totals::RULES,
     CheckerRules::new("linearizable(level)", &[OWN_UPDATES]).with_main(&[OWN_UPDATES]),
     checkers::CONVERGENCE_RULES,
@@ -60,7 +61,7 @@ pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Inventory.is_well_formed(op)
@@ -89,10 +90,8 @@ impl Workload for Business {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut own: Vec<Box<dyn Checker>> = vec![
-            Box::new(totals::TOTALS),
-            Box::new(Linearizable::new(Amount { name: "level", initial: 0, change })),
-        ];
+        let mut own: Vec<Box<dyn Checker>> =
+            vec![Box::new(totals::TOTALS), Box::new(Amount { name: "level", initial: 0, change }.checker())];
         own.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
         let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));

@@ -27,7 +27,7 @@ use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::on_every_node;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::catching_up::{Progress, end_state};
 use crate::use_cases::parts::refusals::Refusals;
 use checkers::{AVAILABILITY, CONFLICTS, LEVELS, SESSIONS};
@@ -49,7 +49,7 @@ pub struct Inventory;
 
 impl Workload for Inventory {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         InventoryOp::try_from(op).is_ok()

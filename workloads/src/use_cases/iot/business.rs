@@ -18,15 +18,16 @@ use crate::http::{Effect, HttpClient, kept, outcome};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::typed_op::{client_with, perform};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::refusals::Refusals;
+use crate::use_cases::parts::serving::SERVE_MS;
 
 /// The workload.
 pub(super) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         op.key.is_some() && Iot.is_well_formed(op)

@@ -18,14 +18,17 @@ mod use_case;
 pub use http::client;
 pub use op::{IotOp, NAME};
 
+use ordeal_core::internal::{Demand, Disruption};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::refusals::Refusals;
+use crate::use_cases::parts::serving::absences::{Absences, WITHOUT_A_MINORITY};
+use crate::use_cases::parts::serving::{SERVE_MS, demand};
 use load::{Load, machine_reads};
 
 /// A one-line description.
@@ -35,13 +38,16 @@ pub const ABOUT: &str =
 /// The requests that the load retries.
 const RETRIES: Retries = Retries::at_any_node(&[op::READING, op::RESET]);
 
+const DEMAND: Demand =
+    Demand::new(Disruption::Minority, &[("writes", RETRIES.functions), ("reads", &[op::READ])]);
+
 /// The `iot` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Iot;
 
 impl Workload for Iot {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         IotOp::try_from(op).is_ok()
@@ -68,7 +74,7 @@ impl Workload for Iot {
         Some(IotOp::Reset { machine: id.clone(), request: id, again: false }.into())
     }
 
-    fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![
             Box::new(checkers::TRANSITION_LOG),
             Box::new(checkers::ANSWERS),
@@ -78,7 +84,12 @@ impl Workload for Iot {
         ];
         let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers.extend(Absences::of(&Iot, plan, WITHOUT_A_MINORITY).map(Absences::boxed));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        demand(plan, DEMAND)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -4,19 +4,14 @@ info:
   version: "1"
   summary: Machines in a factory, as a replicated state machine
   description: |
-    Every node serves this contract and can be asked about any machine.
+    **Business core.** A factory follows the states of its machines. Each machine is linearizable across all nodes, and
+    follows the rules of the next paragraph. A retry has no further effect, and returns the same `state`.
 
     A machine is `running`, on `alert`, `slowed` or in `shutdown`; a machine without any readings is running. A reading
     at or above the first threshold of its kind moves the machine one step forward in this order, so repeated alerts
     escalate. A reading at or above the second threshold shuts the machine down at once. Other readings change nothing.
     Only an operator's reset returns a machine to `running`, from any state. The thresholds are defined by
     `x-thresholds` below.
-
-    Every reading and every reset that takes effect is a *transition* in one log, which is the same on all nodes. Its
-    index is above 0 and increases, with gaps if the log has other entries. Each node has applied the log up to some
-    index. A transition that changes a state is also an *event*; events are numbered from 1 without gaps, in log order.
-    What a node returns never shrinks, even across restarts. A node that lags behind returns less, but never something
-    different.
 
     What a response says about a request:
 
@@ -35,16 +30,29 @@ info:
 
     **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
 
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about the log and
-    the events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each machine
-    is linearizable and follows the rules above, and a retry has no further effect and returns the same `state`.
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
+    Every node serves this contract and can be asked about any machine.
+
+    Every reading and every reset that takes effect is a *transition* in one log, which is the same on all nodes. Its
+    index is above 0 and increases, with gaps if the log has other entries. Each node has applied the log up to some
+    index. A transition that changes a state is also an *event*; events are numbered from 1 without gaps, in log order.
+    What a node returns never shrinks, even across restarts. A node that lags behind returns less, but never something
+    different.
+
+    **Availability.** While less than half of the nodes are down, paused or cut off, and no other fault is active, each
+    other node serves readings, resets and reads of machines again within 30 s. A system that needs longer states that
+    with `--promise serve-ms=N`.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
     - A machine's state follows from all earlier readings and resets: `nonlinearizable`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:
@@ -69,6 +77,12 @@ info:
     - An event number always means the same event on all nodes: `event-fork`
     - Every event matches a transition in the log: `event-invented`
     - A node that cannot replay its log tells its operator: `damage-not-reported`
+    - Without a minority, the other nodes serve within `serve-ms`: `stopped-serving`
+    - Responses agree on what never changes: `contradictory-responses`
+
+    With `pattern=false`, it adds these rules or anomalies:
+
+    - A retry gets the response of its first attempt: `contradictory-responses`
 
     <!-- rules: end -->
 servers:

@@ -22,7 +22,7 @@ use super::op::{OrderOp, WINDOW, sku_name};
 use super::{ABOUT, NAME, Orders, RETRIES};
 use crate::checking::responses::with_shared_checkers;
 use crate::load::final_reads::{EveryKey, on_every_node};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope, stated};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope, stated};
 use crate::use_cases::parts::refusals::Refusals;
 
 pub(super) const RULES: &[CheckerRules] = &[checker::RULES];
@@ -32,7 +32,7 @@ pub(super) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, WINDOW;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, WINDOW;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         op.key.is_some() && Orders.is_well_formed(op)

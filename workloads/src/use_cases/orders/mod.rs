@@ -30,7 +30,7 @@ use serde_json::Value;
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::fresh_id;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, has_idempotency_keys};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, has_idempotency_keys};
 use crate::use_cases::parts::catching_up::{Progress, end_state};
 use crate::use_cases::parts::refusals::Refusals;
 use checkers::{OUTCOMES, delays_checker, promises_checker, sequences_checker};
@@ -49,7 +49,7 @@ pub struct Orders;
 
 impl Workload for Orders {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, WINDOW;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, WINDOW;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         OrderOp::try_from(op).is_ok()

@@ -4,6 +4,40 @@ info:
   version: "1"
   summary: Events of a flash sale, sent in any order and processed in the order in which they happened
   description: |
+    **Business core.** A shop processes the events of a flash sale: promotions, orders and stock movements. Without the
+    pattern, every `delta` is positive, and a service may process each event as it arrives, and always answer
+    `accepted`. It must keep these promises:
+
+    - An accepted event is processed once, with the effects below; of equal promotions, any may apply. One that is
+      refused or `late` has no effect. Reads are linearizable, and the outcome of an order never changes.
+    - Of two events of a SKU, one is processed first if it was accepted before the other was sent, and also has the
+      earlier timestamp.
+    - Once nothing is sent and all faults are healed, every event is processed within six times `window-ms`, or 3 s if
+      that is more. Without that promise, a service that shows orders as `buffered` has no limit, and any other has 3 s.
+
+    **Effects.** Stock starts at 0.
+
+    - A promotion takes `percent` off orders of its SKU with timestamps from `from` up to, but not including, `until`.
+      Its outcome is *applied*.
+    - A stock movement changes the stock by `delta`, with the outcome *applied*. If the stock would become negative, it
+      is *rejected* with `sold-out`.
+    - An order takes `quantity` pieces and is *confirmed*. If there are fewer, it is *rejected* with `sold-out`. It
+      costs `floor(quantity * price * (100 - percent) / 100)` cents, with the promotion in force at its timestamp. So
+      the total is rounded, not each piece: 3 pieces at 105 with 10 % off cost 283. Only promotions processed before
+      the order count; of several, the highest `percent` applies, and of equal ones the first processed.
+
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
+
+    What a response says about a request:
+
+    - 200: done. The response to an event is final.
+    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
+    - 503 with `"definite": true`: no effect.
+    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
     Every node serves this contract and accepts any event. An event is a promotion, an order or a stock movement, with a
     timestamp from the clock of the source where it happened. Nodes hold events back for a *window*, so that earlier
     events have time to arrive. The clocks of sources are unrelated to those of nodes, and may run faster than real time.
@@ -42,37 +76,6 @@ info:
     An event is processed once the watermark has reached the time at which this order processes it: a read of an
     order that begins after that must show its outcome.
 
-    **Effects.** Stock starts at 0.
-
-    - A promotion takes `percent` off orders of its SKU with timestamps from `from` up to, but not including, `until`.
-      Its outcome is *applied*.
-    - A stock movement changes the stock by `delta`, with the outcome *applied*. If the stock would become negative, it
-      is *rejected* with `sold-out`.
-    - An order takes `quantity` pieces and is *confirmed*. If there are fewer, it is *rejected* with `sold-out`. It
-      costs `floor(quantity * price * (100 - percent) / 100)` cents, with the promotion in force at its timestamp. So
-      the total is rounded, not each piece: 3 pieces at 105 with 10 % off cost 283. Only promotions processed before
-      the order count; of several, the highest `percent` applies, and of equal ones the first processed.
-
-    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
-
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about event time
-    and order. With `--promise pattern=false`, none of it is requested, required or checked, and every `delta` is
-    positive. A service may then process each event as it arrives, and always answer `accepted`. What remains:
-
-    - An accepted event is processed once, with the effects above; of equal promotions, any may apply. One that is
-      refused or `late` has no effect. Reads are linearizable, and the outcome of an order never changes.
-    - Of two events of a SKU, one is processed first if it was accepted before the other was sent, and also has the
-      earlier timestamp.
-    - Once nothing is sent and all faults are healed, every event is processed within six times `window-ms`, or 3 s if
-      that is more. Without that promise, a service that shows orders as `buffered` has no limit, and any other has 3 s.
-
-    What a response says about a request:
-
-    - 200: done. The response to an event is final.
-    - 4xx: no effect. The body gives the reason. 409 needs one of the reasons that are listed for it.
-    - 503 with `"definite": true`: no effect.
-    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
-
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
@@ -83,6 +86,9 @@ info:
     - Reads of orders and stock show at least what earlier responses did: `went-back`
     - A response is well-formed and matches its request: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:

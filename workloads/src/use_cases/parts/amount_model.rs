@@ -1,6 +1,8 @@
 //! The model of an amount whose changes return the new amount, such as a premium or a stock level.
 
-use ordeal_core::{Model, Operation};
+use ordeal_checkers::Linearizable;
+use ordeal_checkers::internal::{Unanswered, WithHindsight};
+use ordeal_core::{Checker, Model, Operation};
 
 /// The model.
 pub(crate) struct Amount {
@@ -23,6 +25,17 @@ pub(crate) struct Call {
     change: Change,
     /// `None` if the outcome is unknown.
     after: Option<i64>,
+}
+
+impl Amount {
+    /// The checker of linearizability.
+    pub(crate) fn checker(self) -> impl Checker {
+        let unanswered = |call: &Call| match (call.change, call.after) {
+            (Change::Add(_), Some(_)) => Some(Call { after: None, ..call.clone() }),
+            _ => None,
+        };
+        WithHindsight(Linearizable::new(self), Unanswered(unanswered))
+    }
 }
 
 impl Model for Amount {
@@ -64,6 +77,14 @@ impl Model for Amount {
         }
     }
 
+    fn state_noun(&self) -> &'static str {
+        self.name
+    }
+
+    fn due(&self, state: &i64, call: &Call) -> Vec<String> {
+        Vec::from_iter(self.step(state, &Call { after: None, ..call.clone() }).map(|after| after.to_string()))
+    }
+
     fn reads_only(&self, call: &Call) -> bool {
         call.change == Change::None
     }
@@ -82,5 +103,43 @@ impl Model for Amount {
             Change::Add(_) => call.after,
             Change::Set(amount) => Some(amount),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::checking::by_hand::{Line, history};
+
+    fn add(from_ms: u64, amount: i64, level: i64) -> Line {
+        Line::new(from_ms, "add", json!(amount), json!(level)).on("m1")
+    }
+
+    /// The mark of the violation, and the inputs of the operations that it cites.
+    fn explained(lines: &[Line]) -> (String, Vec<Value>) {
+        let change = |op: &Operation<'_>| op.input().as_i64().map(Change::Add);
+        let history = history(lines, Vec::new());
+        let anomaly =
+            Amount { name: "level", initial: 0, change }.checker().check(&history).anomalies.remove(0);
+        let cited =
+            history.operations().unwrap().into_iter().filter(|op| anomaly.events.contains(&op.index()));
+        (anomaly.details["mark"].as_str().unwrap().to_owned(), cited.map(|op| op.input().clone()).collect())
+    }
+
+    #[test]
+    fn a_wrong_answer_is_shown_with_the_level_before_it_and_the_one_that_was_due() {
+        let (doubled, _) = explained(&[add(0, 46, 46), add(10, 8674, 17_394)]);
+        assert_eq!(doubled, "the level was 46, so 8720 was due; as if it took effect twice");
+        let (lost, _) = explained(&[add(0, 5, 5), add(10, 20, 25), add(20, 300, 305), add(30, 1, 306)]);
+        assert!(lost.starts_with("the level was 25, so 325 was due"), "{lost}");
+    }
+
+    #[test]
+    fn a_race_cites_the_other_write() {
+        let (mark, cited) = explained(&[add(0, 5, 5), add(10, 20, 25), add(11, 300, 305).until(30)]);
+        assert!(mark.starts_with("the level could be 25; then 325 was due"), "{mark}");
+        assert!(cited.contains(&json!(20)), "{cited:?}");
     }
 }

@@ -11,14 +11,15 @@ use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
 use super::{ABOUT, NAME, Patients, RETRIES};
 use crate::load::draw::{MIX, SKEW};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
+use crate::use_cases::parts::serving::SERVE_MS;
 
 /// The workload.
 pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Patients.is_well_formed(op)

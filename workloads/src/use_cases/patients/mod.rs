@@ -16,6 +16,7 @@ mod use_case;
 pub use http::client;
 
 use ordeal_checkers::{Convergence, SetDurability};
+use ordeal_core::internal::{Demand, Disruption};
 use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Rng, Workload};
 use serde_json::Value;
 
@@ -25,8 +26,10 @@ use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::retries::Retries;
 use crate::load::typed_op::NotMine;
 use crate::objects::{convergence, register, set};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, untested};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, untested};
 use crate::use_cases::parts::refusals::Refusals;
+use crate::use_cases::parts::serving::absences::{Absences, WITHOUT_A_MINORITY};
+use crate::use_cases::parts::serving::{SERVE_MS, demand};
 
 /// The workload's name.
 pub const NAME: &str = "patients";
@@ -106,13 +109,18 @@ impl TryFrom<&Op> for PatientOp {
 /// At another clinic, the retry of a summary may be a second write.
 const RETRIES: Retries = Retries::at_same_node(&["append-entry", "write-summary"]);
 
+const DEMAND: Demand = Demand::new(
+    Disruption::Minority,
+    &[("writes", RETRIES.functions), ("reads", &["read-entries", "read-summary"])],
+);
+
 /// The `patients` workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Patients;
 
 impl Workload for Patients {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         PatientOp::try_from(op).is_ok()
@@ -145,8 +153,13 @@ impl Workload for Patients {
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let mut checkers = checkers(plan);
         checkers.push(Box::new(copies::OwnCopies));
+        checkers.extend(Absences::of(&Patients, plan, WITHOUT_A_MINORITY).map(Absences::boxed));
         checkers.push(untested("the sizes and the speed of quorums"));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        demand(plan, DEMAND)
     }
 
     fn functions(&self) -> Vec<&'static str> {

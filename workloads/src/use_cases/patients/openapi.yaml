@@ -4,11 +4,15 @@ info:
   version: "1"
   summary: Patients' records shared by clinics
   description: |
-    Every node is a clinic and serves this contract. Any clinic can be asked about any patient. A patient has two
-    objects, each linearizable on its own:
+    **Business core.** Every node is a clinic and serves this contract. Any clinic can be asked about any patient. A
+    patient has two objects, each linearizable on its own:
 
-    - *entries*: a grow-only set; the id of an entry is the request id that appended it;
+    - *entries*: a grow-only set, in which every entry occurs once with its `kind` and `text`;
     - *summary*: a register that holds the last text written.
+
+    Without the pattern, entries are always read with `full=true` and recognized by their texts, so they may have any
+    ids and any order. The response to a change may then have any body or none, and a read of something that was never
+    written may also be answered with 404.
 
     What a response says about a request:
 
@@ -35,14 +39,17 @@ info:
 
     **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
 
-    **Business core.** What is marked `x-pattern` belongs to the pattern. With `--promise pattern=false`, none of it is
-    required or checked. What remains: entries and summaries are linearizable, every entry occurs once with its `kind`
-    and `text`, and retries are as above. Entries are then always read with `full=true` and recognized by their texts,
-    so they may have any ids and any order. The response to a change may have any body or none, and a read of something
-    that was never written may also be answered with 404.
-
     **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice. The business core
     may then ignore `request_id`.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
+    The id of an entry is the request id that appended it.
+
+    **Availability.** While less than half of the nodes are down, paused or cut off, and no other fault is active, each
+    other node serves reads and writes again within 30 s. A system that needs longer states that with `--promise
+    serve-ms=N`.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
@@ -55,11 +62,15 @@ info:
     - In the end, a read gets the same answer at every clinic: `divergence`
     - A response is well-formed and matches its request: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:
 
     - The clinics' own copies become equal, even if nobody reads them: `copy-behind`
+    - Without a minority, the other nodes serve within `serve-ms`: `stopped-serving`
 
     <!-- rules: end -->
 servers:

@@ -3,17 +3,18 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::copies;
+use crate::use_cases::parts::serving::absences;
 
 const ENTRIES: Rule = Rule {
     sentence: "A read sees every earlier entry, and none that was refused",
     anomalies: &["nonlinearizable"],
-    cause: "read and write quorums do not overlap, or a read does not write back",
+    cause: "",
     evidence: "read(s) after an append",
 };
 const SUMMARY: Rule = Rule {
     sentence: "A read sees the latest summary",
     anomalies: &["nonlinearizable"],
-    cause: "quorums do not overlap, read repair is missing, or writes are ordered by clocks",
+    cause: "",
     evidence: "read(s) after a write",
 };
 const KEPT: Rule = Rule {
@@ -49,7 +50,8 @@ const OF_SUMMARIES: CheckerRules =
 const DURABILITY: CheckerRules = CheckerRules::new("set-durability", &[KEPT, SENT, ONCE]).with_main(&[KEPT]);
 const CONVERGENCE: CheckerRules = CheckerRules::new("convergence", &[SAME_ANSWERS]);
 
-pub(super) const RULES: &[CheckerRules] = &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE, copies::RULES];
+pub(super) const RULES: &[CheckerRules] =
+    &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE, copies::RULES, absences::RULES];
 pub(super) const CORE_RULES: &[CheckerRules] = &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE];
 
 #[cfg(test)]

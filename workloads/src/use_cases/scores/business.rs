@@ -26,7 +26,7 @@ use crate::http::{Effect, HttpClient, endless, judge, outcome, result};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::typed_op::{client_with, perform};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::adapter::Adapter;
 use crate::use_cases::parts::refusals::Refusals;
 
@@ -37,7 +37,7 @@ pub(super) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, LEASE; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, LEASE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         matches!(ScoreOp::read(op), Ok((_, ScoreOp::Goal(_) | ScoreOp::Read | ScoreOp::Events(0))))

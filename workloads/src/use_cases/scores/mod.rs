@@ -27,7 +27,7 @@ use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::refusals::Refusals;
 use checkers::{FEEDS, HITS, VIEWERS, answered};
 use load::Load;
@@ -45,7 +45,7 @@ pub struct Scores;
 
 impl Workload for Scores {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, faults::LEASE; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, faults::LEASE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         ScoreOp::read(op).is_ok()

@@ -4,10 +4,10 @@ info:
   version: "1"
   summary: Live scores of matches, behind caches
   description: |
-    Caches stand in front of a database, which clients need not reach. Every node with clients serves the whole contract:
-    goals can be reported to any, and scores can be read from any. Each match is linearizable across all nodes.
-
-    A match is a stream of *events*, numbered from 1 without gaps. Its *score* is that of the last event.
+    **Business core.** Clients report the goals of matches, and read their scores at any node. Each match is
+    linearizable. Its events have every acknowledged goal once, in an order that never changes. Without the pattern,
+    `events` is always read from the beginning (`from=0`, then each `next`), the response to a goal needs no body, and
+    404 means that a match has no goal.
 
     What a response says about a request:
 
@@ -25,17 +25,19 @@ info:
     node. Any number of attempts have one effect, and a retry returns the event of the first attempt, even if newer
     events exist. With `--promise idempotency-keys=false`, no goal is sent twice, and events need no `request_id`.
 
+    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
+    Caches stand in front of a database, which clients need not reach. Every node with clients serves the whole contract:
+    goals can be reported to any, and scores can be read from any. Each match is linearizable across all nodes.
+
+    A match is a stream of *events*, numbered from 1 without gaps. Its *score* is that of the last event.
+
     **Default faults.** They cut nodes off for longer than the promise or option `lease-ms` (default 1000, at most 60000):
     the time for which a cache serves its copies without the database. If the target has a role named `db`, they also delay
     its messages before that, and restart it meanwhile.
-
-    **Wrong clocks.** All of this holds whatever the nodes' wall clocks say, also in the business core.
-
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about caches and the
-    numbers of events. With `--promise pattern=false`, none of it is requested, required or checked. What remains: each
-    match is linearizable, and its events have every acknowledged goal once, in an order that never changes. `events` is
-    always read from the beginning (`from=0`, then each `next`). The response to a goal needs no body, and 404 means that a
-    match has no goal.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
@@ -47,6 +49,9 @@ info:
     - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
     - A response is well-formed and matches its request: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:

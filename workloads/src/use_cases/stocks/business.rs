@@ -20,7 +20,7 @@ use crate::load::draw::{Drawn, Keys, MIX, Readers, SKEW, fresh_id};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::retries::Retries;
 use crate::load::typed_op::{NotMine, client_with, perform};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 
 /// How often a client that writes draws an update.
 const UPDATE_PROBABILITY: f64 = 0.6;
@@ -54,7 +54,7 @@ pub(super) struct Business;
 impl Workload for Business {
     named_by_constants!();
     // A manifest may state the promises of the pattern, which have no effect here.
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, LEASE, STALENESS, coordinators::PROMISE; MIX, SKEW);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, LEASE, STALENESS, coordinators::PROMISE; MIX, SKEW);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         PriceOp::read(op).is_ok()

@@ -32,7 +32,7 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, Setting, fresh_id};
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use checkers::{FENCING_TOKENS, LocalReads, Takeover, audit_checker, prices, register_names, tenure_checker};
 use load::{Load, Symbols};
 use terms::{LEASE, STALENESS, lease_ms, staleness_ms};
@@ -51,7 +51,7 @@ impl Workload for Stocks {
     named_by_constants!();
     // With fewer writes, a run may have no `release` that succeeds.
     configured_by!(
-        PATTERN, IDEMPOTENCY_KEYS, LEASE, STALENESS, coordinators::PROMISE;
+        PATTERN, IDEMPOTENCY_KEYS, PROBES, LEASE, STALENESS, coordinators::PROMISE;
         Setting { values: &["usual", "writes"], ..MIX }, SKEW
     );
 

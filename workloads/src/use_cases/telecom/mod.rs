@@ -17,6 +17,7 @@ mod http;
 mod limits;
 mod load;
 mod op;
+mod serving;
 mod use_case;
 
 pub use customers::REGIONS;
@@ -24,14 +25,16 @@ pub use http::client;
 pub use limits::balance_ms;
 pub use op::{NAME, TelecomOp};
 
+use ordeal_core::internal::Demand;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::fresh_id;
 use crate::load::final_reads::EveryKey;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::refusals::Refusals;
+use crate::use_cases::parts::serving::{SERVE_MS_IN_MOVES, demand, moves};
 use checkers::{HANDOVERS, OWNERS, RECORDS, ROUTINGS, balance_checker, leftovers_checker, list_checker};
 use limits::{BALANCE_MS, DATA_NODES, IMBALANCE_PERCENT, MOVE_MS, limit};
 
@@ -52,7 +55,7 @@ pub struct Telecom;
 
 impl Workload for Telecom {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS, DATA_NODES, BALANCE_MS, IMBALANCE_PERCENT, MOVE_MS;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, DATA_NODES, BALANCE_MS, IMBALANCE_PERCENT, MOVE_MS, SERVE_MS_IN_MOVES;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         TelecomOp::try_from(op).is_ok()
@@ -90,7 +93,12 @@ impl Workload for Telecom {
         let own = checkers_of_calls().into_iter().chain(of_shards).collect();
         let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
+        checkers.extend(moves::checker(&Telecom, plan, serving::PLACEMENT));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        demand(plan, serving::DEMAND)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -4,6 +4,23 @@ info:
   version: "1"
   summary: Customers by region, in shards that are split and moved while in use
   description: |
+    **Business core.** A carrier bills the calls of its customers. `put` and `read` go to any node, which may redirect
+    them. Each customer is linearizable, every call is recorded once, and `balance` and `plan` follow from the calls.
+    The same id in another region is another customer; only the load without the pattern has such ids.
+
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The limits above count from when all clocks are right again.
+
+    What a response says about a request:
+
+    - 200: done. The change survives SIGKILL of every node.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
+    - 307, and 503 with `"definite": true`: no effect.
+    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
     Metadata nodes decide which data node owns which customers, and data nodes store them. Any node can be either or
     both; `/routing` names the data nodes. Customers are sorted by region, then by id, in ASCII order; a *shard* is a
     range of them. One data node owns a shard, starting at an *epoch*. Every change of an owner or a range creates a new
@@ -37,21 +54,8 @@ info:
     | `data-nodes` | the nodes of the role `data`, or else all; with those that join |
     | `idempotency-keys` | true. If false, no request that may have had an effect is sent again |
 
-    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The limits above count from when all clocks are right again.
-
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about shards,
-    owners and epochs. With `--promise pattern=false`, none of it is sent, required or checked. What remains: `put` and
-    `read` at any node, which may redirect them. Each customer is linearizable, every call is recorded once, and
-    `balance` and `plan` follow from the calls. As in the whole contract, the same id in another region is another
-    customer; only the load of the core has such ids.
-
-    What a response says about a request:
-
-    - 200: done. The change survives SIGKILL of every node.
-    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
-    - 307, and 503 with `"definite": true`: no effect.
-    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+    **Availability.** While shards move and no fault is active, the customers of all other shards go unserved for at
+    most 10 s. A system that needs longer states that with `--promise serve-ms=N`.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
@@ -61,7 +65,9 @@ info:
     - A customer only has calls that were sent and not refused: `unasked-call`
     - A customer's balance, tariff plan and version match their phone calls: `wrong-record`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:
@@ -73,6 +79,12 @@ info:
     - In the end, the load is balanced: `uneven-load`
     - In the end, every customer is served: `customer-unreachable`
     - In the end, the nodes' shards match the routing table: `leftover-copy`, `orphan-shard`
+    - During a move, data that is not moving is served within `serve-ms`: `stopped-by-move`
+    - Responses agree on what never changes: `contradictory-responses`
+
+    With `pattern=false`, it adds these rules or anomalies:
+
+    - A retry gets the response of its first attempt: `contradictory-responses`
 
     <!-- rules: end -->
 servers:
@@ -157,8 +169,7 @@ paths:
         "307": {$ref: "#/components/responses/Elsewhere"}
         "400": {$ref: "#/components/responses/Malformed"}
         "409":
-          description: >-
-            Definite. This request id was already used for another call of the customer. Ordeal never does that.
+          description: Definite. This request id was already used for another call of the customer.
           content: {application/json: {schema: {$ref: "#/components/schemas/DefiniteError"}}}
         "413": {$ref: "#/components/responses/TooLarge"}
         "421": {$ref: "#/components/responses/OldEpoch"}

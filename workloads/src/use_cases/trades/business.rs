@@ -16,14 +16,15 @@ use super::checkers::{ANSWERS, DECISIONS, EXECUTIONS};
 use super::load::Load;
 use super::{ABOUT, CONVERGENCE_MS, NAME, RETRIES, Trades, http};
 use crate::checking::responses::with_shared_checkers;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, scope};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
+use crate::use_cases::parts::serving::SERVE_MS;
 
 /// The workload.
 pub(crate) struct Business;
 
 impl Workload for Business {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         Trades.is_well_formed(op)

@@ -15,6 +15,7 @@ use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
 use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
 use crate::load::typed_op::{client_with, perform};
+use crate::use_cases::parts::probes::is_of_probe;
 
 /// The most pages of a list that are read.
 const PAGES_MAX: usize = 1_000;
@@ -130,7 +131,8 @@ async fn ask(http: &mut HttpClient, op: TradeOp) -> Outcome {
             })
         }
         TradeOp::WaitingList => outcome(Effect::Read, http.get("/waiting-list").await, |body| {
-            let list: WaitingList = parse(body)?;
+            let mut list: WaitingList = parse(body)?;
+            list.pending.retain(|entry| !is_of_probe(&entry.correlation_id));
             let mut fields = Fields::default();
             for pair in list.pending.windows(2) {
                 let (older, newer) = (pair[0].age_ms, pair[1].age_ms);
@@ -179,7 +181,8 @@ async fn copies(http: &mut HttpClient) -> Result<Value, Outcome> {
         for CopyOf { copy, .. } in &page.copies {
             check_details(copy.status, copy.details.as_ref(), &mut fields);
         }
-        copies.extend(page.copies.into_iter().map(|of| (of.correlation_id, of.copy)));
+        let of_load = page.copies.into_iter().filter(|of| !is_of_probe(&of.correlation_id));
+        copies.extend(of_load.map(|of| (of.correlation_id, of.copy)));
         match page.next {
             Some(next) => path = format!("/copies?after={next}"),
             None => return Ok(fields.output(Copies { node: page.node, role: page.role, copies })),
@@ -194,7 +197,7 @@ async fn ledger<O: for<'d> Deserialize<'d>>(http: &mut HttpClient) -> Result<(O,
     let mut bookings = Vec::new();
     for _ in 0..PAGES_MAX {
         let page: LedgerPage<O> = http.page(&format!("/ledger?from={from}")).await?;
-        bookings.extend(page.bookings);
+        bookings.extend(page.bookings.into_iter().filter(|booking| !is_of_probe(&booking.correlation_id)));
         match page.next {
             Some(next) => from = next,
             None => return Ok((page.owner, bookings)),

@@ -18,20 +18,24 @@ mod checkers;
 mod http;
 mod load;
 mod op;
+mod serving;
 mod use_case;
 
 pub use answers::Details;
 pub use http::client;
 pub use op::{NAME, TradeOp};
 
+use ordeal_core::internal::Demand;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::fresh_id;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::catching_up::{Progress, end_state};
+use crate::use_cases::parts::serving::absences::Absences;
+use crate::use_cases::parts::serving::{SERVE_MS, demand};
 use checkers::{ANSWERS, DECISIONS, WAITING_LISTS, copies_checker, ledgers_checker};
 
 /// A one-line description.
@@ -50,7 +54,7 @@ pub struct Trades;
 
 impl Workload for Trades {
     named_by_constants!();
-    configured_by!(PATTERN, IDEMPOTENCY_KEYS;);
+    configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES, SERVE_MS;);
 
     fn is_well_formed(&self, op: &Op) -> bool {
         TradeOp::try_from(op).is_ok()
@@ -87,7 +91,13 @@ impl Workload for Trades {
         ];
         let mut checkers = with_shared_checkers(own, &[], checkers::constants);
         checkers.push(Box::new(checkers::REFUSALS));
+        let absences = Absences::of(&Trades, plan, serving::CONFIRMS);
+        checkers.extend(absences.map(|it| it.selecting(serving::uncontested).boxed()));
         checkers
+    }
+
+    fn demand(&self, plan: &Plan) -> Option<Demand> {
+        demand(plan, serving::DEMAND)
     }
 
     fn functions(&self) -> Vec<&'static str> {

@@ -4,6 +4,30 @@ info:
   version: "1"
   summary: Trades confirmed by a majority, executed once, settled by all settlement nodes
   description: |
+    **Business core.** A trade is confirmed with the details of one submission, or is rejected. Only a confirmed trade
+    is settled, and none of this is revoked. Every request that was answered with 202 is decided in the end. Every node
+    then returns a ledger, its own or a shared one, that has each confirmed trade once. Without the pattern, a system
+    need never answer with 202, and a read of an unknown trade may also be answered with 404.
+
+    What a response says about a request:
+
+    - 200: done. Every later read at any node reflects it.
+    - 202: accepted as described above, but not yet decided or settled.
+    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
+    - 503 with `"definite": true`: no effect.
+    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    A retry, at any node, has the same correlation id and the same details. Any number of attempts have one effect.
+
+    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
+    The 3 s count from when all clocks are right again. `expiry_ms` is not demanded of a node whose clock has been wrong.
+
+    **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice: each correlation
+    id is submitted once, and settled at most once.
+
+    **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
+    `--promise pattern=false`, none of it is sent, required or checked.
+
     Every node serves this contract and can be asked about any trade. A node has one role, which it reports and
     keeps: trading, clearing or settlement. All nodes confirm trades; settlement nodes, of which there is at least one,
     also confirm settlements.
@@ -25,28 +49,9 @@ info:
     Nodes that were down or partitioned catch up. When all nodes have been able to reach each other for 3 s, everything
     that was accepted is decided, every node knows the result and has executed it, and nothing waits.
 
-    What a response says about a request:
-
-    - 200: done. Every later read at any node reflects it.
-    - 202: accepted as described above, but not yet decided or settled.
-    - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
-    - 503 with `"definite": true`: no effect.
-    - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
-
-    A retry, at any node, has the same correlation id and the same details. Any number of attempts have one effect.
-
-    **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The 3 s count from when all clocks are right again. `expiry_ms` is not demanded of a node whose clock has been wrong.
-
-    **Business core.** What is marked `x-pattern` belongs to the pattern, and so does all that is said about roles,
-    majorities and waiting lists. With `--promise pattern=false`, none of it is requested, required or checked. What
-    remains: a trade is confirmed with the details of one submission or rejected, and only a confirmed trade is settled;
-    none of this is revoked; every request that was answered with 202 is decided in the end; and every node then returns
-    a ledger, its own or a shared one, that has each confirmed trade once. A system need never answer with 202.
-    A read of an unknown trade may also be answered with 404.
-
-    **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice: each correlation
-    id is submitted once, and settled at most once.
+    **Availability.** While less than half of the nodes are down, paused or cut off, and no other fault is active, each
+    other node confirms uncontested trades again within 30 s. Contested trades and settlements may wait. A system that
+    needs longer states that with `--promise serve-ms=N`.
 
     <!-- rules: begin -->
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
@@ -61,6 +66,9 @@ info:
     - A position is the sum of its counterparty's bookings: `wrong-position`
     - A response is well-formed and matches its request: `wrong-field`
     - Responses agree on what never changes: `contradictory-responses`
+    - A request that the contract refuses has no effect: `forbidden-effect`
+    - A request beyond a limit of the contract has no effect: `limit-ignored`
+    - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
 
     It also lists these rules, unless you set `pattern=false`:
@@ -74,6 +82,7 @@ info:
     - No request waits longer than `expiry_ms`: `entry-too-old`
     - The waiting lists are empty in the end: `entry-leaked`
     - A waiting list has only trades from clients' requests: `invented-entry`
+    - Without a minority, uncontested trades are confirmed within `serve-ms`: `stopped-serving`
 
     With `pattern=false`, it adds these rules or anomalies:
 

@@ -45,7 +45,7 @@ impl UseCase for Trades {
     /// Confirmations may arrive late, and in any order.
     fn default_faults(&self, _plan: &Plan) -> Option<DefaultFaults> {
         let clauses = "partition, kill, pause, clock-step, delay".to_owned();
-        Some(DefaultFaults { clauses, duration_ms_min: 40_000 })
+        Some(DefaultFaults { clauses, duration_ms_min: 34_000 })
     }
 }
 

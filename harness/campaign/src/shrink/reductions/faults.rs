@@ -1,5 +1,6 @@
 //! Changes to the fault schedule of a plan.
 
+use ordeal_core::internal::Settings;
 use ordeal_core::sorting::{sort_by_key, sort_by_number};
 use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::internal::Registry;
@@ -21,11 +22,14 @@ pub(crate) fn can_aim_at_a_write(fault: &FaultStep, registry: Registry) -> bool 
         && !effects.has_any(&[Effect::DataDamaged, Effect::Leaves, Effect::VersionChanged])
 }
 
-/// Removes kinds of fault, and joining nodes, that the schedule no longer uses.
+/// Removes kinds of fault, and joining nodes, that the schedule no longer uses, and a burst without a warm-up.
 pub(super) fn tidy(plan: &mut Plan, registry: Registry) {
     let faults = &plan.faults;
     plan.fault_kinds.retain(|kind| faults.iter().any(|fault| fault.fault == *kind));
     plan.faults_skipped.clear();
+    if plan.warmup_ms == 0 {
+        Settings::edit(plan, |settings| settings.burst_clients = None);
+    }
     without_idle_nodes(plan, registry);
 }
 

@@ -96,7 +96,7 @@ fn each_repetition_of_a_suite_is_drawn_and_links_its_output() {
     let repetitions = events.iter().filter(|event| event["f"] == "repetition").count();
     assert_eq!(data["executions"].as_array().unwrap().len(), repetitions);
     let row = browser.text("[data-outcome=failed]");
-    assert!(row.contains("kill store") && row.contains("a violation"), "{row}");
+    assert!(row.contains("kill store") && row.contains("recurs with the fault"), "{row}");
     let log = browser.link("[data-outcome=failed] td:last-child a");
     assert!(dir.read(&format!("run/{log}")).contains("the note is gone"));
     browser.ask("document.querySelector('[data-anomaly]').click()");

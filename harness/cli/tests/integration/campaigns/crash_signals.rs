@@ -34,6 +34,20 @@ fn a_handler_that_publishes_half_a_file_is_found_only_with_signals() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_signal_reaches_a_program_in_a_process_group_of_its_own() {
+    let dir = folder();
+    dir.write("export.sh", EXPORT);
+    dir.call(&format!(
+        "crash-test --crash signal --setup 'seq 2 > list' --check 'test $(wc -l < list) = 2' \
+         --load 'timeout 600 sh {} TERM \"rm list\"'",
+        dir.path("export.sh").display()
+    ))
+    .exits(1)
+    .prints("SIGTERM came during");
+}
+
+#[test]
 fn signals_need_a_load_command() {
     crash_test("register --crash signal").exits(2).logs("only --load can get signals");
 }

@@ -45,7 +45,7 @@ fn only_the_same_system_is_continued_or_merged() {
     let (here, there) = (with_node("exec sleep 1000"), with_node("exec sleep 1000"));
     let part = |number: u32| search(&format!("--budget 1s --shard {number}/2 --out mine/{number}"), "true");
     assert!(!here.call(&part(1)).exits(0).stdout.contains("Nothing was run"));
-    here.call(&format!("--quiet {}", part(1))).exits(0).prints("Nothing was run");
+    here.call(&format!("--quiet {}", part(1))).exits(0).prints("Left out: new runs");
     here.call(&part(1).replace("--jobs", "--speed 2 --jobs")).exits(2).logs("--speed (`1` and `2`)");
     let elsewhere = part(2).replace("./mine", there.path("mine/target.toml").to_str().unwrap());
     there.call(&elsewhere).exits(0);

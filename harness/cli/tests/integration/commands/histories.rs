@@ -113,6 +113,14 @@ fn a_history_cut_at_any_byte_can_still_be_judged() {
 }
 
 #[test]
+fn the_bugs_of_one_use_case_can_be_listed() {
+    let printed = call("list bugs claims").exits(0).prints("consistent-core --bug watch-gap");
+    assert!(!printed.stdout.contains("w-1"), "{printed}");
+    call("list bugs nothing").exits(2).says("no use case or target `nothing`");
+    call("list faults claims").exits(2).says("leave out `claims`");
+}
+
+#[test]
 fn lists_and_help_go_to_standard_output() {
     for (line, expected) in [
         ("list", "quorum-reads-writes --bug w-1"),

@@ -3,7 +3,7 @@
 //! In a block `console`, a command follows `$ ` and must exit with 0. Its output must have the lines below it, in their
 //! order; numbers and line breaks may differ, and `…` stands for anything. In a block `console fails`, it must exit with 1,
 //! and indented lines are not compared: each run has other evidence. In a block `console varies`, no line is compared.
-//! A block `LANGUAGE FILE` is a file to write.
+//! In a block `console undecided`, it must exit with 3. A block `LANGUAGE FILE` is text to add to a file.
 
 use std::fs;
 
@@ -44,7 +44,7 @@ fn follow(user: &User, page: &str) {
             ("console", result) => result,
             (_, "") => continue,
             (_, file) => {
-                user.expect(&format!("cat >{folder}/{file} <<'END'\n{body}END"), 0, &[]);
+                user.expect(&format!("cat >>{folder}/{file} <<'END'\n{body}END"), 0, &[]);
                 continue;
             }
         };
@@ -53,7 +53,7 @@ fn follow(user: &User, page: &str) {
         for step in format!("\n{body}").replace("\\\n", "").split("\n$ ").skip(1) {
             let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
             let mut shell = user.shell(&format!("unset ORDEAL_VERBOSE; cd {folder}; {command}"));
-            let printed = Printed::of(&mut shell).exits(fails.into());
+            let printed = Printed::of(&mut shell).exits(if result == "undecided" { 3 } else { fails.into() });
             let lines = shown.lines().filter(is_compared);
             assert_eq!(missing(lines, &printed.stdout), None, "{page}: {printed}");
             folder.extend(command.strip_prefix("cd ").map(|below| format!("/{below}")));
@@ -80,6 +80,7 @@ fn a_use_case_is_run_and_inspected() {
 #[test]
 #[ignore = "long"]
 fn an_own_implementation_is_audited() {
+    need_program("pg_config", "postgresql");
     let user = User::with(&[], &[]);
     for page in ["3-own-implementation.md", "6-ci.md", "../guides/auditing-a-use-case.md"] {
         follow(&user, page);

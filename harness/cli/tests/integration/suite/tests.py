@@ -94,7 +94,6 @@ def in_process(reconnects: bool = True) -> None:
             failed += 1
             if reconnects:
                 connection = socket.create_connection(("store", 7000))
-    print(f"{failed} failed in 0s")
     sys.exit(failed)
 
 

@@ -7,19 +7,12 @@ use ordeal_core::internal::suite::Call;
 
 use super::Baseline;
 use super::call_names::CallNamer;
-use super::pattern::mentions;
 use super::predictions::Predictions;
 use super::template::Template;
 use crate::observation::Observation;
 use crate::observation::request::{Form, Reply, Request};
 use crate::observation::services::Services;
 
-/// With these words, an answer says that some work was given up.
-const GIVEN_UP: [&str; 10] =
-    ["abort", "cancel", "compensat", "declin", "error", "fail", "refund", "reject", "revert", "rolled"];
-/// With these, it says that some work is not done yet.
-const UNDER_WAY: [&str; 8] =
-    ["accepted", "pending", "processing", "progress", "queued", "retry", "running", "waiting"];
 /// The values of something that was never written.
 const EMPTY: [&str; 7] = ["", "\"\"", "[]", "{}", "null", "0", "false"];
 
@@ -108,22 +101,9 @@ impl Baseline {
         self.own_patterns(call).iter().any(|pattern| pattern.is_exceeded_by(request))
     }
 
-    /// Whether a successful answer has one of these words more often than any in the baseline.
-    fn has_new_word(&self, call: &Call, request: &Request, words: &[&str]) -> bool {
-        let most = self.own_patterns(call).iter().map(|pattern| pattern.mentions(words)).max();
-        matches!(request.form(), Form::Answer(..400))
-            && most.is_some_and(|most| mentions(request, words) > most)
-    }
-
-    /// Whether the answer admits that the work has failed, as a saga does that has undone it.
-    pub(crate) fn admits_failure(&self, call: &Call, request: &Request) -> bool {
-        self.has_new_word(call, request, &GIVEN_UP)
-    }
-
-    /// Whether it says, unlike the answer in the baseline, that the work is still to be done.
+    /// Whether it has the status 202, which says that the work is still to be done, and the baseline's answer has not.
     pub(crate) fn defers(&self, call: &Call, request: &Request) -> bool {
-        let is_only_accepted = request.status == Some(202) && !self.expects(call, Form::Answer(202), true);
-        is_only_accepted || self.has_new_word(call, request, &UNDER_WAY)
+        request.status == Some(202) && !self.expects(call, Form::Answer(202), true)
     }
 
     /// Whether it looks as if a write had not taken effect yet.

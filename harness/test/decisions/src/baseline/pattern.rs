@@ -4,7 +4,7 @@
 use std::mem::discriminant;
 
 use ordeal_core::internal::suite::{Call, Difference, Quote};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::observation::request::{Form, Request};
 
@@ -33,6 +33,8 @@ enum Shape {
     /// The same for a counter or a list, which may be what the suite waits for. Such a list is never empty.
     Changing,
     Any,
+    /// A field that the example lacks. It is known, but not compared.
+    Optional,
     Items(Vec<Shape>),
     Fields(Vec<(String, Shape)>),
 }
@@ -89,9 +91,21 @@ impl Pattern {
         }
     }
 
-    /// How many values of the answer have one of these words.
-    pub(super) fn mentions(&self, words: &[&str]) -> usize {
-        mentions(&self.example, words)
+    pub(super) fn example(&self) -> &Request {
+        &self.example
+    }
+
+    /// The name of a field that this answer has, and none of the pattern's answers.
+    pub(super) fn new_field(&self, request: &Request) -> Option<String> {
+        self.shape.new_field(&json(request)?).cloned()
+    }
+
+    /// The first value that differs, with the name of its field if it has one.
+    pub(super) fn first_other_value(&self, request: &Request) -> Option<(String, Value)> {
+        let example = value(&self.example);
+        let answer = value(request);
+        let Mismatch { path, got, .. } = self.shape.mismatch(&example, &answer)?;
+        Some((path.rsplit('.').next().unwrap_or_default().to_owned(), got.clone()))
     }
 
     /// Describes how an answer differs; `None` if it does not, or if a body cannot be read.
@@ -171,7 +185,7 @@ impl Shape {
     /// Also allows `other` in the field of this name.
     fn widen(&mut self, name: &str, expected: &Value, other: &Value) {
         match (&mut *self, expected, other) {
-            (Shape::Any, ..) => {}
+            (Shape::Any | Shape::Optional, ..) => {}
             _ if discriminant(expected) != discriminant(other) => *self = Shape::Any,
             (_, Value::Array(a), Value::Array(b)) if a.len() != b.len() => {
                 *self = if a.is_empty() || b.is_empty() { Shape::Any } else { Shape::Changing };
@@ -182,8 +196,13 @@ impl Shape {
                 }
             }
             (Shape::Fields(shapes), ..) => {
-                for (name, shape) in shapes {
+                for (name, shape) in &mut *shapes {
                     shape.widen(name, &expected[&*name], &other[&*name]);
+                }
+                for name in other.as_object().into_iter().flat_map(Map::keys) {
+                    if shapes.len() < ITEMS_MAX && shapes.iter().all(|(known, _)| known != name) {
+                        shapes.push((name.clone(), Shape::Optional));
+                    }
                 }
             }
             (Shape::Equal, ..) if expected != other => {
@@ -199,7 +218,7 @@ impl Shape {
     fn mismatch<'v>(&self, expected: &'v Value, got: &'v Value) -> Option<Mismatch<'v>> {
         let length = |value: &Value| value.as_array().map(Vec::len);
         let fits = match self {
-            Shape::Any => true,
+            Shape::Any | Shape::Optional => true,
             _ if discriminant(expected) != discriminant(got) => false,
             Shape::Equal => expected == got,
             Shape::Fresh | Shape::Changing => length(got) != Some(0),
@@ -218,27 +237,29 @@ impl Shape {
         if fits { None } else { Some(Mismatch { path: String::new(), expected, got }) }
     }
 
+    fn new_field<'v>(&self, got: &'v Value) -> Option<&'v String> {
+        match (self, got) {
+            (Shape::Items(shapes), Value::Array(items)) => {
+                shapes.iter().zip(items).find_map(|(shape, item)| shape.new_field(item))
+            }
+            (Shape::Fields(shapes), Value::Object(fields)) => {
+                fields.iter().find_map(|(name, field)| match shapes.iter().find(|(known, _)| known == name) {
+                    Some((_, shape)) => shape.new_field(field),
+                    None => Some(name),
+                })
+            }
+            _ => None,
+        }
+    }
+
     fn is_exact(&self) -> bool {
         match self {
-            Shape::Equal | Shape::Fresh => true,
+            Shape::Equal | Shape::Fresh | Shape::Optional => true,
             Shape::Changing | Shape::Any => false,
             Shape::Items(shapes) => shapes.iter().all(Shape::is_exact),
             Shape::Fields(shapes) => shapes.iter().all(|(_, shape)| shape.is_exact()),
         }
     }
-}
-
-/// How many values of an answer have one of these words, which are in lower case.
-pub(super) fn mentions(request: &Request, words: &[&str]) -> usize {
-    fn count(value: &Value, words: &[&str]) -> usize {
-        match value {
-            Value::String(text) => usize::from(words.iter().any(|word| text.to_lowercase().contains(word))),
-            Value::Array(items) => items.iter().map(|item| count(item, words)).sum(),
-            Value::Object(fields) => fields.values().map(|field| count(field, words)).sum(),
-            _ => 0,
-        }
-    }
-    count(&value(request), words)
 }
 
 fn location_words(location: &str) -> Value {
@@ -274,7 +295,7 @@ pub(super) fn has_time(text: &str) -> bool {
 }
 
 /// The beginning of a text in one line. Of a page, that is what a browser shows.
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     let parts: Vec<&str> =
         if text.starts_with('<') { text.split(['<', '>']).step_by(2).collect() } else { vec![text] };
     let words = parts.into_iter().flat_map(str::split_whitespace).take(QUOTE_CHARS_MAX);

@@ -10,7 +10,7 @@ use crate::baseline::recording::Recording;
 use crate::baseline::series::Series;
 use crate::baseline::trace::{Trace, WriteBalance};
 use crate::observation::Observation;
-use crate::observation::output::{has_failed_assertion, has_timeout, is_same_failure};
+use crate::observation::output::{has_timeout, is_same_failure};
 use crate::observation::request::{Form, Request, asks_to_retry};
 
 /// Where a repetition first went wrong.
@@ -40,7 +40,6 @@ impl CallEvidence {
         let hit = trace.hit_call().ok_or(NotJudged::NotReachedAgain)?;
         let all = baseline.series(&observed.requests);
         let in_sequence = &all[..baseline.count_in_sequence(&all)];
-        reject_admissions(baseline, observed, in_sequence)?;
         if observed.aftermath.errors.len() > 1 {
             return Err(NotJudged::SeveralErrors);
         }
@@ -93,25 +92,6 @@ impl CallEvidence {
     }
 }
 
-/// A stack is not accused if an answer after the fault says itself that the work has failed, or is not done yet.
-fn reject_admissions(
-    baseline: &Baseline,
-    observed: &Observation,
-    in_sequence: &[Series<'_>],
-) -> Result<(), NotJudged> {
-    let unsettled = observed.aftermath.unsettled.iter().map(|(call, last)| (call, last));
-    let answers = unsettled.chain(in_sequence.iter().map(|series| (&series.call, series.last())));
-    for (call, request) in answers.filter(|(_, request)| request.end().ms >= observed.first_fault_ms) {
-        if baseline.admits_failure(call, request) {
-            return Err(NotJudged::AdmitsFailure(call.route.clone()));
-        }
-        if !request.is_read() && baseline.defers(call, request) {
-            return Err(NotJudged::Deferred(call.route.clone()));
-        }
-    }
-    Ok(())
-}
-
 /// The first request whose answer speaks against the stack.
 fn first_wrong_answer(
     failed: &RepetitionResult,
@@ -136,9 +116,7 @@ fn first_wrong_answer(
         }
         (Some(reason), _) => return Err(NotJudged::Inconclusive(reason.clone())),
         (None, Some(Cause::Suspect(Suspicion { difference: Some(difference), .. }))) => &difference.call,
-        (None, Some(Cause::Suspect(suspicion)))
-            if suspicion.is_provable || has_failed_assertion(&observed.output) =>
-        {
+        (None, Some(Cause::Suspect(suspicion))) if suspicion.is_provable => {
             return Ok(None);
         }
         (None, _) if observed.has_crash => return Err(NotJudged::Crash),
@@ -159,7 +137,7 @@ fn may_disrupt(observed: &Observation, port: u16) -> bool {
             .any(|connection| connection.port == port && is_stopped(&connection.node))
 }
 
-/// An answer says nothing if Ordeal has substituted it, or if it is missing or asks for a retry.
+/// An answer says nothing if Ordeal has substituted it, or if it is missing, asks for a retry or reports a failure.
 fn reject_excused_answer(failed: &RepetitionResult, call: &Call, request: &Request) -> Result<(), NotJudged> {
     let has_got_error = failed.observed.aftermath.errors.contains(call);
     let treatment = if has_got_error { failed.record.on_error } else { None };
@@ -167,7 +145,7 @@ fn reject_excused_answer(failed: &RepetitionResult, call: &Call, request: &Reque
         Some(OnError::UsualAnswer) => return Err(NotJudged::FreshAnswer(call.route.clone())),
         // A refusal may yet end during a wait, so `reject_refusal_of` looks at it afterwards.
         Some(OnError::Resend) => request.status.is_none(),
-        None => request.status.is_none_or(asks_to_retry),
+        None => request.status.is_none_or(asks_to_retry) || request.reports_failure(),
     };
     if !is_unanswered {
         return Ok(());

@@ -10,11 +10,11 @@ use crate::observation::output::{excerpt, failed_test_names};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlFinding {
-    /// A test that fails with the faults passes without them.
+    /// The suite passes. Or else the answer is right, and so is a test that fails with the faults.
     NeedsFault,
     /// The same tests fail in the same way.
     Excuses,
-    /// The same tests fail, but in another way, so what they would say is not known.
+    /// The suite fails in another way, but only its output says so.
     Obscures,
 }
 
@@ -23,19 +23,21 @@ pub(crate) fn compare(
     failed: &RepetitionResult,
     control: &RepetitionResult,
 ) -> ControlFinding {
-    if control.has_passed() || !own_failures(failed, control).is_empty() {
+    if control.has_passed() {
         return ControlFinding::NeedsFault;
     }
+    let has_own_failure = !own_failures(failed, control).is_empty();
     let Some(wrong) = &failed.record.difference else {
         // No answer speaks against the stack, and a test may miss its deadline at another step each time.
-        return ControlFinding::Excuses;
+        return if has_own_failure { ControlFinding::Obscures } else { ControlFinding::Excuses };
     };
     let in_control = baseline.last_request(&control.observed.requests, &wrong.call);
     let is_wrong_too = in_control.is_some_and(|request| !baseline.allows(&wrong.call, request));
-    if is_wrong_too || reasons(failed).is_subset(&reasons(control)) {
-        ControlFinding::Excuses
-    } else {
-        ControlFinding::Obscures
+    match (has_own_failure, is_wrong_too) {
+        (true, false) => ControlFinding::NeedsFault,
+        (false, true) => ControlFinding::Excuses,
+        (false, false) if reasons(failed).is_subset(&reasons(control)) => ControlFinding::Excuses,
+        _ => ControlFinding::Obscures,
     }
 }
 

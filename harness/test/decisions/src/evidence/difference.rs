@@ -17,8 +17,6 @@ use crate::observation::request::{Moment, Request};
 /// is for a route on which the suite was seen to poll.
 const SLOW_MS: u64 = 1_000;
 const SLOW_POLL_MS: u64 = 200;
-/// Stale connections do not explain more attempts without an answer.
-const ATTEMPTS_MAX: u32 = 10;
 
 /// What a failure means.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +51,8 @@ struct Disruptions {
     first: Option<Disruption>,
     /// Those of heartbeats and subscriptions.
     in_background: Vec<Disruption>,
+    /// The port of an idle connection that its node has ended.
+    dropped_port: Option<u16>,
     /// Whether the suite has ended by itself, and is known to have got each answer of HTTP in time.
     has_all_answers: bool,
 }
@@ -72,7 +72,16 @@ impl Disruptions {
         let (in_background, in_foreground): (Vec<_>, Vec<_>) =
             connection_failures(baseline, observed).into_iter().partition(is_in_background);
         let first = in_foreground.into_iter().chain(of_requests).min_by_key(|disruption| disruption.at);
-        Disruptions { first, in_background, has_all_answers }
+        let dropped = observed.connections.iter().find(|it| it.is_dropped(&baseline.connections));
+        Disruptions { first, in_background, dropped_port: dropped.map(|it| it.port), has_all_answers }
+    }
+
+    /// Whether nothing but the content of an answer can have failed the suite.
+    fn is_undisturbed(&self) -> bool {
+        self.has_all_answers
+            && self.first.is_none()
+            && self.in_background.is_empty()
+            && self.dropped_port.is_none()
     }
 
     fn is_before_first(&self, at: Moment) -> bool {
@@ -96,14 +105,13 @@ pub(crate) fn first_difference(baseline: &Baseline, observed: &Observation) -> C
     {
         return early.cause.clone();
     }
-    // A client may take the end of an idle connection for an error, but no assertion fails over that.
-    let dropped = observed.connections.iter().find(|connection| connection.is_dropped(&baseline.connections));
-    if let Some(connection) = dropped
+    // A client may take the end of an idle connection for an error. A failed assertion leaves that open, and proves nothing.
+    if let Some(port) = disruptions.dropped_port
         && !has_failed_assertion(&observed.output)
     {
         return match disruptions.first {
             Some(first) => first.cause,
-            None => Cause::Excused(InconclusiveReason::Connection { port: connection.port }),
+            None => Cause::Excused(InconclusiveReason::Connection { port }),
         };
     }
     // A request that was left out shows that a test had failed by then.
@@ -111,10 +119,10 @@ pub(crate) fn first_difference(baseline: &Baseline, observed: &Observation) -> C
         after_gap.first().is_some_and(|next| disruptions.is_before_first(next.requests[0].end()));
     match &disruptions.first {
         Some(first) if !has_failed_earlier => first.cause.clone(),
-        first => Cause::Suspect(Suspicion {
+        _ => Cause::Suspect(Suspicion {
             difference: None,
             until: disruptions.failed_after(in_sequence.last()),
-            is_provable: first.is_none() && disruptions.has_all_answers && !has_unreadable_answers(observed),
+            is_provable: disruptions.is_undisturbed() && !has_unreadable_answers(observed),
         }),
     }
 }
@@ -135,11 +143,8 @@ fn first_wrong_answer(
     let difference = answered.iter().find_map(|series| baseline.difference(&series.call, series.last()))?;
     // The suite may not care about a field, and fail over something later.
     let has_other_class_of_status = difference.usual.status / 100 != difference.got.status / 100;
-    let is_undisturbed = disruptions.first.is_none()
-        && disruptions.in_background.is_empty()
-        && !has_unreadable_answers(observed);
     let has_no_other_cause =
-        disruptions.has_all_answers && (is_undisturbed || has_failed_assertion(&observed.output));
+        disruptions.is_undisturbed() && !follows_undecoded_answer(baseline, observed, None);
     let may_follow_refusal = follows_undecoded_answer(baseline, observed, Some(&difference.call));
     Some(Suspicion {
         difference: Some(difference),
@@ -226,16 +231,12 @@ fn cause_of_unanswered(baseline: &Baseline, observed: &Observation, call: Call, 
     let is_after_healing = is_after_first_fault && !request.has_met_fault && !is_resend;
     // An answer that broke off counts as none.
     let status = if request.reply.is_some() { request.status } else { None };
-    if is_after_healing {
-        if status.is_some()
-            && let Some(refusal) = baseline.difference(&call, request)
-        {
-            return Cause::Refused(refusal);
-        }
-        // The healed stack has taken it again and again, and never answered.
-        if status.is_none() && request.attempts > ATTEMPTS_MAX && !request.is_abandoned {
-            return Cause::Suspect(Suspicion::default());
-        }
+    if is_after_healing
+        && status.is_some()
+        && !request.reports_failure()
+        && let Some(refusal) = baseline.difference(&call, request)
+    {
+        return Cause::Refused(refusal);
     }
     Cause::Excused(InconclusiveReason::Unanswered { call, status })
 }

@@ -12,8 +12,6 @@ pub(crate) enum NotJudged {
     /// A write was refused, also when it was sent again.
     Refused(String),
     SeveralErrors,
-    AdmitsFailure(String),
-    Deferred(String),
     Crash,
     NotRecurring,
     AlsoWithout,
@@ -53,8 +51,6 @@ impl NotJudged {
             NotJudged::Inconclusive(_)
             | NotJudged::Refused(_)
             | NotJudged::SeveralErrors
-            | NotJudged::AdmitsFailure(_)
-            | NotJudged::Deferred(_)
             | NotJudged::Crash
             | NotJudged::NotRecurring
             | NotJudged::AlsoWithout
@@ -78,8 +74,6 @@ impl fmt::Display for NotJudged {
             NotJudged::Inconclusive(reason) => reason.fmt(out),
             NotJudged::Refused(route) => write!(out, "`{route}` was refused, also when it was sent again"),
             NotJudged::SeveralErrors => write!(out, "several writes got an error"),
-            NotJudged::AdmitsFailure(route) => write!(out, "`{route}` says itself that the work has failed"),
-            NotJudged::Deferred(route) => write!(out, "`{route}` says itself that the work is not done yet"),
             NotJudged::Crash => write!(out, "a service crashed, which is reported by itself"),
             NotJudged::NotRecurring => write!(out, "the failure did not recur"),
             NotJudged::AlsoWithout => {

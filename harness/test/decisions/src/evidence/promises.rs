@@ -1,4 +1,5 @@
-//! Which confirmed failures are violations. A limit of time only counts if the user has promised it.
+//! Which confirmed failures are violations. A limit of time only counts if the user has promised it, and an answer only
+//! if it cannot be an honest refusal.
 
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Examination, Repetition};
@@ -8,7 +9,9 @@ use super::reconnect::breaks_promise;
 /// Whether this result of a trial's examination breaks a rule.
 pub(crate) fn is_violation(settings: &Settings, trial: &Repetition, result: Examination) -> bool {
     match result {
-        Examination::WrongAnswer { .. } | Examination::NoRecovery { .. } => true,
+        Examination::NoRecovery { .. } => true,
+        _ if trial.unusual.is_some() => false,
+        Examination::WrongAnswer { .. } => true,
         Examination::HalfApplied { .. } | Examination::NeverCompleted { .. } => {
             settings.suite_completes_ms.is_some()
         }

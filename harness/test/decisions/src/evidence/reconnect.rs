@@ -1,6 +1,8 @@
 //! Judges a suite whose answers Ordeal cannot see, mostly because the application runs in the tests' process.
 //!
-//! A fault is injected at a turn of the suite's connections, and only what that process does after the healing counts.
+//! A fault is injected at a turn of the suite's connections, and only what that process does after the healing counts. Its
+//! connections say whether it has reconnected, and the plugin in its runner says which tests have failed, and when they
+//! began. The output of the suite is not read.
 
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{InconclusiveReason, Reconnection};
@@ -8,11 +10,6 @@ use ordeal_core::internal::suite::{InconclusiveReason, Reconnection};
 use crate::baseline::Baseline;
 use crate::observation::Observation;
 use crate::observation::connection::Connection;
-use crate::observation::output::has_timeout;
-use crate::observation::totals::failed_tests;
-
-/// The shortest default of common test runners, Mocha's.
-const TEST_TIMEOUT_MS_MIN: u64 = 2_000;
 
 /// Whether the user has promised that this does not happen. Tests that fail at once are over before any time for a
 /// recovery, so a promised time only rules out a hang.
@@ -28,7 +25,7 @@ pub(super) fn has_met_connection(observed: &Observation) -> bool {
 }
 
 /// What the process did whose connection was hit. `Ok(None)` means that the suite has passed without showing a
-/// reconnection, or has failed without saying how many of its tests have.
+/// reconnection, or has failed without one and without a report of its tests.
 pub(super) fn judge(
     baseline: &Baseline,
     observed: &Observation,
@@ -47,20 +44,20 @@ pub(super) fn judge(
     let to_node = observed.connections.iter().filter(|connection| connection.node == hit.node);
     let (later, earlier): (Vec<&Connection>, Vec<_>) =
         to_node.partition(|connection| connection.began_ms > fault_ms);
-    let has_reconnected = later.iter().any(|connection| connection.pid == hit.pid && connection.answers > 0);
+    let answered = later.iter().filter(|connection| connection.pid == hit.pid && connection.answers > 0);
+    let reconnected_ms = answered.map(|connection| connection.began_ms).min();
+    let has_reconnected = reconnected_ms.is_some();
+    if !has_passed && !has_reconnected && observed.tests.is_empty() {
+        return Ok(None);
+    }
 
-    // Each connection that broke, or that the starting node turned away, may fail the one test that uses it. Further tests
-    // may have timed out while they waited for the restart.
+    // Each connection that broke, or that the starting node turned away, may fail the one test that uses it.
     let broken =
         earlier.iter().filter(|connection| connection.ended_ms.is_none_or(|ms| ms >= fault_ms)).count();
     let turned_away = later.iter().filter(|connection| connection.has_failed(&baseline.connections)).count();
-    let timed_out =
-        if has_timeout(&observed.output) { (observed.held_ms / TEST_TIMEOUT_MS_MIN) as usize } else { 0 };
-    if !has_passed {
-        let Some(failed) = failed_tests(&observed.output) else { return Ok(None) };
-        if failed > broken + turned_away + timed_out {
-            return Ok(Some(if has_reconnected { Reconnection::KeptFailing } else { Reconnection::Never }));
-        }
+    let recovered_ms = reconnected_ms.unwrap_or(fault_ms + observed.held_ms);
+    if !has_passed && failures(observed, recovered_ms) > broken + turned_away {
+        return Ok(Some(if has_reconnected { Reconnection::KeptFailing } else { Reconnection::Never }));
     }
 
     // A teardown alone also opens a connection, so a failed suite must have made half of its remaining turns.
@@ -74,38 +71,16 @@ pub(super) fn judge(
     }
 }
 
+/// How many tests have failed. All that began before this time count as one, because they may have waited for the restart.
+fn failures(observed: &Observation, recovered_ms: u64) -> usize {
+    let failed = observed.tests.iter().filter(|test| test.has_failed);
+    let (later, earlier): (Vec<_>, Vec<_>) = failed.partition(|test| test.began_ms > recovered_ms);
+    later.len() + earlier.len().min(1)
+}
+
 fn turns(connections: &[&Connection]) -> u32 {
     connections.iter().map(|connection| connection.turns).sum()
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Injection;
-    use crate::testing::ran;
-
-    #[test]
-    fn only_the_same_process_shows_a_recovery_and_only_one_that_goes_on_is_stuck() {
-        let suite = ran("TCP; TCP; TCP; TCP; TCP");
-        let baseline = Baseline::of(&suite, &suite);
-        for (later, exit_code, failed, expected) in [
-            ("TCP; TCP; TCP", Some(1), 1, Ok(Some(Reconnection::Reconnected))),
-            ("TCP", Some(0), 0, Ok(Some(Reconnection::Reconnected))),
-            ("TCP forked; TCP forked", Some(0), 0, Ok(None)),
-            ("TCP forked; TCP forked", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
-            ("TCP", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
-            ("", Some(1), 1, Err(InconclusiveReason::EndedEarly)),
-            ("", Some(1), 3, Ok(Some(Reconnection::Never))),
-            ("TCP; TCP; TCP", Some(1), 3, Ok(Some(Reconnection::KeptFailing))),
-            ("TCP; TCP; TCP", Some(1), 0, Ok(None)),
-            ("", Some(1), 0, Ok(None)),
-            ("", None, 0, Ok(Some(Reconnection::Hung))),
-        ] {
-            let mut trial = ran(&format!("TCP hit cut; {later}"));
-            trial.exit_code = exit_code;
-            trial.output = format!("FAILED [ 20%]\nFAILED t.py::a\n{failed} failed in 0.1s");
-            trial.injections = vec![Injection { stops: true, nodes: [1].into(), ..Injection::default() }];
-            assert_eq!(judge(&baseline, &trial, &trial.connections[0]), expected, "{later} {failed}");
-        }
-    }
-}
+mod tests;

@@ -50,6 +50,7 @@ impl RepetitionResult {
             faults: faults.collect(),
             met: if observed.injected.is_empty() { None } else { Some(0) },
             difference: None,
+            unusual: None,
             reconnection: None,
             on_error: if observed.aftermath.errors.is_empty() { None } else { Some(script.on_error) },
             waited_ms: observed.aftermath.waited_ms,
@@ -118,6 +119,9 @@ impl RepetitionResult {
                 self.record.inconclusive = Some(InconclusiveReason::TooManyRequests);
             }
             Cause::Suspect(suspicion) => self.record.difference = suspicion.difference.clone().map(Box::new),
+        }
+        if !self.injected().is_empty() {
+            self.record.unusual = baseline.unusual_answer(&self.observed).map(Box::new);
         }
         self.cause = Some(cause);
     }
@@ -195,8 +199,8 @@ impl RepetitionResult {
         self.record.reconnection.is_some_and(|reconnection| reconnection != Reconnection::Reconnected)
     }
 
-    /// Whether it has failed after such a fault, and its runner does not say how many tests have.
-    pub(crate) fn has_uncounted_failures(&self) -> bool {
+    /// Whether it has failed after such a fault without reconnecting, and its runner does not report its tests.
+    pub(crate) fn has_unreported_failure(&self) -> bool {
         let is_judged = self.cause.is_some() || self.record.reconnection.is_some();
         self.has_unexcused_failure() && self.observed.hit_connection().is_some() && !is_judged
     }

@@ -28,7 +28,7 @@ fn lines(output: &str) -> impl DoubleEndedIterator<Item = String> {
     output.lines().map(plain_line).filter(|line| !line.is_empty())
 }
 
-pub(super) fn plain_line(line: &str) -> String {
+fn plain_line(line: &str) -> String {
     let mut parts = line.split("\u{1b}[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {

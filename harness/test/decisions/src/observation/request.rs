@@ -198,6 +198,13 @@ impl Request {
         !matches!(self.form(), Form::Answer(_))
     }
 
+    /// Whether it is a read that succeeds, and reports failed work in a form that the user has named with `--refusal`.
+    /// Such a report may rightly stay as it is.
+    pub(crate) fn reports_failure(&self) -> bool {
+        let is_named = self.reply.as_ref().is_some_and(|reply| reply.is_named_refusal);
+        is_named && self.is_read() && matches!(self.form(), Form::Refusal(..400))
+    }
+
     /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
     pub(crate) fn is_refused_retry(&self) -> bool {
         match self.form() {

@@ -16,6 +16,7 @@ pub struct TestSpan {
     pub body_ms: u64,
     /// When its teardown ended.
     pub ended_ms: u64,
+    pub has_failed: bool,
 }
 
 impl TestSpan {

@@ -8,7 +8,8 @@
 //! | fails, and exactly one write got an error that a safe retry did not cure | `half_applied` | `half-applied` |
 //! | fails otherwise | `acknowledged` | `wrong-answer`, `never-completed` |
 //!
-//! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict.
+//! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict. A
+//! confirmed failure with an [unusual answer](crate::baseline::Baseline::unusual_answer) is a question, and no violation.
 
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination};
@@ -23,6 +24,7 @@ use crate::observation::Observation;
 use crate::trials::script::Script;
 
 const UNPROVEN: &str = "the failure recurs, but its cause is not proved";
+const UNUSUAL: &str = "the failure recurs, but an answer may be an honest refusal";
 const NO_PROMISE: &str = "the failure recurs, but only `--completes-within` can make it a violation";
 
 impl<S: Stack> Tester<'_, S> {
@@ -63,7 +65,11 @@ impl<S: Stack> Tester<'_, S> {
         if is_violation(&Settings::of(self.plan), &trial.record, confirmed) {
             return Ok(CallResult::Failed);
         }
-        let why = if confirmed == Examination::Unproven { UNPROVEN } else { NO_PROMISE };
+        let why = match confirmed {
+            _ if trial.record.unusual.is_some() => UNUSUAL,
+            Examination::Unproven => UNPROVEN,
+            _ => NO_PROMISE,
+        };
         Ok(CallResult::NotJudged { why: why.to_owned(), is_open: true })
     }
 

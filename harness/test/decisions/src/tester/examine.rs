@@ -17,7 +17,7 @@
 //! | no answer differs, and some cannot be read | a service has crashed | none: the crash is reported |
 //! | the same | | as a wrong answer, but after all trials |
 //! | the suite's process did not recover | `confirm_stuck` | **`Stuck`**, or why not |
-//! | its failed tests cannot be counted | `confirm_uncounted` | `Unproven`, or why not |
+//! | it did not reconnect, and its tests are not reported | `confirm_unreported` | `Unproven`, or why not |
 //! | it cannot be proved | the run is undecided already | none |
 //! | a request is refused after the healing; or an answer is unusual, and may be late | `probe` | see there |
 //! | an answer is wrong | `confirm_wrong_answer` | **`WrongAnswer`**, or why not |
@@ -173,8 +173,8 @@ impl<S: Stack> Tester<'_, S> {
         let mut faults = failed.injected().to_vec();
         let examination = match &failed.cause {
             _ if failed.is_stuck() => Some(self.confirm_stuck(failed).await?),
-            _ if failed.has_uncounted_failures() && !is_undecided => {
-                Some(self.confirm_uncounted(failed).await?)
+            _ if failed.has_unreported_failure() && !is_undecided => {
+                Some(self.confirm_unreported(failed).await?)
             }
             _ if is_undecided && failed.has_unreadable_failure() => None,
             Some(Cause::Suspect(suspicion)) => {

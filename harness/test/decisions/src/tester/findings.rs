@@ -17,6 +17,8 @@ pub(super) struct ConfirmedFailure {
     pub(super) faults: Vec<PlacedFault>,
     /// For a fault at a call: the route of its request, or the service that does its job.
     pub(super) subject: Option<String>,
+    /// Whether it has an answer that may be an honest refusal.
+    pub(super) is_unusual: bool,
 }
 
 /// Whether faults of services and links have left a question open.
@@ -59,9 +61,15 @@ impl Findings {
     }
 
     /// The repetition in which this request or job has failed in the same way. Only the variant of `kind` is compared.
-    pub(super) fn earlier_failure_of(&self, subject: &str, kind: Examination) -> Option<u32> {
+    pub(super) fn earlier_failure_of(
+        &self,
+        subject: &str,
+        kind: Examination,
+        is_unusual: bool,
+    ) -> Option<u32> {
         let is_same = |failure: &&ConfirmedFailure| {
             failure.subject.as_deref() == Some(subject)
+                && failure.is_unusual == is_unusual
                 && discriminant(&failure.examination) == discriminant(&kind)
         };
         self.confirmed.iter().find(is_same).map(|failure| failure.repetition)

@@ -34,6 +34,9 @@ impl<S: Stack> Tester<'_, S> {
             let (queue, listed) = self.list_calls(&kinds, share, &mut unavailable);
             calls = queue;
             self.stack.record(listed).await?;
+            if let Some(classes) = calls.classes() {
+                self.stack.record(SuiteEvent::CallClasses(classes)).await?;
+            }
             // Responses are lost on whole links only if there is no call to aim at.
             if !self.recording.traces[1].calls.is_empty() {
                 kinds.retain(|kind| kind != LOSE_RESPONSE);

@@ -31,10 +31,6 @@ impl<S: Stack> Tester<'_, S> {
             why = NotJudged::LostAtMessage;
         }
         let is_open = why.consequence() != Consequence::Listed;
-        if why.consequence() == Consequence::Open && self.retry_alone(&trial.injected()[0]).await {
-            let why = "other stacks ran beside it, so it is tried again alone".to_owned();
-            return Ok(CallResult::NotJudged { why, is_open: false });
-        }
         if is_open {
             self.findings.open_subjects.extend(self.recording.subject(trial.injected()));
         }

@@ -85,8 +85,8 @@ impl<S: Stack> Tester<'_, S> {
             || (baseline.is_polled(&call.route) && may_lack_work)
             || baseline.defers(call, request);
         let is_recognisable = !baseline.allows(call, request);
-        if !is_recognisable && request.has_met_fault {
-            // The test has given up while the service was away.
+        let has_given_up_during_fault = !is_recognisable && request.has_met_fault;
+        if has_given_up_during_fault || request.reports_failure() {
             return Ok(None);
         }
 

@@ -3,7 +3,6 @@
 use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
 
-use super::alone::repeat_beside_others;
 use super::stack::Stack;
 use crate::baseline::Baseline;
 use crate::evidence::repetition::RepetitionResult;
@@ -23,7 +22,7 @@ pub(super) async fn run_suite<S: Stack>(
     // The retries of one repetition must not use up the time of the others in which the stack may recover.
     let retry_ms_max = plan.ready_timeout_ms / u64::from(RECOVERY_REPETITIONS_MIN);
     let limited = Script { retry_ms: script.retry_ms.min(retry_ms_max), ..script.clone() };
-    let observed = repeat_beside_others(stack, number, limited, baseline).await?;
+    let observed = stack.repeat(number, limited, baseline).await?;
     Ok(RepetitionResult::new(number, script, observed))
 }
 

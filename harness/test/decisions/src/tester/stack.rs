@@ -1,15 +1,11 @@
 //! What the tester needs of a stack. The driver implements it with a live cluster, and tests with a simulation.
 
-use std::cell::RefCell;
-use std::rc::Rc;
-
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Point, Repetition, SuiteEvent};
+use ordeal_core::internal::suite::{Point, SuiteEvent};
 
 use crate::baseline::Baseline;
 use crate::observation::Observation;
 use crate::observation::services::Services;
-use crate::sharing::{Coordinator, FurtherRepetition};
 use crate::trials::fault_spec::{FaultSpec, UnavailableFault};
 use crate::trials::script::Script;
 
@@ -55,14 +51,4 @@ pub trait Stack {
     /// # Errors
     /// If this stack cannot have the fault.
     fn build_step(&self, fault: &FaultSpec) -> Result<FaultStep, UnavailableFault>;
-
-    /// What directs the further stacks, if there may be any.
-    fn coordinator(&self) -> Option<Rc<RefCell<Coordinator>>> {
-        None
-    }
-
-    /// Saves the files of a further stack's repetition, and returns its record for this history.
-    fn adopt(&mut self, repetition: FurtherRepetition) -> Result<Repetition, Self::Error> {
-        Ok(repetition.record)
-    }
 }

@@ -64,12 +64,6 @@ impl<'a, S: Stack> Tester<'a, S> {
         }
     }
 
-    /// Takes the number for a repetition of a further stack.
-    pub(super) fn next_number(&mut self) -> u32 {
-        self.repetitions += 1;
-        self.repetitions
-    }
-
     /// Runs the suite once, compares it with the baseline, and adds the result to the history.
     pub(super) async fn repeat(&mut self, mut script: Script) -> Result<RepetitionResult, S::Error> {
         self.repetitions += 1;
@@ -155,7 +149,14 @@ impl<'a, S: Stack> Tester<'a, S> {
         let faults = Vec::from_iter(faults.iter().map(|fault| self.selections.in_suite(fault)));
         self.stack.save_plan(repetition, plan_steps(&faults, 0))?;
         let subject = self.recording.subject(failed.injected());
-        self.findings.add_confirmed(ConfirmedFailure { repetition, examination, faults, subject });
+        let is_unusual = failed.record.unusual.is_some();
+        self.findings.add_confirmed(ConfirmedFailure {
+            repetition,
+            examination,
+            faults,
+            subject,
+            is_unusual,
+        });
         self.record_examined(repetition, examination).await
     }
 

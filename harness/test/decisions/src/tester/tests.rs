@@ -1,16 +1,20 @@
 mod at_call;
 mod damaged;
+mod designs;
+mod guards;
 mod harmless;
 mod narrow;
 mod polled;
+mod reconnect;
 mod redelivery;
-mod uncounted;
 mod unusable;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
-use ordeal_core::internal::suite::{Examination, Placement, Point, Purpose, SuiteEvent};
+use ordeal_core::internal::suite::{
+    CallResult, Examination, Placement, Point, Purpose, Repetition, SuiteEvent,
+};
 use ordeal_core::internal::{LEFT_OUT, Settings};
 use ordeal_core::{Event, Finding, Rng, Verdict};
 use serde_json::json;
@@ -74,6 +78,7 @@ impl<T: AsRef<str>, F: FnMut(&Script, &StackHistory) -> (i32, T)> Stack for Simu
         Ok(Observation {
             aftermath: at_call::aftermath(&script, sent.as_ref()),
             exit_code: Some(code),
+            held_ms: if sent.as_ref().contains("hangs") { 35_000 } else { 0 },
             has_crash: sent.as_ref().contains("crash"),
             output: format!("{}AssertionError", observed.output),
             injections: script.faults.iter().map(injection).collect(),
@@ -135,6 +140,8 @@ struct TestRun {
     purposes: Vec<Purpose>,
     /// The ids of the faults that were tried at calls.
     call_trials: Vec<u64>,
+    call_results: Vec<CallResult>,
+    repetitions: Vec<Repetition>,
     results: Vec<Examination>,
 }
 
@@ -193,13 +200,21 @@ fn run_plan<T: AsRef<str>>(
         steps,
         purposes: Vec::new(),
         call_trials: Vec::new(),
+        call_results: Vec::new(),
+        repetitions: Vec::new(),
         results: Vec::new(),
     };
     for event in stack.events.iter().filter_map(SuiteEvent::of) {
         match event {
-            SuiteEvent::Repetition(repetition) => tested.purposes.push(repetition.purpose),
+            SuiteEvent::Repetition(repetition) => {
+                tested.purposes.push(repetition.purpose);
+                tested.repetitions.push(repetition);
+            }
             SuiteEvent::Examined { result, .. } => tested.results.push(result),
-            SuiteEvent::CallTried { trial, .. } => tested.call_trials.push(trial),
+            SuiteEvent::CallTried { trial, result, .. } => {
+                tested.call_trials.push(trial);
+                tested.call_results.push(result);
+            }
             _ => {}
         }
     }
@@ -405,6 +420,10 @@ fn unrelated_tests_fixtures_and_streams_do_not_change_a_verdict() {
                 lines.insert(place, own);
                 (code, lines.join(";"))
             });
+            // A broken connection may fail a test that does not care about the value, so that is not proved wrong.
+            let has_broken_connection = others.iter().any(|it| it[1] != it[0] && it[0].contains("TCP"));
+            let expected =
+                if after_restart == WRONG && has_broken_connection { Verdict::Unknown } else { expected };
             assert_eq!(tested.verdict, expected, "seed {seed}: {after_restart:?} at {place} of {others:?}");
         }
     }

@@ -120,7 +120,7 @@ impl<S: Stack> Tester<'_, S> {
     /// Refers to an earlier failure of this kind in the same request or job, if there is one.
     pub(super) fn same_cause(&self, trial: &RepetitionResult, kind: Examination) -> Option<Examination> {
         let subject = self.recording.subject(trial.injected())?;
-        let first = self.findings.earlier_failure_of(&subject, kind)?;
+        let first = self.findings.earlier_failure_of(&subject, kind, trial.record.unusual.is_some())?;
         Some(Examination::SameCause { first })
     }
 

@@ -3,10 +3,8 @@
 //! Only a request or job that commits more than once can be done in part, so these come first, with the writes of requests
 //! that overlap. A kind of call in a kind of request gets its second turn only after others have had their first.
 
-use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::rc::Rc;
 
 use ordeal_campaign::internal::FaultShare;
 use ordeal_core::internal::suite::{CallClasses, CallFault, Placement, Point, SuiteEvent};
@@ -158,49 +156,11 @@ impl CallQueue {
             }
         }
     }
-}
-
-/// One queue for all stacks of a run, so that its order holds however many they are.
-#[derive(Clone)]
-pub(crate) struct SharedCalls(Rc<RefCell<CallQueue>>);
-
-impl From<CallQueue> for SharedCalls {
-    fn from(queue: CallQueue) -> Self {
-        SharedCalls(Rc::new(RefCell::new(queue)))
-    }
-}
-
-impl SharedCalls {
-    /// See [`CallQueue::next`].
-    pub(crate) fn next(&self, left_ms: u64) -> Option<PlacedFault> {
-        self.0.borrow_mut().next(left_ms)
-    }
-
-    /// See [`CallQueue::postpone`].
-    pub(crate) fn postpone(&self, subject: &str) {
-        self.0.borrow_mut().postpone(subject);
-    }
-
-    /// See [`CallQueue::bring_forward`].
-    pub(crate) fn bring_forward(&self, is_preferred: impl Fn(&Point) -> bool) {
-        self.0.borrow_mut().bring_forward(is_preferred);
-    }
-
-    /// The least time that one stack needs for the trials that can still begin.
-    pub(crate) fn least_ms(&self, suite_ms: u64, left_ms: u64) -> u64 {
-        let queue = self.0.borrow();
-        queue
-            .0
-            .iter()
-            .filter(|trial| trial.fits(left_ms))
-            .map(|trial| suite_ms + trial.fault.step.for_ms)
-            .sum()
-    }
 
     /// The classes of the calls at which trials are left; `None` if there are none.
     pub(crate) fn classes(&self) -> Option<CallClasses> {
         let mut all = CallClasses::default();
-        for CallTrial { fault, subject, .. } in &self.0.borrow().0 {
+        for CallTrial { fault, subject, .. } in &self.0 {
             let (point, _) = fault.placement.at_call()?;
             let class = stable_id((subject, &point.caller, &point.callee, &point.label));
             all.classes.entry(class).or_default().insert(call_id(fault));

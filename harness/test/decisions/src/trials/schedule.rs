@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use ordeal_core::FaultStep;
 use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent};
 
-use super::call_queue::{CallQueue, SharedCalls};
+use super::call_queue::CallQueue;
 use super::connection_rounds::ConnectionRounds;
 use super::request_queues::{Feedback, RequestQueues};
 use super::restarts::{RestartTime, StoreRestarts};
@@ -84,7 +84,7 @@ pub(crate) enum Origin {
 pub(crate) struct Schedule {
     /// The repetitions whose faults the plan has placed. They come first, however long they take.
     planned: VecDeque<(Script, Origin)>,
-    calls: SharedCalls,
+    calls: CallQueue,
     service_faults: ServiceFaultPicker,
     pub(crate) restarts: StoreRestarts,
     duration_ms: u64,
@@ -107,7 +107,7 @@ impl Schedule {
     ) -> Self {
         Schedule {
             planned: planned.into_iter().map(|script| (script, Origin::Plan)).collect(),
-            calls: calls.into(),
+            calls,
             service_faults,
             restarts,
             duration_ms,
@@ -150,11 +150,6 @@ impl Schedule {
             Some(script) => Some((script, Origin::ServiceFaults)),
             None => Some((self.restarts.next(RestartTime::Last)?, Origin::Restarts)),
         }
-    }
-
-    /// The queue of the trials at calls, from which further stacks take too.
-    pub(crate) fn calls(&self) -> SharedCalls {
-        self.calls.clone()
     }
 
     fn reserved_for_calls_ms(&self) -> u64 {

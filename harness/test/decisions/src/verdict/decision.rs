@@ -74,6 +74,9 @@ impl<'a> Decision<'a> {
         result: Examination,
     ) -> Option<Standing> {
         let trial = history.repetition(number)?;
+        if let Some(question) = history.unusual_answer(trial, result) {
+            return Some(self.open(question));
+        }
         let is_promised = is_violation(&history.settings, trial, result);
         Some(match result {
             Examination::StillRecovering { last } => {
@@ -83,9 +86,11 @@ impl<'a> Decision<'a> {
                 let last = history.repetition(last)?;
                 let follows_failed_test = trial.number != last.number && !trial.has_passed();
                 if follows_failed_test && may_be_leftovers(last) {
-                    Standing::NotJudged
-                } else {
-                    self.open(Doubt::Unexplained(last))
+                    return Some(Standing::NotJudged);
+                }
+                match history.faults_on_stack(last) {
+                    faults @ 2.. => self.open(Doubt::SeveralFaults(last, faults)),
+                    _ => self.open(Doubt::Unexplained(last)),
                 }
             }
             // The other results are about a fault.
@@ -186,6 +191,16 @@ impl SuiteHistory {
         let is_suspect = last.inconclusive.is_none() || last.sequence.is_some();
         let has_open_failure = !last.has_passed() && last.reconnection.is_none() && is_suspect && !has_result;
         !self.is_finished && (has_open_failure || self.is_examining)
+    }
+
+    /// The question that takes the place of this result, if an answer of the failure may be an honest refusal.
+    fn unusual_answer<'a>(&'a self, trial: &'a Repetition, result: Examination) -> Option<Doubt<'a>> {
+        use Examination::{HalfApplied, NeverCompleted, Unproven, WrongAnswer};
+        let (WrongAnswer { .. } | HalfApplied { .. } | NeverCompleted { .. } | Unproven) = result else {
+            return None;
+        };
+        let mut failures = self.last_recurrence_of(trial).into_iter().chain([trial]);
+        failures.find_map(|failed| Some(Doubt::UnusualAnswer(failed, failed.unusual.as_deref()?)))
     }
 
     /// By the last recurrence, more is known about what varies anyway, and needless faults are gone.

@@ -1,6 +1,6 @@
 //! The table of every reason to doubt a violation or a pass. The README has the same rows.
 
-use ordeal_core::internal::suite::{Reconnection, Repetition};
+use ordeal_core::internal::suite::{Reconnection, Repetition, UnusualAnswer};
 
 /// A reason why a failure is no violation, or why a run is no pass.
 #[derive(Debug)]
@@ -10,6 +10,8 @@ pub(super) enum Doubt<'a> {
     Unusable,
     /// The history lacks a part of the evidence or the result for the failure of this repetition.
     Incomplete(u32),
+    /// A repetition whose failure recurs, and its answer that may be an honest refusal.
+    UnusualAnswer(&'a Repetition, &'a UnusualAnswer),
     PartialWrite(PartialWrite<'a>),
     /// The trial, and the repetition that has waited in vain.
     MissingEffect(&'a Repetition, &'a Repetition),
@@ -17,6 +19,8 @@ pub(super) enum Doubt<'a> {
     Unproven(&'a Repetition),
     StillRecovering(&'a Repetition),
     Unexplained(&'a Repetition),
+    /// The same on a stack that has had this many faults, which are more than one.
+    SeveralFaults(&'a Repetition, usize),
     /// The trial, and the reason that the tester has recorded.
     OpenAtCall(&'a Repetition, &'a str),
     MissedRestart(&'a str),
@@ -49,12 +53,14 @@ impl Doubt<'_> {
             Doubt::Unusable => Scope::Run,
             Doubt::Unreadable(_)
             | Doubt::Incomplete(_)
+            | Doubt::UnusualAnswer(..)
             | Doubt::PartialWrite(_)
             | Doubt::MissingEffect(..)
             | Doubt::Stuck(..)
             | Doubt::Unproven(_)
             | Doubt::StillRecovering(_)
             | Doubt::Unexplained(_)
+            | Doubt::SeveralFaults(..)
             | Doubt::OpenAtCall(..)
             | Doubt::MissedRestart(_) => Scope::Question,
             Doubt::CutShort | Doubt::NothingHeld => Scope::Pass,

@@ -27,6 +27,8 @@ pub(super) struct SuiteHistory {
     pub(super) recoveries: usize,
     /// The faults after which it has yet to.
     awaiting_recovery: usize,
+    /// The repetitions after which the stack was replaced.
+    before_fresh_stack: BTreeSet<u32>,
     /// The repetitions by number, each with the index of its event.
     pub(super) repetitions: BTreeMap<u32, (Repetition, u64)>,
     /// The repetitions that were examined, each with the result.
@@ -118,12 +120,16 @@ impl SuiteHistory {
                 self.restarts = done;
                 self.missed_restarts = missed;
             }
-            SuiteEvent::FreshStack {} => self.awaiting_recovery = 0,
+            SuiteEvent::FreshStack {} => {
+                self.awaiting_recovery = 0;
+                self.before_fresh_stack.extend(self.last_repetition());
+            }
             SuiteEvent::CallClasses(_) => {}
         }
     }
 
     fn follow(&mut self, repetition: &Repetition) {
+        // Version 0.3.0 also recorded the trials of other stacks.
         let is_on_own_stack = repetition.stack.is_none();
         if is_on_own_stack && repetition.has_passed() {
             self.recoveries += std::mem::take(&mut self.awaiting_recovery);
@@ -162,6 +168,13 @@ impl SuiteHistory {
 
     pub(super) fn trials_with(&self, fault: &str) -> impl Iterator<Item = &Repetition> {
         self.trials().filter(move |trial| trial.faults.iter().any(|injected| injected.fault == fault))
+    }
+
+    /// How many faults the stack of this repetition had had by then.
+    pub(super) fn faults_on_stack(&self, last: &Repetition) -> usize {
+        let first = self.before_fresh_stack.range(..last.number).next_back().map_or(0, |number| number + 1);
+        let on_stack = self.repetitions.range(first..=last.number).map(|(_, (repetition, _))| repetition);
+        on_stack.filter(|it| it.stack.is_none()).map(|it| it.faults.len()).sum()
     }
 
     /// The result of the first examination of this repetition.

@@ -154,7 +154,7 @@ impl SuiteHistory {
             (Some(AlsoWithout), _) => "it also occurs without the fault, with the same delays and retries",
             (_, Some(reason)) => return Some(reason.to_string()),
             _ if failed.reconnection == Some(Reconnection::Reconnected) => {
-                "one test may fail when a connection breaks; why this one did was not judged"
+                "tests may fail when a connection breaks; why these did was not judged"
             }
             _ if self.with_exit.contains(&failed.number) => "a service exited meanwhile",
             _ => "it was not examined",

@@ -1,8 +1,8 @@
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::rules::{RuleOutcome, rule_results};
 use ordeal_core::internal::suite::{
-    Call, CallFault, CallResult, Examination, InconclusiveReason, InjectedFault, OnError, Placement, Point,
-    Purpose, Reconnection, Repetition, SuiteEvent,
+    Call, CallFault, CallResult, Difference, Examination, InconclusiveReason, InjectedFault, OnError,
+    Placement, Point, Purpose, Quote, Reconnection, Repetition, SuiteEvent, UnusualAnswer,
 };
 
 use super::doubt::{Doubt, PartialWrite};
@@ -22,6 +22,7 @@ fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<Inconclusiv
         repeated: 0,
         met: Some(1),
         difference: None,
+        unusual: None,
         reconnection: None,
         on_error: None,
         waited_ms: None,
@@ -119,6 +120,7 @@ fn a_reconnection_is_valid_with_its_limits() {
     let found = judged(&[SuiteEvent::Traffic { sees_answers: false, opaque_ports: vec![5432] }, failed]);
     assert_eq!(found.verdict, Verdict::Valid);
     assert!(found.measurements[NOT_COUNTED].to_string().contains("was not judged"), "{found:?}");
+    assert!(found.summary.ends_with("reconnected and went on in 1"), "{found:?}");
     assert!(found.measurements[NOTES].to_string().contains("its own connections"), "{found:?}");
 }
 
@@ -231,16 +233,19 @@ fn all_events_of_a_suite_are_known_by_name() {
 #[test]
 fn the_readme_lists_each_doubt_with_its_scope() {
     let SuiteEvent::Repetition(it) = &trial(|_| {}) else { unreachable!() };
+    let answer = unusual_answer();
     let doubts = [
         Doubt::Unreadable(0),
         Doubt::Unusable,
         Doubt::Incomplete(0),
+        Doubt::UnusualAnswer(it, &answer),
         Doubt::PartialWrite(PartialWrite { trial: it, resent: it, answered: it }),
         Doubt::MissingEffect(it, it),
         Doubt::Stuck(it, Reconnection::Never),
         Doubt::Unproven(it),
         Doubt::StillRecovering(it),
         Doubt::Unexplained(it),
+        Doubt::SeveralFaults(it, 2),
         Doubt::OpenAtCall(it, ""),
         Doubt::MissedRestart(""),
         Doubt::CutShort,
@@ -266,4 +271,100 @@ fn a_websocket_leaves_out_only_itself_and_not_the_answers_at_its_port() {
     let left_out = found.measurements[LEFT_OUT].to_string();
     assert!(left_out.contains("at port 80 that is not plain HTTP"), "{left_out}");
     assert!(!left_out.contains("answers"), "{left_out}");
+}
+
+fn unusual_answer() -> UnusualAnswer {
+    let [usual, got] = ["paid", "won't"].map(|text| Quote { status: 200, text: text.to_owned() });
+    UnusualAnswer {
+        call: Call { route: "PUT /a".to_owned(), nth: 1 },
+        usual,
+        got,
+        refusal: Some("200:won't".to_owned()),
+    }
+}
+
+/// A repetition that has failed with a fault, with this change.
+fn failure(purpose: Purpose, change: impl FnOnce(&mut Repetition)) -> SuiteEvent {
+    trial(|it| {
+        it.purpose = purpose;
+        it.exit_code = Some(1);
+        change(it);
+    })
+}
+
+#[test]
+fn an_unusual_answer_in_the_trial_or_its_last_recurrence_turns_a_wrong_one_into_a_question() {
+    for unusual_in in [Purpose::Faults, Purpose::Recurrence] {
+        for (result, verdict, questions) in [
+            (Examination::WrongAnswer { recurred: 3 }, Verdict::Unknown, 1),
+            (Examination::HalfApplied { resent: 5, answered: 5 }, Verdict::Unknown, 1),
+            (Examination::NeverCompleted { last: 5 }, Verdict::Unknown, 1),
+            (Examination::Unproven, Verdict::Unknown, 1),
+            (Examination::NoRecovery { last: 5 }, Verdict::Invalid, 0),
+            (Examination::NotRecurring, Verdict::Valid, 0),
+        ] {
+            let [first, again] = [Purpose::Faults, Purpose::Recurrence].map(|purpose| {
+                failure(purpose, |it| {
+                    it.unusual = (purpose == unusual_in).then(|| Box::new(unusual_answer()));
+                })
+            });
+            let examined = SuiteEvent::Examined { repetition: 4, result };
+            let found = judged_within(Some(1_000), &[trial(|_| {}), first, again, examined]);
+            let asked = found.measurements[UNUSUAL_ANSWERS].as_array().unwrap().len();
+            assert_eq!((found.verdict, asked), (verdict, questions), "{result:?}");
+            assert_eq!(found.summary.contains(r"`--refusal '200:won'\''t'`"), questions > 0, "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_answer_says_on_what_it_rests() {
+    let UnusualAnswer { call, usual, got, .. } = unusual_answer();
+    let refused = InconclusiveReason::Unanswered { call: call.clone(), status: Some(500) };
+    let difference = Box::new(Difference { call, field: None, usual, got });
+    for (difference, waited_ms, inconclusive, expected) in [
+        (None, None, None, "Every request was answered."),
+        (Some(&difference), Some(1), None, "Ordeal let the test wait"),
+        (Some(&difference), None, Some(refused), "That refusal outlasted"),
+        (Some(&difference), None, None, "That is the first difference"),
+    ] {
+        let failed = failure(Purpose::Faults, |it| {
+            it.difference = difference.cloned();
+            it.waited_ms = waited_ms;
+            it.inconclusive = inconclusive;
+        });
+        let result = Examination::WrongAnswer { recurred: 3 };
+        let found = judged(&[failed, SuiteEvent::Examined { repetition: 3, result }]);
+        assert!(found.anomalies[0].message.contains(expected), "{found:?}");
+    }
+}
+
+#[test]
+fn only_the_faults_on_the_same_stack_can_have_broken_it_together() {
+    let down = || repetition(Purpose::Healed, 1, Some(InconclusiveReason::TimedOut));
+    let examined = || SuiteEvent::Examined { repetition: 5, result: Examination::Unexplained { last: 6 } };
+    for (between, expected) in [
+        (repetition(Purpose::Healed, 0, None), "several faults together"),
+        (SuiteEvent::FreshStack {}, "the suite kept failing after the healing"),
+    ] {
+        let found = judged(&[trial(|_| {}), between, trial(|_| {}), down(), examined()]);
+        assert!(found.summary.starts_with(expected), "{found:?}");
+    }
+}
+
+#[test]
+fn leftovers_explain_a_lasting_failure_only_after_a_failed_test() {
+    let unanswered =
+        |status| Some(InconclusiveReason::Unanswered { call: unusual_answer().call, status: Some(status) });
+    for (exit_code, reason, expected) in [
+        (1, None, Verdict::Valid),
+        (1, unanswered(422), Verdict::Valid),
+        (1, unanswered(503), Verdict::Unknown),
+        (0, None, Verdict::Unknown),
+    ] {
+        let examined = SuiteEvent::Examined { repetition: 4, result: Examination::Unexplained { last: 5 } };
+        let suspect = repetition(Purpose::Faults, exit_code, None);
+        let found = judged(&[trial(|_| {}), suspect, repetition(Purpose::Healed, 1, reason), examined]);
+        assert_eq!(found.verdict, expected, "{found:?}");
+    }
 }

@@ -1,6 +1,6 @@
 //! Puts a doubt into words.
 
-use ordeal_core::internal::suite::Repetition;
+use ordeal_core::internal::suite::{Repetition, UnusualAnswer};
 
 use super::doubt::Doubt;
 use super::history::SuiteHistory;
@@ -19,6 +19,7 @@ impl SuiteHistory {
             Doubt::Incomplete(number) => {
                 format!("the history lacks a part of what came of repetition {number}. {recheck}")
             }
+            Doubt::UnusualAnswer(failed, answer) => describe_unusual(failed, answer),
             Doubt::PartialWrite(write) => format!(
                 "{}. A compensation may take longer still; promise a time with `--completes-within`, which makes this a \
                  violation. See {}",
@@ -52,6 +53,13 @@ impl SuiteHistory {
                 headline(last),
                 last.output
             ),
+            Doubt::SeveralFaults(last, faults) => format!(
+                "several faults together seem to have broken the stack: after {faults} faults, the suite kept failing with \
+                 {}, but no single one did that to a fresh stack. Look for something that each error uses up, such as \
+                 a connection of a pool. See {} and the logs of the nodes",
+                headline(last),
+                last.output
+            ),
             Doubt::OpenAtCall(trial, why) => {
                 format!("{} with {}, but {why}. See {}", headline(trial), faults(trial), trial.output)
             }
@@ -68,17 +76,40 @@ impl SuiteHistory {
     }
 }
 
+fn describe_unusual(
+    failed: &Repetition,
+    UnusualAnswer { call, usual, got, refusal }: &UnusualAnswer,
+) -> String {
+    let flag = match refusal {
+        Some(form) => format!("`--refusal '{}'`", form.replace('\'', r"'\''")),
+        None => "`--refusal`".to_owned(),
+    };
+    let answers = match &failed.difference {
+        // Long answers may begin alike.
+        Some(difference) if usual == got && difference.call == *call => difference.to_string(),
+        _ => format!("{call} got {got} instead of {usual}"),
+    };
+    format!(
+        "{answers} {}, and the suite repeatedly failed with {}. Ordeal cannot know whether that \
+         answer is wrong or an honest refusal. If it tells the client that the request may have failed, accept it with \
+         {flag}; otherwise it is a bug. See {}",
+        condition(failed),
+        headline(failed),
+        failed.output
+    )
+}
+
 fn why_unproven(trial: &Repetition, visibility: Visibility) -> String {
     match (trial.reconnection, &trial.difference, &trial.inconclusive) {
         (Some(reconnection), ..) => {
             format!("{reconnection}, but not at every moment, so the fault may have hit a fixture")
         }
         _ if visibility == Visibility::ConnectionsOnly => {
-            "the output does not say how many tests have failed, so it is unknown whether the tests' process recovers. \
-             Let the runner print its summary, or end the output with a line like `2 failed in 1s`"
+            "the tests' process never reconnected, but it may have ended at its first failure. Only pytest and Jest report \
+             to Ordeal whether later tests have run, so read the output"
                 .to_owned()
         }
-        (_, Some(difference), _) => format!("{difference}, but that is not proved to be the cause. Run that test alone"),
+        (_, Some(difference), _) => format!("{difference}, but a broken connection or another error may have failed the test instead. Read its output"),
         (_, _, Some(reason)) => {
             format!("{reason}, and Ordeal cannot tell whether that was only late. Let that test wait longer")
         }

@@ -1,13 +1,11 @@
 //! One stack of `ordeal test`: lets [`ordeal_test_decisions`] drive a live cluster.
 
-use std::cell::RefCell;
 use std::path::Path;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{Point, Purpose, Repetition, SUITE_FOLDER, SuiteEvent, plan_file};
+use ordeal_core::internal::suite::{Point, Purpose, SUITE_FOLDER, SuiteEvent, plan_file};
 use ordeal_core::internal::{NodeNames, Settings};
 use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
 use ordeal_engine::error::Result;
@@ -22,17 +20,14 @@ use ordeal_runner::internal::{
     SuiteHost, connections, crashes, enter, has_finished, is_progressing, renew, revive,
 };
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
-use ordeal_test_decisions::sharing::{Coordinator, FurtherRepetition};
 use ordeal_test_decisions::{
     Baseline, CallTimes, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script, ServiceCall,
-    Services, Stack, UnavailableFault, serve_trials, test_stack,
+    Services, Stack, UnavailableFault, test_stack,
 };
 
 use super::faults::{Faults, READY_TIMEOUT, switch};
-use super::link::{self, SocketLink};
 use super::network::{Kernel, with_new_ports};
 use super::plugins::Plugins;
-use super::relay::Keeper;
 use super::{command, progress};
 use crate::observer::{Observer, Reading, Tracer};
 use crate::reply::Refusal;
@@ -53,24 +48,15 @@ const KILLED: i32 = 137;
 const IDLE_MS_MIN: u64 = 500;
 const IDLE_AFTER_MS: u64 = 100;
 
-/// Where a stack's trials come from.
-pub(crate) enum Role<'a> {
-    /// It chooses them from this share, and has further stacks if it has a keeper.
-    Own(FaultShare, Option<&'a Keeper>),
-    /// Another stack sends them.
-    Further(SocketLink),
-}
-
 /// Tests one stack as the plan says, and saves the plan that repeats what was done.
 pub(crate) async fn drive(
     config: RunConfig,
-    role: Role<'_>,
+    share: &FaultShare,
     resolved: &mut Resolved,
     events: &Events,
 ) -> Result<()> {
     let cluster = Arc::new(LiveCluster::create(config).await?);
     let RunConfig { plan, dir, interrupt, .. } = cluster.config();
-    let keeper = if let Role::Own(_, keeper) = role { keeper } else { None };
     let phases = async {
         let tracer = Tracer::new(service_names(&cluster).into_iter().map(Arc::from).collect());
         if let Some(switch) = switch(&cluster) {
@@ -83,12 +69,7 @@ pub(crate) async fn drive(
         started?;
         let mut stack = LiveStack::new(&cluster, tracer, resolved, events)?;
         enter(&cluster, Phase::WarmUp).await?;
-        stack.coordinator = keeper.map(|keeper| Rc::clone(&keeper.coordinator));
-        let tested = match role {
-            Role::Own(share, _) => test_stack(&mut stack, plan, &share).await,
-            Role::Further(link) => serve_trials(&mut stack, plan, link).await.map(|()| Vec::new()),
-        };
-        let steps = match tested {
+        let steps = match test_stack(&mut stack, plan, share).await {
             Err(StackError::Failed(error)) => return Err(error),
             Err(StackError::Interrupted) => std::mem::take(&mut stack.confirmed),
             Ok(steps) => steps,
@@ -98,15 +79,8 @@ pub(crate) async fn drive(
         }
         cluster.finish().await
     };
-    let relay = async {
-        if let Some(keeper) = keeper {
-            keeper.relay(&cluster, events).await;
-        }
-        std::future::pending().await
-    };
     let result = tokio::select! {
         result = phases => result,
-        never = relay => never,
         error = cluster.failed() => Err(error),
     };
     cluster.stop(result).await?;
@@ -172,7 +146,6 @@ struct LiveStack<'a> {
     call_times: CallTimes,
     /// The steps of the failures that are confirmed so far. They are saved after an interrupt.
     confirmed: Vec<FaultStep>,
-    coordinator: Option<Rc<RefCell<Coordinator>>>,
 }
 
 impl<'a> LiveStack<'a> {
@@ -201,7 +174,6 @@ impl<'a> LiveStack<'a> {
             has_calls: false,
             call_times: CallTimes::default(),
             confirmed: Vec::new(),
-            coordinator: None,
         })
     }
 
@@ -350,8 +322,6 @@ impl Stack for LiveStack<'_> {
     async fn sleep(&mut self, ms: u64) {
         let mut interrupt = self.cluster.config().interrupt.clone();
         let _ = tokio::time::timeout(Duration::from_millis(ms), interrupt.wait_for(|is_set| *is_set)).await;
-        // After an interrupt that returns at once, and the relay must still get its turn.
-        tokio::task::yield_now().await;
     }
 
     async fn is_progressing(&mut self) -> bool {
@@ -389,16 +359,6 @@ impl Stack for LiveStack<'_> {
         };
         requested_step(planner, &fault.kind, fault.arguments())
             .map_err(|why| UnavailableFault::new(fault, &why))
-    }
-
-    fn coordinator(&self) -> Option<Rc<RefCell<Coordinator>>> {
-        self.coordinator.clone()
-    }
-
-    fn adopt(&mut self, repetition: FurtherRepetition) -> Result<Repetition, StackError> {
-        let adopted = link::adopt(self.cluster.config().dir.path(), repetition, self.cluster.journal().now());
-        Ok(adopted
-            .map_err(|e| RunError::Harness(format!("cannot save a repetition of a further stack: {e}")))?)
     }
 }
 

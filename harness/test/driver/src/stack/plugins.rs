@@ -1,4 +1,5 @@
-//! The plugins for pytest and Jest, which report when each test runs, and can run one test or file in place of the suite.
+//! The plugins for pytest and Jest, which report when each test runs and whether it fails. They can also run one test or
+//! file in place of the suite.
 //!
 //! They lie in a folder that exists for one repetition, and are found through `PYTHONPATH` and `NODE_OPTIONS`. Beside them
 //! lie the selection and the report. A command that drops those variables reports no tests, and so always runs whole.
@@ -46,6 +47,7 @@ struct ReportedTest {
     began: f64,
     body: f64,
     ended: f64,
+    failed: bool,
 }
 
 impl Plugins {
@@ -115,6 +117,7 @@ fn parse_report(report: &str, began: SystemTime) -> Vec<TestSpan> {
         began_ms: since_start(test.began),
         body_ms: since_start(test.body),
         ended_ms: since_start(test.ended),
+        has_failed: test.failed,
     };
     tests.map(span).collect()
 }
@@ -127,12 +130,12 @@ mod tests {
 
     #[test]
     fn times_count_from_the_repetition_and_a_broken_line_is_ignored() {
-        let report = r#"{"file":"t.py","name":"t.py::a","began":5010.9,"body":5020,"ended":5030.1}
+        let report = r#"{"file":"t.py","name":"t.py::a","began":5010.9,"body":5020,"ended":5030.1,"failed":true}
 {"file":"t.py","na"#;
         let [file, name] = ["t.py", "t.py::a"].map(str::to_owned);
         assert_eq!(
             parse_report(report, UNIX_EPOCH + Duration::from_secs(5)),
-            [TestSpan { file, name, began_ms: 10, body_ms: 20, ended_ms: 30 }]
+            [TestSpan { file, name, began_ms: 10, body_ms: 20, ended_ms: 30, has_failed: true }]
         );
     }
 }

@@ -26,9 +26,8 @@ fn repetition_line(repetition: &Repetition) -> String {
     let only =
         repetition.selection.as_ref().map(|selection| format!("only `{selection}`, ")).unwrap_or_default();
     let line = format!(
-        "repetition {}{}, {only}{}: {}{}",
+        "repetition {}, {only}{}: {}{}",
         repetition.number,
-        repetition.stack.map_or_else(String::new, |stack| format!(" on stack {stack}")),
         describe_conditions(repetition),
         describe_result(repetition),
         remark(repetition)

@@ -23,8 +23,7 @@ use tokio::runtime::Runtime;
 
 use super::request::TestRequest;
 use super::results::Stacks;
-use crate::stack::relay::{Keeper, may_add_stacks};
-use crate::stack::{self, Role};
+use crate::stack;
 
 /// Executes the plan of a suite like [`ordeal_engine::run::run`]: for a campaign, or to repeat a stored plan.
 pub fn run_stack(
@@ -37,14 +36,12 @@ pub fn run_stack(
     run_with(&mut driver, resolved, options, events, show)
 }
 
-/// Tests one new stack like [`run_stack`], and leaves what a campaign needs in order to continue it. Without
-/// `--jobs`, further stacks may share its trials.
+/// Tests one new stack like [`run_stack`], and leaves what a campaign needs in order to continue it.
 pub fn single(engine: &Engine, request: &TestRequest, show: &dyn Fn(&Judged<'_>)) -> Result<u8> {
     let resolved = resolve(&request.run, &engine.events)?;
     let mut stacks = Stacks::new(request.main_arguments());
     stacks.at_top = stacks.add_round(1, resolved.plan.duration_ms).pop();
-    let may_add_stacks = engine.jobs.is_none() && may_add_stacks(&resolved.plan);
-    let mut driver = FirstStackDriver { engine, request, stacks, lock: None, may_add_stacks, keeper: None };
+    let mut driver = FirstStackDriver { engine, request, stacks, lock: None };
     run_with(&mut driver, resolved, &request.run_options, &engine.events, &|judged| {
         show(judged);
         if let Some(dir) = judged.dir
@@ -71,7 +68,7 @@ impl ClusterDriver for StackDriver<'_> {
         resolved: &mut Resolved,
     ) -> Result<Option<Following>> {
         let share = FaultShare::of(&config.plan, self.order);
-        runtime.block_on(stack::drive(config, Role::Own(share, None), resolved, self.events))?;
+        runtime.block_on(stack::drive(config, &share, resolved, self.events))?;
         Ok(None)
     }
 }
@@ -83,8 +80,6 @@ struct FirstStackDriver<'a> {
     stacks: Stacks,
     /// Keeps a continuation out while the stack runs.
     lock: Option<Journal>,
-    may_add_stacks: bool,
-    keeper: Option<Keeper>,
 }
 
 impl ClusterDriver for FirstStackDriver<'_> {
@@ -92,12 +87,6 @@ impl ClusterDriver for FirstStackDriver<'_> {
         let folder = Stacks::KIND.folder(dir);
         let (lock, _) = Journal::open::<()>(&folder)?;
         self.lock = Some(lock);
-        if self.may_add_stacks {
-            match Keeper::start(&self.engine.program, dir) {
-                Ok(keeper) => self.keeper = Some(keeper),
-                Err(error) => self.engine.events.note(&format!("no further stacks can be started: {error}")),
-            }
-        }
         Watch::begin(self.request.subject(self.engine)?, &folder, false)?;
         saved::replace(&Stacks::KIND.results_file(dir), &serde_json::to_vec_pretty(&self.stacks)?)
     }
@@ -108,10 +97,6 @@ impl ClusterDriver for FirstStackDriver<'_> {
         config: RunConfig,
         resolved: &mut Resolved,
     ) -> Result<Option<Following>> {
-        // The further stacks end with this function, before the run is judged and tidied.
-        let keeper = self.keeper.take();
-        let role = Role::Own(FaultShare::of(&config.plan, None), keeper.as_ref());
-        runtime.block_on(stack::drive(config, role, resolved, &self.engine.events))?;
-        Ok(None)
+        StackDriver { order: None, events: &self.engine.events }.drive(runtime, config, resolved)
     }
 }

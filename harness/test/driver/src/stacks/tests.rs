@@ -283,3 +283,18 @@ fn a_test_passes_once_its_failure_is_dismissed() {
     assert_ends(&second.conclusion, Exit::Valid, "Found no violation");
     assert_refused(invoke(&request, 1, Vec::new()).conclusion, "its test has ended");
 }
+
+#[test]
+fn a_known_violation_changes_the_exit_code_and_not_what_is_tried() {
+    let tested = |known: &[&str]| {
+        let project = Project::new();
+        let mut request = project.request("out");
+        request.options.known = known.iter().map(|cause| cause.parse().unwrap()).collect();
+        let Invocation { conclusion, stacks } = invoke(&request, 1, vec![StackHistory::valid().violates()]);
+        let [stack] = &stacks[..] else { panic!("{} stacks have run", stacks.len()) };
+        let share = stack.share.as_ref().unwrap();
+        assert_eq!((share.part, share.parts, stack.plan.seed, stack.plan.duration_ms), (1, 1, 7, 60_000));
+        conclusion.unwrap().exit
+    };
+    assert_eq!([tested(&[]), tested(&["no-recovery"])], [Exit::Violation, Exit::Valid]);
+}

@@ -1,6 +1,7 @@
 //! Linearizability of each balance. Without versions, only a search can order the responses.
 
 use ordeal_checkers::Linearizable;
+use ordeal_checkers::internal::{Unanswered, WithHindsight};
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Key, Model, Operation};
 use serde::Deserialize;
@@ -12,7 +13,7 @@ use crate::use_cases::parts::projected::{Part, Projected};
 const BALANCE: Rule = Rule {
     sentence: "A balance reflects every earlier transfer, once",
     anomalies: &["nonlinearizable"],
-    cause: "transfers race, or one is lost, repeated, or applied despite being refused",
+    cause: "",
     evidence: "balance(s) in responses",
 };
 
@@ -20,7 +21,17 @@ pub(super) const RULES: CheckerRules =
     CheckerRules::new("linearizable(balance)", &[BALANCE]).with_main(&[BALANCE]);
 
 pub(super) fn checker() -> Box<dyn Checker> {
-    Box::new(Projected { checker: Linearizable::new(Balance), parts: by_account })
+    Box::new(Projected {
+        checker: WithHindsight(Linearizable::new(Balance), Unanswered(unanswered)),
+        parts: by_account,
+    })
+}
+
+fn unanswered(call: &Call) -> Option<Call> {
+    match *call {
+        Call::Transfer { change, returned: Some(_) } => Some(Call::Transfer { change, returned: None }),
+        _ => None,
+    }
 }
 
 /// For each account of an operation, the amount that it adds and the balance that it returns.
@@ -100,7 +111,19 @@ impl Model for Balance {
     }
 
     fn describe_state(&self, state: &Self::State) -> Option<String> {
-        Some(in_words(*state))
+        Some(state.map_or_else(|| "absent".to_owned(), |balance| balance.to_string()))
+    }
+
+    fn state_noun(&self) -> &'static str {
+        self.name()
+    }
+
+    fn due(&self, state: &Self::State, call: &Call) -> Vec<String> {
+        let after = match unanswered(call) {
+            Some(transfer) => self.step(state, &transfer),
+            None => self.reads_only(call).then_some(*state),
+        };
+        Vec::from_iter(after.and_then(|after| self.describe_state(&after)))
     }
 
     fn reads_only(&self, call: &Call) -> bool {

@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{effects, order, partition_moves};
+use crate::use_cases::parts::serving::moves;
 
 const TOTAL: Rule = Rule {
     sentence: "Every complete snapshot has the same total",
@@ -27,4 +28,4 @@ pub(in crate::use_cases::accounts) const BANK_RULES: CheckerRules =
     CheckerRules::new("bank", &[TOTAL, COVERED]).with_optional(&[COMPLETE]).with_main(&[TOTAL]);
 
 pub(in crate::use_cases::accounts) const RULES: &[CheckerRules] =
-    &[effects::RULES, BANK_RULES, order::RULES, partition_moves::RULES];
+    &[effects::RULES, BANK_RULES, order::RULES, partition_moves::RULES, moves::RULES];

@@ -22,7 +22,7 @@ pub(super) fn checkers(merged: &'static [&'static str]) -> impl Iterator<Item = 
             checker: Linearizable::new(Register { names, ..Register::default() }),
             parts: holders,
         }),
-        Box::new(Projected { checker: Linearizable::new(premium), parts: premiums }),
+        Box::new(Projected { checker: premium.checker(), parts: premiums }),
     ];
     checkers.into_iter().map(move |checker| Box::new(Merged { checker, requests: Requests::Of(merged) }) as _)
 }
@@ -96,6 +96,20 @@ impl Model for Listed {
 
     fn describe_state(&self, state: &Verdicts) -> Option<String> {
         Claim.describe_state(state)
+    }
+
+    fn due(&self, state: &Verdicts, (call, listed): &Self::Call) -> Vec<String> {
+        let after = if Claim.reads_only(call) {
+            Some(*state)
+        } else {
+            Claim.step(state, &ClaimCall { status: None, ..*call })
+        };
+        match after {
+            Some(after) if listed.is_some() && after != *listed => {
+                Vec::from_iter(Claim.describe_state(&after))
+            }
+            _ => Claim.due(state, call),
+        }
     }
 
     fn reads_only(&self, (call, _): &Self::Call) -> bool {

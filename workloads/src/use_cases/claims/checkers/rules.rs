@@ -3,11 +3,12 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{decisions, documents, premiums, versions};
+use crate::use_cases::claims::serving;
 
 const LATEST_CLAIM: Rule = Rule {
     sentence: "A response shows the latest state of its claim",
     anomalies: &["nonlinearizable"],
-    cause: "a node answers from old state, or an acknowledged change was lost",
+    cause: "",
     evidence: "response(s) after a change",
 };
 /// With core versions, the search leaves the votes to `decisions`.
@@ -16,13 +17,13 @@ const LATEST_STATUS: Rule =
 const LATEST_HOLDER: Rule = Rule {
     sentence: "A read sees the latest holder of a policy",
     anomalies: &["nonlinearizable"],
-    cause: "a node answers from old state, or a change is lost or applied again",
+    cause: "",
     evidence: "read(s) after a change",
 };
 const LATEST_PREMIUM: Rule = Rule {
     sentence: "A premium includes every earlier adjustment exactly once",
     anomalies: &["nonlinearizable"],
-    cause: "adjustments race, a retry is applied again, or a read is stale",
+    cause: "",
     evidence: "response(s) after an adjustment",
 };
 
@@ -34,6 +35,7 @@ pub(in crate::use_cases::claims) const RULES: &[CheckerRules] = &[
     premiums::RULES,
     documents::RULES,
     documents::FINAL_RULES,
+    serving::RULES,
 ];
 
 /// The rules of the business core.

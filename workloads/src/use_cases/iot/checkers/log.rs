@@ -17,6 +17,7 @@ use crate::checking::real_time::{went_back, with_greatest_before};
 use crate::checking::report::{Report, acknowledged, anomaly, answered, node, which};
 use crate::checking::whole_history::Batch;
 use crate::use_cases::iot::op::{READ_LOG, READING, RESET};
+use crate::use_cases::parts::probes::is_of_probe;
 
 const NAME: &str = "transition-log";
 
@@ -182,7 +183,7 @@ impl LogEvidence<'_> {
                     let due = if index < least {
                         format!("at least {least}")
                     } else {
-                        format!("below {}", page.next)
+                        format!("below the `next` of its page, {}", page.next)
                     };
                     let message = format!(
                         "{} with index {index} of the log where it must be {due}. The page has `from` {} and \
@@ -407,7 +408,8 @@ impl LogEvidence<'_> {
         for page in last.values() {
             let held: HashSet<(u64, &str)> = page.items.iter().map(|t| (t.index, &*t.request_id)).collect();
             let is_lacking = |t: &&Transition| {
-                let may_be_late = t.index >= page.next && open.contains(&*t.request_id);
+                let may_be_open = open.contains(&*t.request_id) || is_of_probe(&t.request_id);
+                let may_be_late = t.index >= page.next && may_be_open;
                 t.index >= page.from && !may_be_late && !held.contains(&(t.index, &*t.request_id))
             };
             if let Some(lacks) = longest.items.iter().find(is_lacking) {
@@ -433,6 +435,7 @@ impl LogEvidence<'_> {
 /// The anomaly if the request of a transition was never sent, was refused, or had other content.
 fn invented(transition: &Transition, page: &Operation<'_>, request: Option<&Request<'_>>) -> Option<Anomaly> {
     let why = match request {
+        None if is_of_probe(&transition.request_id) => return None,
         None => "was never sent",
         Some(request) if request.op.kind() == EventKind::Fail => "was refused",
         Some(request) if !is_what_was_sent(request, transition) => "was sent with other content",

@@ -3,7 +3,6 @@
 mod agreed;
 mod answers;
 mod events;
-mod hindsight;
 mod log;
 mod observed;
 mod replay;
@@ -13,19 +12,21 @@ pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
 pub(super) use replay::FAILED_REPLAYS;
 
-use ordeal_checkers::internal::WithHindsight;
+use ordeal_checkers::internal::{Unanswered, WithHindsight};
+use ordeal_checkers::models::machine::MachineCall;
 use ordeal_checkers::{Linearizable, Machine};
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
 
 use super::op::{READ, READING, RESET};
-use crate::checking::responses::{Constant, response_to};
+use crate::checking::responses::{Constant, RULES_OF_RETRIES, response_to};
+use crate::use_cases::parts::serving::absences;
 
 const LATEST_STATE: Rule = Rule {
     sentence: "A machine's state follows from all earlier readings and resets",
     anomalies: &["nonlinearizable"],
-    cause: "a node answers from old state, or a request is lost or applied twice",
+    cause: "",
     evidence: "response(s) after a change of state",
 };
 const MACHINES: CheckerRules =
@@ -33,15 +34,16 @@ const MACHINES: CheckerRules =
 
 /// The rules of the whole contract.
 pub(super) const RULES: &[CheckerRules] =
-    &[log::RULES, answers::RULES, events::RULES, MACHINES, replay::RULES];
+    &[log::RULES, answers::RULES, events::RULES, MACHINES, replay::RULES, absences::RULES];
 
 /// The rules of the business core.
-pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES];
+pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES, RULES_OF_RETRIES];
 
 /// Each machine is linearizable.
 pub(super) fn linearizable() -> Box<dyn Checker> {
     let checker = Linearizable::new(Machine::default()).only(|f| matches!(f, READING | RESET | READ));
-    Box::new(WithHindsight(checker, hindsight::ExpectedState))
+    let unanswered = |call: &MachineCall| call.state.map(|_| MachineCall { state: None, ..*call });
+    Box::new(WithHindsight(checker, Unanswered(unanswered)))
 }
 
 /// What never changes: the response to a request, also if it is sent again at once.

@@ -349,7 +349,7 @@ fn a_wrong_state_is_shown_with_the_expected_one() {
     let input = json!({"kind": "vibration", "value": 11.0});
     let reading = Line::new(0, "reading", input, json!({"state": "alert"})).on("m1");
     let found = super::linearizable().check(&history(&[reading], Vec::new())).anomalies;
-    assert!(found[0].message.contains("expected `shutdown`"), "{found:?}");
+    assert_eq!(found[0].mark(), Some("the state was running, so shutdown was due"));
 }
 
 #[test]
@@ -425,9 +425,23 @@ fn a_log_is_only_said_to_be_lacking_if_it_was_asked_for() {
 
 #[test]
 fn an_immediate_retry_that_differs_is_also_a_contradiction() {
-    let responses = Responses { constants: super::constants, has_contract: true };
+    let responses = Responses {
+        constants: super::constants,
+        has_contract: true,
+        retried: crate::checking::attempts::Requests::Of(&[]),
+    };
     let answer = |index| json!({ "state": "alert", "index": 3, "term": 1, "again": { "state": "alert", "index": index, "term": 1 } });
     let told = |index| history(&[on_m1(0, "reading", sent("r1"), answer(index))], Vec::new());
     assert_eq!(verdict_of(&responses, &told(3)).0, Verdict::Valid);
     assert_includes(verdict_of(&responses, &told(4)), "contradictory-responses");
+}
+
+#[test]
+fn readings_must_be_served_without_a_minority() {
+    use crate::use_cases::parts::serving::tests::{at_others, checker, without_n3};
+    let lines = at_others("reading", "m1", &Value::Null, &(1_000..5_000));
+    assert_includes(
+        verdict_of(&*checker(&crate::use_cases::iot::Iot), &without_n3(&lines)),
+        "stopped-serving",
+    );
 }

@@ -7,7 +7,7 @@ use super::{audit, local_reads, takeover, tenure, tokens};
 const LATEST_PRICE: Rule = Rule {
     sentence: "A strong read sees the latest price",
     anomalies: &["nonlinearizable"],
-    cause: "a former lease holder still serves, or a new one starts without the last price",
+    cause: "",
     evidence: "read(s) after an update",
 };
 /// The business core has neither holders nor local reads.

@@ -3,6 +3,8 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{balance, handovers, leftovers, owners, records, routings};
+use crate::checking::responses::RULES_OF_RETRIES;
+use crate::use_cases::parts::serving::moves;
 
 const LINEARIZABLE: Rule =
     Rule { anomalies: &["nonlinearizable"], evidence: "response(s) after a call", ..records::DURABLE };
@@ -10,7 +12,8 @@ const LIST_RULES: CheckerRules =
     CheckerRules::new("linearizable(list)", &[LINEARIZABLE]).with_main(&[LINEARIZABLE]);
 
 /// Those of the checkers that know nothing of shards.
-pub(in crate::use_cases::telecom) const RULES_OF_CALLS: &[CheckerRules] = &[records::RULES, LIST_RULES];
+pub(in crate::use_cases::telecom) const RULES_OF_CALLS: &[CheckerRules] =
+    &[records::RULES, LIST_RULES, RULES_OF_RETRIES];
 
 pub(in crate::use_cases::telecom) const RULES: &[CheckerRules] = &[
     records::RULES,
@@ -20,4 +23,5 @@ pub(in crate::use_cases::telecom) const RULES: &[CheckerRules] = &[
     balance::RULES,
     leftovers::RULES,
     handovers::RULES,
+    moves::RULES,
 ];

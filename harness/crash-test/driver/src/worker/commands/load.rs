@@ -204,7 +204,7 @@ pub(super) async fn with_failing_call(
     let limit_after_errors = async {
         while heal_when_due(call, &probe).is_none() {
             if let Some(signal) = probe.awaited_signal() {
-                shell.send(signal);
+                shell.send(signal, probe.caller());
                 probe.heal();
             }
             tokio::time::sleep(POLL).await;
@@ -222,7 +222,7 @@ pub(super) async fn with_failing_call(
     disk.unmount().map_err(Error::Aborted)?;
     let Some(hit) = probe.hit() else { return Ok(None) };
     if load.command.signal != signal {
-        // The load has ended before the signal, so the call was one of a background process.
+        // The process that made the call has not got the signal, such as one that has outlived the load.
         return Ok(None);
     }
     load.report_if_overdue(" after the errors had ended");

@@ -115,9 +115,10 @@ impl<'a> Shell<'a> {
         Ok(disk)
     }
 
-    /// Sends a signal to the command that is running. [`FinishedCommand::signal`] tells whether that has worked.
-    pub(super) fn send(&self, signal: Signal) {
-        if self.init.get().is_some_and(|init| signal::send(signal, init).is_ok()) {
+    /// Sends a signal to the command that is running. [`FinishedCommand::signal`] tells whether it has reached the process
+    /// of the thread `caller`.
+    pub(super) fn send(&self, signal: Signal, caller: u32) {
+        if self.init.get().is_some_and(|init| signal::send(signal, init, caller).is_ok()) {
             self.sent.set(Some(signal));
         }
     }

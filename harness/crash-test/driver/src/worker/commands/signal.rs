@@ -1,5 +1,8 @@
 //! Sends a signal to a command as a terminal does at Ctrl-C: to all processes of its group at once.
+//!
+//! A wrapper such as `timeout` puts its program into another group, so the group that has made the call gets it too.
 
+use std::iter::successors;
 use std::{fs, io};
 
 use nix::sys::signal::{Signal, kill, killpg};
@@ -18,21 +21,40 @@ pub(super) fn outlasting_signals(script: &str) -> String {
     )
 }
 
-/// Sends a signal to the command with this init process.
-pub(super) fn send(signal: Signal, init: Pid) -> io::Result<()> {
-    // The sandbox's own process leads the group, and must not get the signal. So each member gets it by itself, while
-    // none can react or start another.
-    let group = getpgid(Some(init))?;
-    killpg(group, Signal::SIGSTOP)?;
-    let sent = fs::read_dir("/proc").map(|entries| {
+/// Sends a signal to the command with this init process. Fails unless the process of the thread `caller` has got it.
+pub(super) fn send(signal: Signal, init: Pid, caller: u32) -> io::Result<()> {
+    let caller = related(Pid::from_raw(caller as i32), "Tgid:").ok_or(io::ErrorKind::NotFound)?;
+    let mut ancestors = successors(related(caller, "PPid:"), |process| related(*process, "PPid:"));
+    if !ancestors.any(|ancestor| ancestor == init) {
+        return Err(io::ErrorKind::NotFound.into());
+    }
+    let own_group = getpgid(Some(init))?;
+    let groups = [own_group, getpgid(Some(caller))?];
+    // Each member gets the signal by itself, while none can react or start another.
+    let stopped = groups.iter().try_for_each(|group| killpg(*group, Signal::SIGSTOP));
+    let sent = fs::read_dir("/proc").and_then(|entries| {
         let processes = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
         for process in processes.map(Pid::from_raw) {
-            if process != group && process != init && getpgid(Some(process)) == Ok(group) {
+            // The sandbox's own process leads the command's group, and must not get the signal.
+            let is_other = ![own_group, init, caller].contains(&process);
+            if is_other && getpgid(Some(process)).is_ok_and(|group| groups.contains(&group)) {
                 // An error means that it has just ended.
                 let _ = kill(process, signal);
             }
         }
+        Ok(kill(caller, signal)?)
     });
-    killpg(group, Signal::SIGCONT)?;
+    for group in groups {
+        // An error means that all its members have ended.
+        let _ = killpg(group, Signal::SIGCONT);
+    }
+    stopped?;
     sent
+}
+
+/// The process that this line of a thread's status names. Source: proc_pid_status(5).
+fn related(thread: Pid, label: &str) -> Option<Pid> {
+    let status = fs::read_to_string(format!("/proc/{thread}/status")).ok()?;
+    let id = status.lines().find_map(|line| line.strip_prefix(label))?;
+    id.trim().parse().ok().map(Pid::from_raw)
 }

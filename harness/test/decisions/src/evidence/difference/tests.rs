@@ -141,3 +141,27 @@ fn a_redirect_to_the_place_of_another_request_is_a_difference() {
     let difference = suspicion.difference.unwrap().to_string();
     assert_eq!(difference, "`GET /link` #2 got `/spring` in `Location` instead of `/autumn`");
 }
+
+#[test]
+fn a_failed_assertion_in_the_output_proves_nothing() {
+    let suite = ran("TCP; PUT /a 200; GET /a 200 =1");
+    let baseline = Baseline::of(&suite, &suite);
+    let cause = |sent: &str, output: &str| {
+        first_difference(&baseline, &Observation { output: output.to_owned(), ..ran(sent) })
+    };
+    let is_proved = |cause| matches!(cause, Cause::Suspect(Suspicion { is_provable: true, .. }));
+    for output in ["", "AssertionError"] {
+        assert!(is_proved(cause("PUT /a 200 hit; TCP; GET /a 200 =2", output)));
+        for sent in [
+            "TCP dropped; PUT /a 200 hit; GET /a 200 =2",
+            "TCP dropped; PUT /a 200 hit; GET /a 200 =1",
+            "PUT /a 200 hit; GET /a 200 =2; TCP cut",
+            "PUT /a 200 hit; GET /a 200 =2; GET /b 200 encoded",
+        ] {
+            assert!(!is_proved(cause(sent, output)), "{sent} {output}");
+        }
+    }
+    let dropped = "TCP dropped; PUT /a 200 hit; GET /a 200 =1";
+    assert!(matches!(cause(dropped, ""), Cause::Excused(_)));
+    assert!(matches!(cause(dropped, "AssertionError"), Cause::Suspect(_)));
+}

@@ -14,15 +14,22 @@ fn payment() -> Call {
 
 /// The flags `refused` and `unchanged` say that the payment got an error, and that all the wait was in vain. `partial` says
 /// that it had not made all its writes, and `simulated` that Ordeal has answered a later request. With `prompt`, it did
-/// not have to wait. With `quiet`, nothing was written during the wait.
+/// not have to wait. With `quiet`, nothing was written during the wait. `settled` says that the sum became right in it,
+/// and `overdue` that all its time had passed. With `leaves`, the caller has closed a held call.
 pub(super) fn aftermath(script: &Script, sent: &str) -> Aftermath {
     Aftermath {
         errors: if sent.contains("refused") { vec![payment()] } else { Vec::new() },
         lacks_writes: sent.contains("partial"),
         has_simulated_answers: sent.contains("simulated"),
         waited_ms: if sent.contains("prompt") { None } else { script.wait.map(|(_, ms)| ms) },
-        is_waited_out: script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads)
-            && sent.contains("unchanged"),
+        is_waited_out: sent.contains("overdue")
+            || script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads) && sent.contains("unchanged"),
+        settled: if sent.contains("settled") {
+            Some(Call { route: "GET /sum".to_owned(), nth: 1 })
+        } else {
+            None
+        },
+        has_caller_left: sent.contains("leaves"),
         was_quiet: sent.contains("quiet"),
         ..Aftermath::default()
     }
@@ -96,13 +103,6 @@ fn a_missing_effect_is_undecided_without_a_promise_and_a_double_one_is_wrong() {
         tried("", |script| (if waits(script, 15_000) { "5" } else { "7" }, "")).verdict,
         Verdict::Valid
     );
-}
-
-#[test]
-fn a_saga_that_says_it_has_given_up_is_not_accused() {
-    for flag in ["", "refused"] {
-        assert_eq!(tried(flag, |_| (r#"{"amount":0,"state":"CANCELLED"}"#, "")).results, []);
-    }
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn stuck() -> Stored {
         trials += u32::from(script.purpose == Purpose::Faults);
         match (script.faults.is_empty(), trials) {
             (true, _) => (0, "TCP; TCP; TCP; TCP"),
-            (false, 2) => (1, "TCP hit cut; FAILED t.py::a\n3 failed in 0.1s"),
+            (false, 2) => (1, "TEST a::1; TCP hit cut; FAILED; TEST a::2; FAILED"),
             (false, _) => (0, "TCP hit cut; TCP; TCP; TCP"),
         }
     })

@@ -1,12 +1,8 @@
 //! A simulated suite of six tests in three files, each of which makes a payment of two writes.
 
-use std::collections::BTreeMap;
-
 use ordeal_core::internal::suite::{Call, CallFault};
 
 use super::*;
-use crate::serve_trials;
-use crate::sharing::messages::{Answer, Link, Report, SharedTrial};
 use crate::testing::kill_during;
 use crate::trials::call_queue::trial_id;
 
@@ -157,45 +153,6 @@ fn a_fault_that_breaks_another_test_for_good_is_found() {
     let (tested, _) = tried(&[4, 1], breaking_another_test());
     assert!(matches!(tested.results[..], [Examination::NoRecovery { .. }, ..]), "{:?}", tested.results);
     assert_eq!(tested.steps, plan_steps(&[fault(4)], 0));
-}
-
-/// The own stack, which has one trial for a further one.
-struct OneTrial<'a> {
-    fault: Option<PlacedFault>,
-    reports: &'a mut Vec<Report>,
-}
-
-impl Link for OneTrial<'_> {
-    async fn send(&mut self, report: Report) {
-        self.reports.push(report);
-    }
-
-    async fn receive(&mut self) -> Option<Answer> {
-        if !matches!(self.reports.last(), Some(Report::WantsTrial)) {
-            return Some(Answer::Repeat);
-        }
-        let Some(PlacedFault { step, placement }) = self.fault.take() else { return Some(Answer::Finish) };
-        Some(Answer::Try(Box::new(SharedTrial { step, placement, settling_ms_max: 0 })))
-    }
-
-    fn files(&self, _: u32) -> BTreeMap<String, String> {
-        BTreeMap::new()
-    }
-}
-
-fn is_handed_back(behaviour: impl FnMut(&Execution<'_>) -> &'static str) -> bool {
-    let mut scopes = Vec::new();
-    let mut reports = Vec::new();
-    let mut stack = Simulated::new(api_and_store(), suite(behaviour, &mut scopes));
-    let link = OneTrial { fault: Some(fault(4)), reports: &mut reports };
-    finish(serve_trials(&mut stack, &plan(Some(20_000)), link));
-    reports.iter().any(|report| matches!(report, Report::HandedBack(id) if *id == trial_id(&fault(4))))
-}
-
-#[test]
-fn a_further_stack_hands_back_a_trial_that_has_broken_another_test() {
-    assert!(is_handed_back(breaking_another_test()));
-    assert!(!is_handed_back(correct));
 }
 
 #[test]

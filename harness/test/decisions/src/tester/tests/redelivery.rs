@@ -71,3 +71,19 @@ fn no_unfinished_job_counts_as_held_if_the_tests_cannot_wait_for_it() {
     assert_eq!(results, ["not-judged", "not-judged"]);
     assert_eq!(waits, 1);
 }
+
+#[test]
+fn no_job_is_awaited_again_once_the_stack_has_done_nothing_for_a_whole_wait() {
+    for (flags, expected) in [("quiet unchanged", 1), ("unchanged", 2), ("quiet", 2)] {
+        let mut waits = 0;
+        run(plan_steps(&[lost_response(), lost_response()], 0), |script, _| {
+            waits += u32::from(script.wait.is_some());
+            if script.faults.is_empty() {
+                suite(JOB, 5)
+            } else {
+                suite(&format!("{INTERRUPTED_JOB} {flags}"), 5)
+            }
+        });
+        assert_eq!(waits, expected, "{flags}");
+    }
+}

@@ -63,7 +63,9 @@ function handlerFor(file) {
     } else if (event.name === "test_done") {
       const { test } = event;
       idleSince = now();
-      report({ file, name: names.get(test), began: beginnings.get(test), body: bodies.get(test), ended: idleSince });
+      // A test whose hook has failed has no body.
+      const times = { began: beginnings.get(test), body: bodies.get(test) || idleSince, ended: idleSince };
+      report({ file, name: names.get(test), ...times, failed: test.errors.length > 0 });
     }
   };
 }

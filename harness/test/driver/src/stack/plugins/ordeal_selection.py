@@ -29,18 +29,26 @@ class Reporter:
     def __init__(self, report: int) -> None:
         self.report = report
         self.times = dict(began=0.0, body=0.0)
+        self.has_failed = False
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self) -> None:
         self.times.update(began=now_ms(), body=0.0)
+        self.has_failed = False
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self) -> None:
         self.times.update(body=now_ms())
 
+    def pytest_runtest_logreport(self, report: "pytest.TestReport") -> None:
+        self.has_failed = self.has_failed or report.failed
+
     def pytest_runtest_logfinish(self, nodeid: str) -> None:
-        if self.times["body"]:
-            line = json.dumps(dict(self.times, ended=now_ms(), file=file_of(nodeid), name=nodeid))
+        # A test whose fixture has failed has no body.
+        if self.times["body"] or (self.times["began"] and self.has_failed):
+            line = json.dumps(
+                dict(self.times, ended=now_ms(), file=file_of(nodeid), name=nodeid, failed=self.has_failed)
+            )
             os.write(self.report, (line + "\n").encode())
 
 

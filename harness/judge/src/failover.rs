@@ -1,0 +1,214 @@
+//! Judges a promised failover: while one node is away, writes stop for no longer than the promised time.
+//!
+//! Silence proves nothing. Clients must have tried for all that time, and have failed after it at every node that is left.
+
+mod absences;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use std::collections::BTreeSet;
+
+use ordeal_checkers::internal::{at_time, keyless_anomaly};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::internal::{Alternatives, TimeBound, TypedPlan};
+use ordeal_core::sorting::sort_by_number;
+use ordeal_core::{
+    Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Timeline,
+    Topology, Verdict, Workload, names,
+};
+use serde_json::json;
+
+use self::absences::Absence;
+use crate::checking::streaming;
+use crate::untried::primaries;
+use crate::words::seconds;
+
+const NAME: &str = "failover";
+pub(crate) const LATE: &str = "late-failover";
+/// So many writes must fail after the promised time. A single one may only have met a stale connection.
+const LATE_WRITES_MIN: usize = 3;
+const MS: u64 = 1_000_000;
+
+const FAILS_OVER: Rule = Rule {
+    sentence: "Without one node, writes succeed again within `failover`",
+    anomalies: &[LATE],
+    cause: "no node takes over, or a client or proxy keeps waiting for the lost node",
+    evidence: "lost node(s)",
+};
+pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FAILS_OVER]);
+
+/// `None` if the plan promises no failover, or has no faults.
+pub(crate) fn checker<'a>(plan: &TypedPlan, workload: &'a dyn Workload) -> Option<Box<dyn Checker + 'a>> {
+    let promised_ms = plan.settings().failover_ms?;
+    if plan.faults.is_empty() {
+        return None;
+    }
+    let may_refuse = workload.name() == ordeal_workloads::objects::lock::NAME;
+    let nodes = plan.nodes;
+    Some(streaming(NAME, move || Observed {
+        workload,
+        promised_ms,
+        may_refuse,
+        nodes,
+        events: Vec::new(),
+        primaries: Vec::new(),
+        writes: Vec::new(),
+    }))
+}
+
+struct Observed<'a> {
+    workload: &'a dyn Workload,
+    promised_ms: u64,
+    /// Whether a working system may refuse all writes for long, as while dead sessions hold all locks.
+    may_refuse: bool,
+    /// The number of initial members.
+    nodes: usize,
+    /// Those of the harness.
+    events: Vec<Event>,
+    /// Each change of the primaries, with its time.
+    primaries: Vec<(u64, Vec<String>)>,
+    writes: Vec<Write>,
+}
+
+struct Write {
+    from_ns: u64,
+    to_ns: u64,
+    index: u64,
+    /// The node that was asked; `None` if the client chooses it.
+    node: Option<u16>,
+    is_ok: bool,
+}
+
+impl Write {
+    fn is_at(&self, node: &str) -> bool {
+        self.node.map(usize::from) == names::index(node)
+    }
+}
+
+impl Intake for Observed<'_> {
+    fn take(&mut self, op: &Operation<'_>) {
+        let Some(end) = op.complete else { return };
+        let is_of_client = |error: &str| error.starts_with(CLIENT_ERROR) || error.starts_with(CLIENT_EXITED);
+        if self.workload.is_write(op.f(), op.input()) && !end.error.as_deref().is_some_and(is_of_client) {
+            let node = op.invoke.node.as_deref().and_then(names::index).map(|node| node as u16);
+            let is_ok = end.kind == EventKind::Ok;
+            self.writes.push(Write {
+                from_ns: op.invoke.time,
+                to_ns: end.time,
+                index: op.invoke.index,
+                node,
+                is_ok,
+            });
+        }
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.primaries.extend(primaries(std::slice::from_ref(event)));
+        self.events.push(event.clone());
+    }
+
+    fn finish(mut self: Box<Self>) -> Finding {
+        sort_by_number(&mut self.writes, |write| write.to_ns);
+        let timeline = Timeline::of(&self.events);
+        let mut absences = absences::all(&timeline, &self.events);
+        absences.retain(|absence| !self.may_refuse && self.was_whole(absence));
+        let anomalies = Vec::from_iter(absences.iter().filter_map(|absence| self.late(absence)));
+        let passed = absences.iter().filter(|absence| self.has_failed_over(absence)).count();
+        let summary = format!("{passed} in time, {} late", anomalies.len());
+        let verdict = if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid };
+        let finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
+        match passed {
+            _ if self.may_refuse => finding.not_tested(&FAILS_OVER, "a lock may be refused because it is held; use another workload"),
+            0 => finding.not_tested(&FAILS_OVER, "no fault took just one node from a working system, and lasted until a failover had or must have ended"),
+            _ => finding.tested(&FAILS_OVER, passed),
+        }
+    }
+}
+
+impl Observed<'_> {
+    /// The writes that ended in this period.
+    fn between(&self, from_ns: u64, to_ns: u64) -> &[Write] {
+        let position = |ns| self.writes.partition_point(|write| write.to_ns < ns);
+        &self.writes[position(from_ns)..position(to_ns.max(from_ns))]
+    }
+
+    /// Whether the system had got over the faults before, as far as the history tells.
+    fn was_whole(&self, absence: &Absence<'_>) -> bool {
+        let acknowledged =
+            |since_ns| self.between(since_ns, absence.fault.from_ns).iter().filter(|it| it.is_ok);
+        let is_back =
+            |(node, since_ns): &(String, u64)| acknowledged(*since_ns).any(|write| write.is_at(node));
+        // A former primary that has not resigned yet cannot take over.
+        let mut counts =
+            self.primaries.iter().filter(|it| it.0 <= absence.fault.in_force_ns).map(|it| it.1.len());
+        let has_former_primary = counts.next().is_some_and(|usual| counts.next_back() > Some(usual));
+        acknowledged(absence.calm_ns).next().is_some()
+            && absence.restarted.iter().all(is_back)
+            && !has_former_primary
+    }
+
+    /// The nodes that became primary in the absence, in place of the lost one.
+    fn successors(&self, absence: &Absence<'_>) -> Vec<String> {
+        let last_before =
+            |ns: u64| self.primaries.iter().rfind(|(at_ns, _)| *at_ns <= ns).map_or(&[][..], |it| &it.1);
+        let old = last_before(absence.fault.in_force_ns);
+        let was_primary = old.iter().any(|node| node == absence.node);
+        last_before(absence.to_ns).iter().filter(|node| was_primary && !old.contains(node)).cloned().collect()
+    }
+
+    /// Whether writes never stopped for longer than promised, although they could have.
+    fn has_failed_over(&self, absence: &Absence<'_>) -> bool {
+        let from_ns = absence.fault.in_force_ns;
+        let acknowledged = self.between(from_ns, absence.to_ns).iter().filter(|write| write.is_ok);
+        let times_ns = Vec::from_iter([from_ns].into_iter().chain(acknowledged.clone().map(|it| it.to_ns)));
+        let last_ns = times_ns[times_ns.len() - 1];
+        let is_in_time = |from_ns: u64, to_ns: u64| to_ns - from_ns <= self.promised_ms * MS;
+        let end_ns = absence.to_ns.min(self.writes.last().map_or(0, |write| write.to_ns)).max(last_ns);
+        times_ns.windows(2).all(|pair| is_in_time(pair[0], pair[1]))
+            && is_in_time(last_ns, end_ns)
+            && acknowledged.into_iter().any(|write| write.from_ns > from_ns && !write.is_at(absence.node))
+            && (!is_in_time(from_ns, end_ns) || !self.successors(absence).is_empty())
+    }
+
+    /// The first time in the absence in which writes have failed for longer than promised.
+    fn late(&self, absence: &Absence<'_>) -> Option<Anomaly> {
+        let from_ns = absence.fault.in_force_ns;
+        let topology = Topology::of(&self.events);
+        let mut left = BTreeSet::from_iter(topology.serving(self.nodes).into_iter().map(names::node));
+        left.retain(|node| node != absence.node && !topology.client_routes());
+        let mut acknowledged_ns = from_ns;
+        self.between(from_ns, absence.to_ns).split_inclusive(|write| write.is_ok).find_map(|writes| {
+            let since_ns = std::mem::replace(&mut acknowledged_ns, writes.last()?.to_ns);
+            let failed =
+                || writes.iter().filter(|it| !it.is_ok && it.from_ns >= since_ns && !it.is_at(absence.node));
+            let first = failed().min_by_key(|write| write.from_ns)?;
+            let late =
+                Vec::from_iter(failed().filter(|it| it.from_ns > first.from_ns + self.promised_ms * MS));
+            let is_everywhere = left.iter().all(|node| late.iter().any(|write| write.is_at(node)));
+            (late.len() >= LATE_WRITES_MIN && is_everywhere).then(|| self.anomaly(absence, first, &late))
+        })
+    }
+
+    fn anomaly(&self, absence: &Absence<'_>, first: &Write, late: &[&Write]) -> Anomaly {
+        let last = late[late.len() - 1];
+        let lasted = seconds((last.to_ns - first.from_ns) / MS);
+        let mut message = format!(
+            "No write succeeded for {lasted} after `{}` took {} away{}, although `failover` promises {} s.",
+            absence.fault.fault,
+            absence.node,
+            at_time(absence.fault.in_force_ns),
+            self.promised_ms as f64 / 1e3
+        );
+        if let Some(successor) = self.successors(absence).first() {
+            message += &format!(" {successor} had taken over, but that did not reach the clients.");
+        }
+        let details =
+            json!({ "node": absence.node, "from_ms": first.from_ns / MS, "to_ms": last.to_ns / MS });
+        let anomaly = keyless_anomaly(LATE, message, vec![first.index, last.index], details);
+        let mut anomaly = anomaly.blaming(last.index).marking(format!("no write for {lasted}")).time_bound();
+        anomaly.add_alternative(
+            "If writes only take longer while a node is away, raise `--op-timeout`.".to_owned(),
+        );
+        anomaly
+    }
+}

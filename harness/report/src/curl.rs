@@ -1,0 +1,34 @@
+//! The commands that send the cited requests again. The judge supplies them, because it knows contracts and secrets.
+
+use ordeal_core::{Anomaly, Event, History, Judgement};
+use serde::Deserialize;
+
+use crate::example::{DRAWN_MAX, by_rank};
+use crate::pairs;
+
+/// The field of an anomaly's details with the commands.
+const CURL: &str = "curl";
+/// What stands above them.
+pub(crate) const TITLE: &str = "To send these requests again inside `ordeal up`";
+
+/// Notes in each anomaly the command for each of its most important invocations.
+pub fn note_commands(
+    judgement: &mut Judgement,
+    history: &History,
+    command: &dyn Fn(&Event) -> Option<String>,
+) {
+    let known = pairs::known(history, judgement);
+    for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
+        let cited = by_rank(&known, anomaly, history).into_iter().take(DRAWN_MAX);
+        let mut commands = Vec::from_iter(cited.filter_map(|op| Some((op.index(), command(op.invoke)?))));
+        commands.sort_unstable();
+        if !commands.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
+            anomaly.details[CURL] = serde_json::json!(commands);
+        }
+    }
+}
+
+/// Those of an anomaly, each with the index of its invocation, in that order.
+pub(crate) fn commands(anomaly: &Anomaly) -> Vec<(u64, String)> {
+    Vec::deserialize(&anomaly.details[CURL]).unwrap_or_default()
+}

@@ -1,0 +1,280 @@
+//! A value as its fields, with the evidence first.
+
+use ordeal_core::internal::NodeNames;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::keys::{mentions, shows};
+use crate::pairs::cut;
+
+/// A longer list is only counted, apart from the element that matters.
+const ITEMS_MAX: usize = 4;
+/// An object with more fields than this is a map, and is treated like a list.
+const RECORD_FIELDS_MAX: usize = 12;
+/// A violation may depend on any value of a record with at most this many.
+const SMALL_RECORD: usize = 4;
+/// The most characters of a field.
+const FIELD_CHARS_MAX: usize = 160;
+/// The field that only tells a request from its retries.
+const REQUEST_ID: &str = "request_id";
+
+/// What the reader looks for in an operation.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Focus<'a> {
+    /// Of long lists, the element with the first of these ids that occurs is shown.
+    pub ids: &'a [&'a str],
+    /// The fields whose names or values occur in this text are shown first.
+    pub text: &'a str,
+}
+
+/// The fields that stay however little room there is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// The most telling one.
+    Least,
+    /// Those that the violation is known to depend on.
+    Evidence,
+    /// These, and all values of a small record.
+    Full,
+}
+
+/// A value as its fields, the most telling one first. Any other value is one field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Gist {
+    fields: Vec<String>,
+    pub(crate) is_object: bool,
+    /// The number of fields of [`Detail::Evidence`], and of [`Detail::Full`].
+    #[serde(default)]
+    evidence: usize,
+    #[serde(default)]
+    full: usize,
+}
+
+impl Gist {
+    pub(crate) fn text(text: &str) -> Gist {
+        Gist { fields: vec![cut(text, FIELD_CHARS_MAX)], ..Gist::default() }
+    }
+
+    /// An input. Its first number is evidence, and so is the id of a request that is cited twice.
+    pub(crate) fn of_input(value: &Value, focus: Focus<'_>, is_repeated: bool) -> Gist {
+        if !has_fields(value, focus) {
+            return if value.is_null() { Gist::default() } else { Gist::text(&written(value, focus)) };
+        }
+        let mut fields = ranked(value, focus);
+        if let Some(amount) = fields.iter_mut().find(|field| field.value.is_number()) {
+            amount.is_evidence = true;
+        }
+        fields.iter_mut().filter(|it| it.path == REQUEST_ID).for_each(|id| id.is_evidence = is_repeated);
+        Gist::of_fields(fields)
+    }
+
+    /// A result. The fields in which its `twin` differs are evidence.
+    pub(crate) fn of_result(value: &Value, focus: Focus<'_>, twin: Option<&Value>) -> Gist {
+        if !has_fields(value, focus) {
+            let shows_element = element(value, focus).is_some();
+            let looks_alike = |twin: &&Value| !shows_element && written(twin, focus) == written(value, focus);
+            let difference = twin.filter(looks_alike).and_then(|twin| first_difference(value, twin, focus));
+            return Gist::text(&difference.unwrap_or_else(|| written(value, focus)));
+        }
+        let mut fields = ranked(value, focus);
+        if let Some(twin) = twin.filter(|twin| twin.is_object()) {
+            contrast(&mut fields, &ranked(twin, focus), focus);
+        }
+        Gist::of_fields(fields)
+    }
+
+    fn of_fields(mut fields: Vec<Ranked<'_>>) -> Gist {
+        // The most telling field stays the first.
+        fields.iter_mut().take(1).for_each(|first| first.is_evidence = true);
+        let evidence = fields.iter().filter(|field| field.is_evidence).count();
+        let values = fields.iter().filter(|field| field.is_evidence || field.path != REQUEST_ID).count();
+        ordeal_core::sorting::sort_by_key(&mut fields, |field| !field.is_evidence);
+        let text = |field: &Ranked<'_>| cut(&format!("{}: {}", field.path, field.text), FIELD_CHARS_MAX);
+        let full = if values <= SMALL_RECORD { values } else { evidence };
+        Gist { fields: fields.iter().map(text).collect(), is_object: true, evidence, full }
+    }
+
+    pub(crate) fn name_nodes(&mut self, names: &NodeNames) {
+        for field in &mut self.fields {
+            if let Some((_, name)) = names.0.iter().find(|(id, _)| field.ends_with(&format!(": \"{id}\""))) {
+                *field += &format!(" ({name})");
+            }
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.fields.len()
+    }
+
+    /// The number of fields that are never left out.
+    pub(crate) fn kept(&self, detail: Detail) -> usize {
+        match detail {
+            Detail::Least => 1,
+            Detail::Evidence => self.evidence.max(1),
+            Detail::Full => self.full.max(1),
+        }
+    }
+
+    pub(crate) fn first(&self, count: usize) -> String {
+        let shown = self.fields[..count].join(", ");
+        let more = if count < self.fields.len() { ", …" } else { "" };
+        if self.is_object { format!("{{{shown}{more}}}") } else { shown }
+    }
+}
+
+/// Makes evidence of the fields that differ from the `others`. If only long lists differ, one shows where.
+fn contrast(fields: &mut [Ranked<'_>], others: &[Ranked<'_>], focus: Focus<'_>) {
+    let other = |field: &Ranked<'_>| others.iter().find(|other| other.path == field.path);
+    let looks_alike = |field: &Ranked<'_>| other(field).is_some_and(|other| other.text == field.text);
+    if fields.iter().all(looks_alike) {
+        let difference = |field: &Ranked<'_>| first_difference(field.value, other(field)?.value, focus);
+        if let Some((text, field)) = fields.iter_mut().find_map(|field| Some((difference(field)?, field))) {
+            field.text = text;
+        }
+    }
+    fields.iter_mut().for_each(|field| field.is_evidence |= !looks_alike(field));
+}
+
+/// A list or a map with its first element that the other one does not have in that place.
+fn first_difference(value: &Value, other: &Value, focus: Focus<'_>) -> Option<String> {
+    match value {
+        Value::Array(items) => {
+            let at = (0..items.len()).find(|&at| other.get(at) != items.get(at))?;
+            Some(format!("[{} as item {} of {}]", written(&items[at], focus), at + 1, items.len()))
+        }
+        Value::Object(map) => {
+            let (name, item) = map.iter().find(|(name, item)| other.get(name) != Some(item))?;
+            Some(format!("{{{name}: {}, …}}", written(item, focus)))
+        }
+        _ => None,
+    }
+}
+
+/// A simple value inside a record, with the way to it: `copies[t7].details.price`.
+struct Field<'v> {
+    path: String,
+    value: &'v Value,
+    /// The place among the ids of the focus of the first one that it belongs to.
+    id: Option<usize>,
+}
+
+/// Adds the fields of a value. Of a list or a map, these are the fields of the element that the focus names.
+fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) {
+    let place = |is_named: &dyn Fn(&str) -> bool| focus.ids.iter().position(|id| is_named(id));
+    let first = |own: Option<usize>| field.id.into_iter().chain(own).min();
+    match field.value {
+        Value::Object(record) if (1..=RECORD_FIELDS_MAX).contains(&record.len()) => {
+            let is_inner = !field.path.is_empty();
+            let of_record = place(&|id| is_inner && record.values().any(|value| value == id));
+            for (name, value) in record {
+                // The path of an element already has its id.
+                if value.as_str().is_some_and(|id| field.path.ends_with(&format!("[{id}]")))
+                    && record.len() > 1
+                {
+                    continue;
+                }
+                let path = if is_inner { format!("{}.{name}", field.path) } else { name.clone() };
+                let own = place(&|id| id == name || value == id).into_iter().chain(of_record).min();
+                flatten(Field { path, value, id: first(own) }, focus, fields);
+            }
+        }
+        container => match element(container, focus) {
+            Some((at, value)) if value.is_object() || container.is_object() => {
+                let path = format!("{}[{}]", field.path, focus.ids[at]);
+                flatten(Field { path, value, id: first(Some(at)) }, focus, fields);
+            }
+            found => fields.push(Field { id: first(found.map(|(at, _)| at)), ..field }),
+        },
+    }
+}
+
+/// The element of a list or a map that the focus names, with the place of its id.
+fn element<'v>(container: &'v Value, focus: Focus<'_>) -> Option<(usize, &'v Value)> {
+    focus.ids.iter().enumerate().find_map(|(at, id)| match container {
+        Value::Array(items) => Some((at, items.iter().find(|item| mentions(item, id))?)),
+        Value::Object(map) => Some((at, map.get(*id)?)),
+        _ => None,
+    })
+}
+
+/// How much a value tells by itself, in descending order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Relevance {
+    /// It is where an id would be.
+    LongList,
+    /// Such as a status.
+    Word,
+    NumberInFocus,
+    Number,
+    Other,
+    Null,
+}
+
+fn relevance(value: &Value, focus: Focus<'_>) -> Relevance {
+    match value {
+        Value::Array(items) if !is_shown_whole(items) => Relevance::LongList,
+        Value::String(word) if !word.contains(|c: char| c.is_ascii_digit()) => Relevance::Word,
+        Value::Number(number) if shows(focus.text, &number.to_string()) => Relevance::NumberInFocus,
+        Value::Number(_) => Relevance::Number,
+        Value::Null => Relevance::Null,
+        _ => Relevance::Other,
+    }
+}
+
+/// A field with its value as text.
+struct Ranked<'v> {
+    path: String,
+    value: &'v Value,
+    text: String,
+    is_evidence: bool,
+}
+
+/// The fields that the focus names, which are evidence, those of its ids, and then the relevant and the short ones.
+/// Those that only identify a request or an inner record come last.
+fn ranked<'v>(value: &'v Value, focus: Focus<'_>) -> Vec<Ranked<'v>> {
+    let mut fields = Vec::new();
+    flatten(Field { path: String::new(), value, id: None }, focus, &mut fields);
+    let mut ranked = Vec::new();
+    for Field { path, value, id } in fields {
+        let name = path.rsplit('.').next().unwrap_or_default();
+        let word = value.as_str().filter(|word| !word.is_empty() && !focus.ids.contains(word));
+        let is_label = path == REQUEST_ID || path.ends_with(".id");
+        let is_named = !is_label && (shows(focus.text, name) || word.is_some_and(|it| shows(focus.text, it)));
+        let text = written(value, focus);
+        let rank =
+            (is_label, !is_named, id.unwrap_or(usize::MAX), relevance(value, focus), path.len() + text.len());
+        ranked.push((rank, Ranked { path, value, text, is_evidence: is_named }));
+    }
+    ranked.sort_unstable_by(|(one, first), (other, second)| (one, &first.path).cmp(&(other, &second.path)));
+    ranked.into_iter().map(|(_, field)| field).collect()
+}
+
+fn written(value: &Value, focus: Focus<'_>) -> String {
+    match value {
+        Value::Array(items) if is_shown_whole(items) => {
+            format!("[{}]", Vec::from_iter(items.iter().map(|item| written(item, focus))).join(", "))
+        }
+        Value::Array(items) => match element(value, focus) {
+            Some((_, item)) => format!("[{} among {} items]", written(item, focus), items.len()),
+            None => format!("[{} items]", items.len()),
+        },
+        _ if has_fields(value, focus) => {
+            let fields = ranked(value, focus).into_iter().map(|it| format!("{}: {}", it.path, it.text));
+            format!("{{{}}}", Vec::from_iter(fields).join(", "))
+        }
+        Value::Object(map) if !map.is_empty() => format!("{{{} items}}", map.len()),
+        other => other.to_string(),
+    }
+}
+
+/// Whether it is a record, or a map with an element that the focus names.
+fn has_fields(value: &Value, focus: Focus<'_>) -> bool {
+    let is_record = |fields: &Map<String, Value>| (1..=RECORD_FIELDS_MAX).contains(&fields.len());
+    value.as_object().is_some_and(|fields| is_record(fields) || element(value, focus).is_some())
+}
+
+/// A few simple values, one record, or the steps of a transaction, which are all needed.
+fn is_shown_whole(items: &[Value]) -> bool {
+    let is_short = items.len() <= ITEMS_MAX && !items.iter().any(Value::is_object);
+    is_short || items.len() == 1 || items.iter().all(|step| step[0].is_string())
+}

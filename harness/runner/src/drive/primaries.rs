@@ -1,0 +1,43 @@
+//! What a run learns about its primaries: which there were before the faults, and how long a failover takes.
+
+use std::sync::MutexGuard;
+
+use ordeal_core::Cluster;
+use ordeal_core::internal::Step;
+
+use super::{Driver, Primaries};
+
+impl Driver {
+    pub(crate) fn known_primaries(&self) -> MutexGuard<'_, Primaries> {
+        ordeal_os::mutex::lock(&self.primaries)
+    }
+
+    /// Asks for the primaries; `None` if the target cannot tell. One query may miss a slow node, and after a fault, a
+    /// former primary may still answer as one.
+    pub(crate) async fn ask_for_primaries(&self) -> Option<Vec<usize>> {
+        let primaries = self.cluster.primaries().await?;
+        if !self.injections.have_begun() && primaries.len() > self.known_primaries().usual.len() {
+            self.known_primaries().usual.clone_from(&primaries);
+        }
+        Some(primaries)
+    }
+
+    /// The initial members that have the role of this node.
+    pub(crate) fn group_of(&self, node: usize) -> Vec<usize> {
+        let topology = &self.clients.topology;
+        let is_peer = |other: &usize| topology.role_of(*other) == topology.role_of(node);
+        (0..self.clients.spec.founders).filter(is_peer).collect()
+    }
+
+    /// Gives the step the standby at this position, and its duration. Returns whether there is such a standby.
+    pub(super) async fn aim_at_standby(&self, step: &mut Step, position: usize) -> bool {
+        let primaries = self.ask_for_primaries().await.unwrap_or_default();
+        let known = self.known_primaries();
+        let Some(&primary) = known.usual.first().or(primaries.first()) else { return false };
+        let mut standbys = self.group_of(primary).into_iter().filter(|node| !primaries.contains(node));
+        step.marks.among = standbys.nth(position).map(|node| vec![node]);
+        // The primary's session may have been a third through its time when it was lost, and the standby's just renewed.
+        step.for_ms = step.for_ms.max(known.longest_failover.as_millis() as u64 * 3 / 2);
+        step.marks.among.is_some()
+    }
+}

@@ -1,0 +1,1 @@
+../../../harness/python/src/ordeal/_programs.py

@@ -1,0 +1,268 @@
+//! What a probe records, and the rules that its results test. `use_cases::parts::probes` runs the probes.
+//!
+//! A history without their events lists none of these rules.
+
+use std::collections::BTreeMap;
+
+use ordeal_checkers::format::count;
+use ordeal_checkers::internal::at_time;
+use ordeal_core::internal::rules::{Evidence, Rule};
+use ordeal_core::internal::{Alternatives, LEFT_OUT, PROBE_EVENT};
+use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::checking::report::Report;
+
+/// The name of the checker.
+pub const NAME: &str = "probes";
+
+/// What a probe demands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Demand {
+    /// A request that the state forbids has no effect.
+    State,
+    /// A request with a value beyond a limit has no effect.
+    Range,
+    /// A valid request is carried out.
+    Valid,
+}
+
+impl Demand {
+    pub(crate) const fn rule(self) -> Rule {
+        match self {
+            Demand::State => Rule {
+                sentence: "A request that the contract refuses has no effect",
+                anomalies: &["forbidden-effect"],
+                cause: "a check is missing, comes after the write, or races with it",
+                evidence: "forbidden request(s)",
+            },
+            Demand::Range => Rule {
+                sentence: "A request beyond a limit of the contract has no effect",
+                anomalies: &["limit-ignored"],
+                cause: "a field is not validated",
+                evidence: "request(s) beyond a limit",
+            },
+            Demand::Valid => Rule {
+                sentence: "A valid request is carried out, even at a limit of the contract",
+                anomalies: &["valid-refused", "valid-mishandled"],
+                cause: "a limit is off by one, or a type is too small",
+                evidence: "edge case(s)",
+            },
+        }
+    }
+}
+
+/// The value of a probe's event.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) demand: Demand,
+    /// What makes the request forbidden or unusual, as a clause.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) about: String,
+    pub(crate) result: Conclusion,
+}
+
+/// How a probe has ended. The first four concern all probes of a demand.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Conclusion {
+    /// They are about to start.
+    Planned,
+    /// The same, but they only count if the service validates its input, which is so if it passes most of them.
+    IfValidating,
+    /// The promise `probes` leaves them out.
+    TurnedOff,
+    /// The target has a client program, and has not agreed to them.
+    NotAgreed,
+    /// A request failed, or its outcome is unknown.
+    Inconclusive,
+    Held,
+    Broken(Violation),
+}
+
+/// The evidence of a probe.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Violation {
+    pub(crate) wrong: Wrong,
+    /// The `operationId` of the request under test.
+    pub(crate) operation: String,
+    /// The request under test, or two that were sent at once.
+    pub(crate) requests: Vec<Exchange>,
+    /// The requests that had prepared the records.
+    pub(crate) setup: Vec<Exchange>,
+    /// The anomaly of another rule of the use case that this breaks too.
+    pub(crate) also: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Wrong {
+    /// A forbidden request was acknowledged, or both of two that conflict.
+    Accepted,
+    /// A valid request was refused.
+    Refused,
+    /// The response to a valid request lacks what was due.
+    Answered { due: String },
+    /// A later read lacks what was due.
+    Read { read: Exchange, due: String },
+}
+
+/// A request and its response. Long values are abridged.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Exchange {
+    pub(crate) node: String,
+    /// Method, URL and body.
+    pub(crate) request: String,
+    /// Status and body; `None` if none came.
+    pub(crate) response: Option<String>,
+}
+
+impl Exchange {
+    fn clause(&self) -> String {
+        match &self.response {
+            Some(response) => {
+                format!("{} answered {} with {}", self.node, code(&self.request), code(response))
+            }
+            None => format!("{} did not answer {}", self.node, code(&self.request)),
+        }
+    }
+}
+
+/// As a quotation, in which reports change nothing.
+fn code(text: &str) -> String {
+    format!("`{}`", text.replace('`', "'"))
+}
+
+/// The checker.
+pub(crate) struct ProbeResults;
+
+impl Checker for ProbeResults {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::<Observed>::default())
+    }
+}
+
+#[derive(Default)]
+struct Observed {
+    report: Report,
+    tallies: BTreeMap<Demand, Tally>,
+    /// Whether any attempt has decided it, for each reason of a probe.
+    reasons: BTreeMap<String, bool>,
+}
+
+#[derive(Default)]
+struct Tally {
+    decided: usize,
+    /// Why none was decided, if that is so.
+    reason: &'static str,
+    is_conditional: bool,
+    held: usize,
+    anomalies: Vec<Anomaly>,
+}
+
+impl Intake for Observed {
+    fn take(&mut self, _op: &Operation<'_>) {}
+
+    fn mark(&mut self, event: &Event) {
+        if event.f != PROBE_EVENT {
+            return;
+        }
+        let Ok(Record { demand, about, result }) = Record::deserialize(&event.value) else {
+            return self.report.undecided(format!("the probe in event {} cannot be parsed", event.index));
+        };
+        if !about.is_empty() {
+            *self.reasons.entry(about.clone()).or_default() |= result != Conclusion::Inconclusive;
+        }
+        let tally = self.tallies.entry(demand).or_default();
+        match result {
+            Conclusion::Planned | Conclusion::IfValidating => {
+                tally.reason = "the load ended before a probe was complete";
+                tally.is_conditional = result == Conclusion::IfValidating;
+            }
+            Conclusion::TurnedOff => tally.reason = "the promise `probes` leaves these requests out",
+            Conclusion::NotAgreed => {
+                tally.reason = "a client program only gets these requests with the promise `probes=all`";
+            }
+            Conclusion::Inconclusive => tally.reason = "no probe got all the answers that it needs",
+            Conclusion::Held => {
+                tally.decided += 1;
+                tally.held += 1;
+            }
+            Conclusion::Broken(violation) => {
+                tally.decided += 1;
+                let found = anomaly(demand, &about, &violation, event);
+                if let Some(name) = violation.also {
+                    tally.anomalies.push(Anomaly { name, ..found.clone() });
+                }
+                tally.anomalies.push(found);
+            }
+        }
+    }
+
+    /// A probe does not end the load.
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        Some(Vec::new())
+    }
+
+    fn finish(mut self: Box<Self>) -> Finding {
+        for tally in self.tallies.values_mut() {
+            if tally.is_conditional && 2 * tally.held < tally.decided {
+                let reason = "the service does not validate its input; to demand that, promise `probes=all`";
+                *tally = Tally { reason, ..Tally::default() };
+            }
+            self.report.add_all(std::mem::take(&mut tally.anomalies));
+        }
+        let decided = self.tallies.values().map(|tally| tally.decided).sum();
+        let mut finding = self.report.finding(NAME, count(decided, "probe"), false);
+        let undecided = Vec::from_iter(self.reasons.iter().filter(|(_, is_decided)| !**is_decided));
+        if let Some((about, _)) = undecided.first() {
+            let probes = count(undecided.len(), "probe");
+            finding = finding.with(LEFT_OUT, [format!("{probes} without a clear answer (such as: {about})")]);
+        }
+        // Each probe has its own records, so no violation hides another.
+        let found = Vec::from_iter(finding.anomalies.iter().map(|anomaly| anomaly.name.clone()));
+        let found = Vec::from_iter(found.iter().map(String::as_str));
+        for (demand, tally) in self.tallies {
+            finding = match tally.decided {
+                0 => finding.not_tested(&demand.rule(), tally.reason),
+                decided => finding.tested(&demand.rule(), decided).independent_of(&demand.rule(), &found),
+            };
+        }
+        finding
+    }
+}
+
+fn anomaly(demand: Demand, about: &str, violation: &Violation, event: &Event) -> Anomaly {
+    let sent = Vec::from_iter(violation.requests.iter().map(Exchange::clause)).join(", and ");
+    let node = violation.requests.first().map_or("a node", |request| &request.node);
+    let operation = &violation.operation;
+    let did = match (demand, &violation.wrong) {
+        (Demand::Valid, Wrong::Refused) => format!("refused a valid `{operation}`"),
+        (Demand::Valid, _) => format!("mishandled a valid `{operation}`"),
+        _ if violation.requests.len() > 1 => format!("let a forbidden `{operation}` take effect in a race"),
+        _ => format!("let a forbidden `{operation}` take effect"),
+    };
+    let mut message = format!("{node} {did}{} ({about}). {sent}", at_time(event.time));
+    match &violation.wrong {
+        Wrong::Accepted | Wrong::Refused => message += ".",
+        Wrong::Answered { due } => message += &format!(" instead of {}.", code(due)),
+        Wrong::Read { read, due } => {
+            message += &format!(". Then {} instead of {}.", read.clause(), code(due));
+        }
+    }
+    let is_mishandled = demand == Demand::Valid && violation.wrong != Wrong::Refused;
+    let name = demand.rule().anomalies[usize::from(is_mishandled)].to_owned();
+    let details: Value = json!({ "setup": violation.setup });
+    let mut anomaly = Anomaly { name, message, key: None, events: vec![event.index], details };
+    if demand == Demand::Range {
+        anomaly
+            .add_alternative("If the service need not validate, set `--promise probes=in-range`.".to_owned());
+    }
+    anomaly
+}

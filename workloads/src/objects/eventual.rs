@@ -1,0 +1,145 @@
+//! `register` and `set` with `reads=eventual`: every node accepts changes, and the nodes only have to converge.
+//!
+//! A client gets `delete` or `remove` only with the promise [`DELETES`].
+
+pub(crate) mod end_state;
+mod load;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use ordeal_checkers::internal::{Eventual, Expectations, Shape, eventual_convergence};
+use ordeal_checkers::{Convergence, Stats};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
+
+use self::end_state::Converging;
+use self::load::Load;
+use super::eventual_promises::{CLOCK_RESOLUTION, DELETES, EVENTUAL, READS, SESSIONS};
+use super::{UNUSED, convergence, register, set};
+use crate::load::final_reads::EveryKey;
+use crate::promises::promised;
+
+/// Whether the system only promises to converge.
+pub fn is_eventual(plan: &Plan) -> bool {
+    promised(plan, &READS) == EVENTUAL
+}
+
+/// Why a workload cannot check these promises together, if it cannot.
+pub fn contradiction(workload: &str, promises: &BTreeMap<String, String>) -> Option<String> {
+    let stated = |promise: &Promise| {
+        promises
+            .get(promise.name)
+            .filter(|value| *value != promise.default)
+            .map(|value| format!("{}={value}", promise.name))
+    };
+    if ![register::NAME, set::NAME].contains(&workload) {
+        None
+    } else if promises.get(READS.name).is_some_and(|reads| reads == EVENTUAL) {
+        let other = [set::LOSS, super::dumps::DUMP].iter().find_map(stated)?;
+        Some(format!("`{other}` cannot be checked with `reads=eventual`; leave one of them out"))
+    } else {
+        let dependent = [DELETES, SESSIONS, CLOCK_RESOLUTION].iter().find_map(stated)?;
+        Some(format!(
+            "`{dependent}` is only checked for a system that converges; also promise `reads=eventual`"
+        ))
+    }
+}
+
+/// The function of an object that only its eventual variant has.
+pub(super) fn is_only_eventual(workload: &str, f: &str) -> bool {
+    matches!((workload, f), (register::NAME, "delete") | (set::NAME, "remove"))
+}
+
+/// The eventual variant of an object.
+#[derive(Clone, Copy)]
+pub(crate) struct Variant {
+    object: &'static dyn Workload,
+    shape: Shape,
+    can_delete: bool,
+}
+
+impl Variant {
+    /// That which a plan selects.
+    pub(crate) fn of(plan: &Plan) -> Option<Variant> {
+        let (object, shape): (&dyn Workload, Shape) = match &*plan.workload {
+            register::NAME => (&register::Register, Shape::Register),
+            set::NAME => (&set::Set, Shape::Set),
+            _ => return None,
+        };
+        is_eventual(plan).then(|| Variant { object, shape, can_delete: promised(plan, &DELETES) == "true" })
+    }
+
+    fn checker(&self, plan: &Plan) -> Eventual {
+        Eventual {
+            shape: self.shape,
+            can_delete: self.can_delete,
+            has_sessions: promised(plan, &SESSIONS) == "true",
+            clock_resolution_ms: promised(plan, &CLOCK_RESOLUTION).parse().ok(),
+        }
+    }
+}
+
+impl Workload for Variant {
+    fn name(&self) -> &'static str {
+        self.object.name()
+    }
+
+    fn about(&self) -> &'static str {
+        self.object.about()
+    }
+
+    fn promises(&self) -> &'static [Promise] {
+        self.object.promises()
+    }
+
+    fn load_settings(&self) -> &'static [(&'static str, &'static [&'static str])] {
+        // Those of registers alone have no effect here.
+        set::Set.load_settings()
+    }
+
+    fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        Box::new(Load::new(plan, self.checker(plan)))
+    }
+
+    fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
+        self.object.final_generator(plan)
+    }
+
+    fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
+        let reads = Box::new(EveryKey::new(self.object, plan));
+        let expectations = Expectations::new(self.checker(plan));
+        Some(Box::new(Converging::new(reads, Some(expectations), self.shape == Shape::Set)))
+    }
+
+    fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
+        // The load may have used any number of keys.
+        self.object.final_write(&Plan { keys: UNUSED, ..plan.clone() }, attempt)
+    }
+
+    fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
+        let reads = Convergence::new(["read"]);
+        let agreement = eventual_convergence(if self.shape == Shape::Set { reads.as_sets() } else { reads });
+        let mut checkers = Vec::from_iter(convergence(plan, agreement));
+        checkers.push(Box::new(self.checker(plan)));
+        checkers.push(Box::new(Stats));
+        checkers
+    }
+
+    fn functions(&self) -> Vec<&'static str> {
+        let mut functions = vec!["read", self.shape.put()];
+        if self.can_delete {
+            functions.push(self.shape.removal());
+        }
+        functions
+    }
+
+    fn mutates(&self, f: &str) -> bool {
+        self.object.mutates(f)
+    }
+
+    /// A value that is sent again may rightly return after its deletion.
+    fn must_answer_again(&self, plan: &Plan, f: &str) -> bool {
+        !(self.can_delete && f == self.shape.put()) && self.object.must_answer_again(plan, f)
+    }
+}

@@ -1,0 +1,160 @@
+//! The load of an object that converges. A client reads a key, and then changes what it has read.
+//!
+//! A later write would repair a key on which the nodes differ. So a key gets only a few changes, mostly from several
+//! nodes at once, and then rests. Some keys get a second round much later, when all nodes have their value: that is how
+//! a deletion on one side of a partition meets an old value on the other. Some registers are written again at any time
+//! after their deletion, and at its node, because only there the write is known to follow it.
+
+use std::collections::HashMap;
+
+use ordeal_checkers::internal::{Eventual, Shape};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use serde_json::Value;
+
+use crate::load::draw::{Keys, Readers, SIMULTANEOUS};
+
+/// The most changes of a key in one round.
+const CHANGES_MAX: u64 = 5;
+/// The share of rounds that go to a resting key.
+const SECOND_ROUNDS: f64 = 0.35;
+/// The share of deletions among the changes of a key that is not empty.
+const DELETIONS: f64 = 0.4;
+
+/// The share of changes that write a deleted register again.
+const RECREATIONS: f64 = 0.08;
+
+/// A key in use.
+struct Slot {
+    key: i64,
+    changes_left: u64,
+    is_second_round: bool,
+}
+
+/// Where a client is between its read and the end of its change.
+enum Turn {
+    Reading { node: usize, may_delete: bool },
+    Due(Op),
+    Changing,
+}
+
+pub(super) struct Load {
+    promised: Eventual,
+    rng: Rng,
+    choice: Keys,
+    readers: Readers,
+    slots: Vec<Slot>,
+    resting: Vec<i64>,
+    /// The registers that each node was asked to delete.
+    deleted: HashMap<usize, Vec<Key>>,
+    next_key: i64,
+    /// The last value written; every value is unique in a run.
+    value: i64,
+    turns: HashMap<u64, Turn>,
+}
+
+impl Load {
+    pub(super) fn new(plan: &Plan, promised: Eventual) -> Self {
+        let count = plan.keys.max(1);
+        let mut rng = Rng::fork(plan.seed, "operations");
+        let slot = |key| Slot { key, changes_left: rng.between(1, CHANGES_MAX), is_second_round: false };
+        Load {
+            promised,
+            slots: (0..count as i64).map(slot).collect(),
+            rng,
+            choice: Keys::new(plan, count),
+            readers: Readers::new(plan, plan.nodes),
+            resting: Vec::new(),
+            deleted: HashMap::new(),
+            next_key: count as i64,
+            value: 0,
+            turns: HashMap::new(),
+        }
+    }
+
+    /// Counts a change of the key in this slot, and replaces the key after its last one.
+    fn use_up(&mut self, place: usize) {
+        let slot = &mut self.slots[place];
+        slot.changes_left -= 1;
+        if slot.changes_left > 0 {
+            return;
+        }
+        let retired = (!slot.is_second_round).then_some(slot.key);
+        slot.changes_left = self.rng.between(1, CHANGES_MAX);
+        slot.is_second_round = !self.resting.is_empty() && self.rng.chance(SECOND_ROUNDS);
+        if slot.is_second_round {
+            slot.key = self.resting.swap_remove(self.rng.below(self.resting.len() as u64) as usize);
+        } else {
+            slot.key = self.next_key;
+            self.next_key += 1;
+        }
+        self.resting.extend(retired);
+    }
+
+    /// The key of a client's next change, and whether that may be a deletion.
+    fn next_key(&mut self, node: usize) -> (Key, bool) {
+        let deleted = self.deleted.entry(node).or_default();
+        if !deleted.is_empty() && self.rng.chance(RECREATIONS) {
+            return (deleted.swap_remove(self.rng.below(deleted.len() as u64) as usize), false);
+        }
+        let place = self.choice.next(&mut self.rng) as usize;
+        let key = Key::Int(self.slots[place].key);
+        self.use_up(place);
+        (key, self.promised.can_delete)
+    }
+
+    /// The change that follows a read with this answer.
+    fn change(&mut self, key: Key, answer: &Value, node: usize, may_delete: bool) -> Op {
+        let shape = self.promised.shape;
+        let removable = match (shape, answer.as_array()) {
+            (Shape::Set, Some(elements)) if !elements.is_empty() => Some(self.rng.pick(elements).clone()),
+            (Shape::Set, _) => None,
+            (Shape::Register, _) => answer.get(1).unwrap_or(answer).is_number().then_some(Value::Null),
+        };
+        match removable {
+            Some(input) if may_delete && self.rng.chance(DELETIONS) => {
+                if shape == Shape::Register {
+                    self.deleted.entry(node).or_default().push(key.clone());
+                }
+                Op::new(shape.removal(), key, input)
+            }
+            _ => {
+                self.value += 1;
+                Op::new(shape.put(), key, self.value.into())
+            }
+        }
+    }
+}
+
+impl Generator for Load {
+    fn next(&mut self, ask: Ask) -> Next {
+        if let Some(Turn::Due(op)) = self.turns.remove(&ask.process) {
+            if self.promised.has_sessions && op.f != "read" {
+                self.turns.insert(ask.process, Turn::Changing);
+            }
+            return Next::Op(op);
+        }
+        if self.readers.must_read(ask) {
+            let key = self.slots[self.choice.next(&mut self.rng) as usize].key;
+            return Next::Op(Op::new("read", Key::Int(key), Value::Null));
+        }
+        let (key, may_delete) = self.next_key(ask.node);
+        self.turns.insert(ask.process, Turn::Reading { node: ask.node, may_delete });
+        Next::Op(Op::new("read", key, Value::Null))
+    }
+
+    fn observe(&mut self, event: &Event) {
+        let (Some(process), Some(key)) = (event.process.client(), event.key.clone()) else { return };
+        let due = match (self.turns.remove(&process), event.kind) {
+            (Some(Turn::Reading { node, may_delete }), EventKind::Ok) => {
+                self.change(key, &event.value, node, may_delete)
+            }
+            (Some(Turn::Changing), EventKind::Ok) => Op::new("read", key, Value::Null),
+            _ => return,
+        };
+        self.turns.insert(process, Turn::Due(due));
+    }
+
+    fn simultaneous(&self) -> f64 {
+        SIMULTANEOUS
+    }
+}

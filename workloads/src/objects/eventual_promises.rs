@@ -1,0 +1,32 @@
+//! The promises of a `register` or `set` whose nodes only have to converge.
+
+use ordeal_core::Promise;
+
+use crate::promises::{one_of, positive};
+
+/// Whether reads may be stale, and concurrent changes conflict.
+pub(crate) const READS: Promise = Promise {
+    name: "reads",
+    about: "`linearizable`; `eventual`: the nodes only have to converge",
+    default: "linearizable",
+    check: |text| one_of(text, &["linearizable", EVENTUAL]),
+};
+pub(super) const EVENTUAL: &str = "eventual";
+pub(super) const DELETES: Promise = Promise {
+    name: "deletes",
+    about: "`true`: the load also deletes; needs `reads=eventual`",
+    default: "false",
+    check: |text| one_of(text, &["true", "false"]),
+};
+pub(super) const SESSIONS: Promise = Promise {
+    name: "sessions",
+    about: "`true`: a client sees its own writes, and never goes back; needs `reads=eventual`",
+    default: "false",
+    check: |text| one_of(text, &["true", "false"]),
+};
+pub(super) const CLOCK_RESOLUTION: Promise = Promise {
+    name: "clock-resolution-ms",
+    about: "timestamps with this resolution order the writes; needs `reads=eventual`",
+    default: "none",
+    check: |text| if text == "none" { Ok(()) } else { positive(text) },
+};

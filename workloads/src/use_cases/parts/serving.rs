@@ -1,0 +1,137 @@
+//! The availability for which a pattern exists: requests keep being served without some nodes, and during moves.
+//!
+//! `absences` and `moves` find the periods in which that is demanded, and sort their requests into streams, such as the
+//! writes to one node. A stream breaks the demand if none of its requests is served for longer than `serve-ms`, although
+//! they keep coming. A period that ends while a stream is still unserved decides nothing.
+//!
+//! Plans of earlier releases have no `serve-ms`, and so none of these rules.
+
+pub(crate) mod absences;
+pub(crate) mod moves;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use ordeal_checkers::format::{count, seconds};
+use ordeal_core::internal::rules::Rule;
+use ordeal_core::internal::{Alternatives, Demand, HttpStatus, TimeBound};
+use ordeal_core::{Anomaly, Operation, Plan, Promise, Workload};
+
+use crate::checking::report::{anomaly, ended_ns};
+use crate::promises::{positive, stated};
+use crate::use_cases::parts::refusals::request;
+
+/// The name of the checker.
+pub const SERVING: &str = "serving";
+
+pub(crate) const SERVE_MS: Promise = Promise {
+    name: Demand::PROMISE,
+    about: "how long the remaining nodes may leave requests unserved when nodes are lost",
+    default: "30000",
+    check: positive,
+};
+
+/// A move needs no failure detector and no election, so it gets less time.
+pub(crate) const SERVE_MS_IN_MOVES: Promise =
+    Promise { about: "how long a move may hold up data that is not moving", default: "10000", ..SERVE_MS };
+
+const NS_PER_MS: u64 = 1_000_000;
+/// Fewer unserved requests may be bad luck, however far apart they are.
+const UNSERVED_MIN: usize = 5;
+/// A request that began this shortly before the end of its period had no time to be served.
+const IN_FLIGHT_NS: u64 = 300 * NS_PER_MS;
+
+/// This demand with the time that the plan states, if it does.
+pub(crate) fn demand(plan: &Plan, demand: Demand) -> Option<Demand> {
+    Some(Demand { within_ms: stated(plan, &SERVE_MS)?, ..demand })
+}
+
+/// A request that was served or not.
+struct Request<'h> {
+    op: Operation<'h>,
+    kind: &'static str,
+    is_served: bool,
+    /// When it was first sent. The retry of an old write may be answered from memory.
+    first_sent_ns: u64,
+}
+
+/// The requests that the demand is about, in the order of their invocations.
+fn requests<'h>(workload: &dyn Workload, demand: &Demand, operations: &[Operation<'h>]) -> Vec<Request<'h>> {
+    let mut writes = HashMap::new();
+    let judged = |op: &Operation<'h>| {
+        let kind = demand.kind_of(op.f())?;
+        let mut first_sent_ns = op.invoke.time;
+        if workload.mutates(op.f()) {
+            first_sent_ns = *writes.entry(request(op)).or_insert(first_sent_ns);
+        }
+        Some(Request { op: *op, kind, is_served: demand.is_served(op.complete?)?, first_sent_ns })
+    };
+    operations.iter().filter_map(judged).collect()
+}
+
+/// What became of some requests that began in a period.
+struct Stream<'h> {
+    is_served: bool,
+    /// Whether it was served in the end, or had no request that could have been.
+    is_decided: bool,
+    /// The gaps that outlast the limit.
+    gaps: Vec<Gap<'h>>,
+}
+
+/// The unserved requests that began between two successes.
+struct Gap<'h> {
+    first: Operation<'h>,
+    last: Operation<'h>,
+    requests: usize,
+    follows_success: bool,
+}
+
+impl<'h> Stream<'h> {
+    fn of(requests: &[&Request<'h>], period: &Range<u64>, limit_ms: u64) -> Self {
+        let ended = || requests.iter().filter(|it| ended_ns(&it.op) < period.end);
+        let successes = ended().filter(|it| it.is_served && it.first_sent_ns >= period.start);
+        let mut served_ns = Vec::from_iter(successes.map(|it| ended_ns(&it.op)));
+        served_ns.sort_unstable();
+        let earlier_successes = |op: &Operation<'_>| served_ns.partition_point(|ns| *ns < op.invoke.time);
+        let unserved = Vec::from_iter(ended().filter(|it| !it.is_served).map(|it| it.op));
+        let gap = |ops: &[Operation<'h>]| {
+            let (&first, &last) = ops.first().zip(ops.last())?;
+            let is_long = last.invoke.time.saturating_sub(first.invoke.time) > limit_ms * NS_PER_MS;
+            let gap =
+                Gap { first, last, requests: ops.len(), follows_success: earlier_successes(&first) > 0 };
+            (is_long && ops.len() >= UNSERVED_MIN).then_some(gap)
+        };
+        let gaps = unserved.chunk_by(|a, b| earlier_successes(a) == earlier_successes(b)).filter_map(gap);
+        let is_served = !served_ns.is_empty();
+        let ends_unserved = unserved.last().is_some_and(|op| earlier_successes(op) == served_ns.len());
+        let hangs = |it: &&Request<'_>| {
+            ended_ns(&it.op) >= period.end && it.op.invoke.time + IN_FLIGHT_NS < period.end
+        };
+        let is_decided = !ends_unserved && (is_served || !requests.iter().any(hangs));
+        Stream { is_served, is_decided, gaps: gaps.collect() }
+    }
+}
+
+impl Gap<'_> {
+    /// `what`: the requests, such as "writes to n2". `when`: the disruption, such as "while n1 was away".
+    fn anomaly(&self, rule: &Rule, what: &str, when: &str, limit_ms: u64) -> Anomaly {
+        let message = format!(
+            "No {what} were served for {} {when}. The limit is {}, and {} failed in that time; a system that needs \
+             longer states it with `--promise {}=N`.",
+            seconds(self.last.invoke.time - self.first.invoke.time),
+            seconds(limit_ms * NS_PER_MS),
+            count(self.requests, "request"),
+            Demand::PROMISE
+        );
+        let mut found = anomaly(rule.anomalies[0], None, &[&self.first, &self.last], message).time_bound();
+        let error = self.last.complete.and_then(|end| end.error.as_deref());
+        if error.is_some_and(|error| HttpStatus::of_error(error).is_none()) {
+            found.add_alternative(
+                "If the system answers, but later than clients wait, raise `--op-timeout`.".into(),
+            );
+        }
+        found
+    }
+}
