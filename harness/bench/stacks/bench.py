@@ -24,7 +24,7 @@ CORRECT = "none"
 
 
 def run(stack: str, variant: str, out: Path, command: list[str]) -> Any:
-    """Returns the verdict. With a bug, the run ends at its first violation."""
+    """Returns the verdict. With a bug, the run ends at its first confirmed failure."""
     # An interrupted run has a verdict too.
     done = out.with_name(f"{out.name}.done")
     if not done.exists():
@@ -52,19 +52,28 @@ def of_suite(verdict: Any) -> Any:
     return next((finding for finding in verdict["findings"] if finding["checker"] == "suite"), {})
 
 
-def bug(stack: str, variant: str, out: Path, options: str, repeats: int) -> None:
-    anomalies = of_suite(test(stack, variant, out, options)).get("anomalies", [])
+def bug(stack: str, variant: str, out: Path, options: str, repeats: int) -> str:
+    """Returns whether the bug is a violation, is put to the user as a question about an answer, or is missed."""
+    suite = of_suite(test(stack, variant, out, options))
+    anomalies = suite.get("anomalies", [])
+    if anomalies:
+        result, detail = "violation", anomalies[0]["message"].splitlines()[0]
+    elif questions := suite.get("measurements", {}).get("unusual_answers"):
+        result, detail = "question", json.dumps(questions[0]["answer"])
+    else:
+        result, detail = "missed", suite.get("summary", "")
     seconds = json.loads((out / "history.jsonl").read_text().splitlines()[-1])["time"] // 10**9
-    print(out.name, f"{seconds} s", anomalies[0]["message"].splitlines()[0] if anomalies else "missed", flush=True)
+    print(out.name, f"{seconds} s", f"{result}:", detail, flush=True)
     for nth in range(repeats if anomalies else 0):
         plan = out / "suite" / f"{anomalies[0]['details']['repetition']}.plan.json"
         again = run(stack, variant, out.with_name(f"{out.name}-again-{nth}"), ["run", "--plan", str(plan)])
         names = [anomaly["name"] for anomaly in of_suite(again).get("anomalies", [])]
         print(out.name, "recurred" if anomalies[0]["name"] in names else "did not recur", flush=True)
+    return result
 
 
 def correct(stack: str, out: Path, options: str) -> Counter[str]:
-    """Counts the trials, the accusations and the calls of all jobs."""
+    """Counts the trials, the accusations, the questions and the calls of all jobs."""
     test(stack, CORRECT, out, options)
     counts: Counter[str] = Counter()
     for file in [out / "verdict.json", *out.glob("stacks/*/verdict.json")]:
@@ -73,6 +82,7 @@ def correct(stack: str, out: Path, options: str) -> Counter[str]:
         measurements = of_suite(verdict).get("measurements", {})
         counts["trials"] += measurements.get("repetitions", 0)
         counts["accusations"] += sum(len(finding.get("anomalies", [])) for finding in verdict["findings"])
+        counts["questions"] += len(measurements.get("unusual_answers", []))
         counts["undecided"] += verdict["verdict"] not in ("valid", "invalid")
         counts.update({f"calls.{name}": count for name, count in measurements.get("calls", {}).items()})
     print(out.name, dict(counts), flush=True)
@@ -104,7 +114,7 @@ def main() -> None:
                 total.update(correct(stack, out / f"{stack}-{seed}", f"{options} --jobs {args.jobs}"))
                 continue
             for variant in BUGS[stack]:
-                bug(stack, variant, out / f"{stack}-{variant}-{seed}", f"{options} --jobs 1", args.repeat)
+                total[bug(stack, variant, out / f"{stack}-{variant}-{seed}", options, args.repeat)] += 1
     if total:
         print("total", dict(total))
 
