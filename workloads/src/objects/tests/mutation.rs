@@ -1,6 +1,6 @@
 //! Corrupts one answer of a valid run at a time, and expects a violation.
 
-use ordeal_core::Phases;
+use ordeal_core::{Phase, Phases};
 
 use super::*;
 
@@ -106,7 +106,7 @@ fn verdict(plan: &Plan, history: &History) -> Verdict {
 fn mutated(valid: &History, f: &str, mutation: Mutation) -> Option<History> {
     let phases = Phases::of(valid);
     // Without a lease, a grant after the healing only shows that the lock was freed.
-    let is_judged = |event: &Event| f != "acquire" || !phases.is_final(event);
+    let is_judged = |event: &Event| f != "acquire" || phases.at(event) == Some(Phase::Load);
     let is_answer = |event: &Event| event.f == f && event.kind == EventKind::Ok && is_judged(event);
     let mut history = valid.clone();
     history.events.iter_mut().rev().filter(|event| is_answer(event)).find_map(|event| {
