@@ -86,8 +86,6 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "adjusted-again", &["repeated-adjustment", "unexplained-premium"], "kill,pause,partition"),
     bug(KNOWN, "watch-gap", &["contradicts-core"], DATA_NODES_LAG),
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
-    bug(KNOWN, "all-homes-needed", &["stopped-serving"], "kill(n4) at 1s until end"),
-    bug(KNOWN, "lease-never-expires", &["lease-not-taken-over"], "kill(primary) at 1s until end"),
 ];
 
 fn core_nodes(config: &Config) -> Result<usize, TargetError> {

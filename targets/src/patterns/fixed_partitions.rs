@@ -65,7 +65,6 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "snapshot-not-confirmed", &["wrong-total", "not-serializable"], "delay,loss"),
     bug(KNOWN, "locked-read", &["wrong-total", "not-serializable"], "partition,kill"),
     bug(KNOWN, "ack-before-sync", MONEY_NOT_CONSERVED, "kill"),
-    bug(KNOWN, "handoff-locks-node", &["stopped-by-move"], "join at 1s"),
 ];
 
 /// Kills a node while its syncs are slow.

@@ -71,7 +71,6 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "unclear-is-pending", &["went-back"], "partition(ring)"),
     bug(KNOWN, "following-stops", &["confirmed-trade-missing"], "partition"),
     bug(KNOWN, "ack-before-sync", &["confirmed-without-majority"], "power-loss"),
-    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];
 
 /// A trade is reported as confirmed without a majority.

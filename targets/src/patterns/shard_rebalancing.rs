@@ -87,7 +87,6 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "stale-routing", &["routing-went-back"], CUT_OFF_WHILE_IT_CHANGES),
     bug(KNOWN, "never-rebalances", &["uneven-load"], "kill,partition"),
     bug(KNOWN, "ack-before-sync", &["lost-call", "nonlinearizable"], "kill"),
-    bug(KNOWN, "move-locks-node", &["stopped-by-move"], "join at 1s"),
 ];
 
 /// Calls are lost.

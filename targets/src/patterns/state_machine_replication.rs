@@ -47,5 +47,4 @@ const BUGS: &[Bug] = &[
     ),
     bug(KNOWN, "retry-applied-twice", &["applied-twice", "nonlinearizable"], "partition,kill,pause"),
     bug(KNOWN, "event-skipped-after-restart", &["event-gap"], "kill"),
-    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];

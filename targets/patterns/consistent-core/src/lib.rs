@@ -87,11 +87,7 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             .with_context(|| format!("cannot open {}", data_dir.display()))?;
         let view = View::new(store.policies()?);
         let ignores_epoch = args.node.has(Bug::EpochIgnored);
-        let write_quorum = match args.node.bug {
-            Some(Bug::OneHomeSuffices) => 1,
-            Some(Bug::AllHomesNeeded) => placement.copies(),
-            _ => placement.quorum(),
-        };
+        let one_home_suffices = args.node.has(Bug::OneHomeSuffices);
         let peers = Arc::clone(&peers);
         let data = Arc::new(DataNode {
             own,
@@ -100,7 +96,7 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             store,
             placement,
             ignores_epoch,
-            write_quorum,
+            one_home_suffices,
             view,
         });
         let ignore_gaps = args.node.has(Bug::WatchGap);

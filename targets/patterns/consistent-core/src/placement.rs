@@ -18,8 +18,7 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    /// The number of homes of a policy.
-    pub(crate) fn copies(self) -> usize {
+    fn copies(self) -> usize {
         self.count.min(COPIES)
     }
 

@@ -15,7 +15,6 @@ use crate::ledger::{self, Location, Refusal};
 use crate::map::{Map, Part};
 use crate::map_cache::MapCache;
 use crate::messages::{FORWARD, Failure, Forwarded, Reply, Request};
-use crate::ownership::{self, Stage};
 use crate::store::Store;
 
 /// The delay between two attempts.
@@ -103,11 +102,6 @@ impl Node {
     pub(crate) async fn answer(self: &Arc<Self>, asked: Forwarded) -> Reply {
         let Forwarded { ask: request, part, within_ms } = asked;
         let deadline = Instant::now() + Duration::from_millis(within_ms);
-        if self.bug == Some(Bug::HandoffLocksNode)
-            && ownership::all(&self.store.read()?)?.values().any(|own| own.stage == Stage::Draining)
-        {
-            return Err(Failure::retryable("the node is handing off a partition"));
-        }
         match request {
             Request::Open { id, balance } => {
                 let opened = self.store.step(move |rows| ledger::open(rows, part, &id, balance)).await??;

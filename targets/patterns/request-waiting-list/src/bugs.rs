@@ -37,6 +37,4 @@ ordeal_kit::bugs! {
         "after a failed request to a node, decisions are never fetched from it again",
     AckBeforeSync = "ack-before-sync":
         "a node sends confirmations from memory, and syncs them up to 500 ms later",
-    NeedsEveryNode = "needs-every-node":
-        "a node refuses new trades while any other node does not answer, although a majority could confirm them",
 }

@@ -13,6 +13,4 @@ ordeal_kit::bugs! {
         "a retried request takes effect again",
     EventSkippedAfterRestart = "event-skipped-after-restart":
         "a restarted node publishes only events applied since; those it missed are never in its stream",
-    NeedsEveryNode = "needs-every-node":
-        "a node accepts a reading or a reset only if all other nodes answer a ping",
 }
