@@ -39,6 +39,7 @@ use crate::{Journal, Progress, RunConfig};
 
 /// Timeout for a client to start.
 const CLIENT_START_TIMEOUT: Duration = Duration::from_secs(30);
+const CLIENT_START_POLL: Duration = Duration::from_millis(10);
 /// How the error of an operation that timed out begins.
 const NO_ANSWER: &str = "no answer within";
 /// The longest error that a history keeps.
@@ -67,7 +68,7 @@ pub(crate) struct Clients {
     is_in_lull: AtomicBool,
     /// The number of the next client. Numbers are unique in a run, and never reused after an unknown outcome.
     next_process: AtomicU64,
-    shared: Arc<SharedState>,
+    pub(crate) shared: Arc<SharedState>,
     parked: Mutex<BTreeMap<usize, Connection>>,
     unanswered: Mutex<Unanswered>,
     end_state: Option<Mutex<Box<dyn EndState>>>,
@@ -242,17 +243,26 @@ pub(crate) fn shortened(error: String) -> String {
 
 /// Runs an operation; `None` if it times out. The time that the client itself needs to start does not count.
 pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Option<Outcome> {
-    let (starting, begun) = (client.starting(), Instant::now());
-    let mut answered = client.invoke(op);
-    loop {
-        match tokio::time::timeout(timeout, &mut answered).await {
-            Ok(outcome) => return Some(outcome),
-            Err(_) => {
-                let starting = starting.as_ref().is_some_and(|starting| starting.load(Ordering::Relaxed));
-                if !starting || begun.elapsed() >= in_real_time(CLIENT_START_TIMEOUT) {
-                    return None;
-                }
+    let starting = client.starting();
+    let start_deadline = Instant::now() + in_real_time(CLIENT_START_TIMEOUT);
+    let is_starting = || {
+        starting.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed)) && Instant::now() < start_deadline
+    };
+    let timed_out = async {
+        loop {
+            while is_starting() {
+                tokio::time::sleep(CLIENT_START_POLL).await;
+            }
+            tokio::time::sleep(timeout).await;
+            if !is_starting() {
+                break;
             }
         }
+    };
+    // A client only begins to start when its operation is first polled.
+    tokio::select! {
+        biased;
+        outcome = client.invoke(op) => Some(outcome),
+        () = timed_out => None,
     }
 }
