@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::throttle::Throttle;
+pub use crate::bugs::ExtraBug;
 use crate::{ApiError, PeerClient, PeerError, encode};
 
 /// What a handler returns: a JSON body, or an error response.

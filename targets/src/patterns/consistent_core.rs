@@ -6,7 +6,7 @@
 use std::ops::RangeInclusive;
 
 use clap::FromArgMatches;
-use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
+use ordeal_consistent_core::{Args, BUGS as KNOWN, EXTRA_BUGS, run};
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
@@ -86,7 +86,12 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "adjusted-again", &["repeated-adjustment", "unexplained-premium"], "kill,pause,partition"),
     bug(KNOWN, "watch-gap", &["contradicts-core"], DATA_NODES_LAG),
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
+    bug(EXTRA_BUGS, "all-homes-needed", &["stopped-serving"], "kill(n4) at 1s until end"),
+    bug(EXTRA_BUGS, "lease-never-expires", &["lease-not-taken-over"], LOSES_A_HOLDER),
 ];
+
+/// One of the kills meets a node that holds the lease. The last one lasts long enough to judge.
+const LOSES_A_HOLDER: &str = "kill(n1) every 1s for 300ms from 1s until 9s; kill(n1) at 10s until end";
 
 fn core_nodes(config: &Config) -> Result<usize, TargetError> {
     let core = config.number(CORE, &(3..=5))?.unwrap_or(3);

@@ -73,7 +73,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("targets/kit", ""),
     ("targets/raft", "kit"),
     ("targets/images", "core formats os"),
-    ("targets", "core images os workloads"),
+    ("targets", "core images kit os workloads"),
     ("harness/campaign", "core nemesis"),
     ("harness/crash-test/decisions", "campaign core nemesis"),
     ("harness/test/decisions", "campaign core nemesis"),

@@ -35,6 +35,8 @@ pub(crate) struct Adjuster {
     fenced: bool,
     /// The bug `adjusted-again`.
     forgetful: bool,
+    /// False with the bug `lease-never-expires`.
+    expires: bool,
     /// Locked during an adjustment.
     running: Arc<Mutex<()>>,
 }
@@ -59,8 +61,9 @@ impl Adjuster {
     ) -> Self {
         let fenced = bug != Some(Bug::LeaseWithoutFencing);
         let forgetful = bug == Some(Bug::AdjustedAgain);
+        let expires = !crate::bugs::LEASE_NEVER_EXPIRES.is_enabled();
         let (request_ids, running) = (Arc::new(request_ids), Arc::default());
-        Adjuster { core, request_ids, lease, timeout, fenced, forgetful, running }
+        Adjuster { core, request_ids, lease, timeout, fenced, forgetful, expires, running }
     }
 
     /// Executes the adjustment, once per id.
@@ -118,7 +121,7 @@ impl Adjuster {
                 }
             }
         };
-        timeout(self.lease, over).await.is_err().then_some(hold)
+        (timeout(self.lease, over).await.is_err() && self.expires).then_some(hold)
     }
 
     /// Computes the new premiums. Nobody else changes premiums while this node holds the lease.

@@ -31,8 +31,8 @@ pub(crate) struct DataNode {
     pub(crate) placement: Placement,
     /// The bug `epoch-ignored`.
     pub(crate) ignores_epoch: bool,
-    /// The bug `one-home-suffices`.
-    pub(crate) one_home_suffices: bool,
+    /// How many homes must store a document: a majority, except with two of the bugs.
+    pub(crate) write_quorum: usize,
     pub(crate) view: View,
 }
 
@@ -131,7 +131,7 @@ impl DataNode {
         }
         self.store.add(policy.clone(), document.clone()).await??;
         let message = messages::Store { policy: policy.clone(), document: document.clone() };
-        let enough = if self.one_home_suffices { 1 } else { self.placement.quorum() };
+        let enough = self.write_quorum;
         let stored: Vec<()> = self.ask_others(&policy, messages::STORE, &message, enough).await?;
         if stored.len() + 1 < enough {
             return Err(ApiError::maybe_done("no majority of the policy's homes confirmed the document"));

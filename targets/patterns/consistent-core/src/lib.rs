@@ -35,6 +35,8 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::task::JoinSet;
 
 use adjusting::Adjuster;
+#[doc(hidden)]
+pub use bugs::EXTRA_BUGS;
 pub use bugs::{BUGS, Bug};
 use claim::Rule;
 use core_node::CoreNode;
@@ -87,7 +89,11 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             .with_context(|| format!("cannot open {}", data_dir.display()))?;
         let view = View::new(store.policies()?);
         let ignores_epoch = args.node.has(Bug::EpochIgnored);
-        let one_home_suffices = args.node.has(Bug::OneHomeSuffices);
+        let write_quorum = match args.node.bug {
+            Some(Bug::OneHomeSuffices) => 1,
+            _ if bugs::ALL_HOMES_NEEDED.is_enabled() => placement.copies(),
+            _ => placement.quorum(),
+        };
         let peers = Arc::clone(&peers);
         let data = Arc::new(DataNode {
             own,
@@ -96,7 +102,7 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
             store,
             placement,
             ignores_epoch,
-            one_home_suffices,
+            write_quorum,
             view,
         });
         let ignore_gaps = args.node.has(Bug::WatchGap);

@@ -18,7 +18,8 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    fn copies(self) -> usize {
+    /// The number of homes of a policy.
+    pub(crate) fn copies(self) -> usize {
         self.count.min(COPIES)
     }
 

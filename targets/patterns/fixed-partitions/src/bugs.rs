@@ -34,3 +34,8 @@ ordeal_kit::bugs! {
     AckBeforeSync = "ack-before-sync":
         "writes are acknowledged before they are on disk",
 }
+
+ordeal_kit::extra_bugs! {
+    HANDOFF_LOCKS_NODE = "handoff-locks-node":
+        "a node serves none of its accounts during a handoff, which takes 12 s for the first node that joins",
+}

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::bugs::HANDOFF_LOCKS_NODE;
 use crate::ledger::{self, Location};
 use crate::map::{Answer, Command, Map, Part};
 use crate::messages::{CAN_REMOVE, Decide, Leaver, PING, STAGE, Stage};
@@ -25,6 +26,8 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// The timeout for the target to answer, or to store a copy; the source then serves the partition again.
 const STAGE_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// The length of a handoff with the bug `handoff-locks-node`.
+const SLOW_HANDOFF: Duration = Duration::from_secs(12);
 
 impl Node {
     /// Applies the map continuously.
@@ -81,6 +84,9 @@ impl Node {
         let Some(attempt) = self.store.step(move |rows| ownership::drain(rows, part, node)).await? else {
             return Ok(());
         };
+        if HANDOFF_LOCKS_NODE.is_enabled() && node == self.map_cache.initial_members && part.epoch == 1 {
+            sleep(SLOW_HANDOFF).await;
+        }
         // The map may have changed since: a node that is leaving must not get the partition.
         if self.map_cache.map().is_none_or(|map| map.wanted.get(part.partition) != Some(&node)) {
             return Ok(self.resume(part.partition).await?);

@@ -36,6 +36,8 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+#[doc(hidden)]
+pub use bugs::EXTRA_BUGS;
 pub use bugs::{BUGS, Bug};
 use map::Map;
 use map_cache::MapCache;

@@ -10,11 +10,12 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::assign::partition_of;
-use crate::bugs::Bug;
+use crate::bugs::{Bug, HANDOFF_LOCKS_NODE};
 use crate::ledger::{self, Location, Refusal};
 use crate::map::{Map, Part};
 use crate::map_cache::MapCache;
 use crate::messages::{FORWARD, Failure, Forwarded, Reply, Request};
+use crate::ownership::{self, Stage};
 use crate::store::Store;
 
 /// The delay between two attempts.
@@ -102,6 +103,11 @@ impl Node {
     pub(crate) async fn answer(self: &Arc<Self>, asked: Forwarded) -> Reply {
         let Forwarded { ask: request, part, within_ms } = asked;
         let deadline = Instant::now() + Duration::from_millis(within_ms);
+        if HANDOFF_LOCKS_NODE.is_enabled()
+            && ownership::all(&self.store.read()?)?.values().any(|own| own.stage == Stage::Draining)
+        {
+            return Err(Failure::retryable("the node is handing off a partition"));
+        }
         match request {
             Request::Open { id, balance } => {
                 let opened = self.store.step(move |rows| ledger::open(rows, part, &id, balance)).await??;

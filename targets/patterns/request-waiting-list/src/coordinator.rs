@@ -97,6 +97,10 @@ impl Coordinator {
     /// Submits a trade to be decided.
     pub(crate) async fn submit(self: Arc<Self>, trade: Id, details: Details) -> Result<Answer, ApiError> {
         let until = Instant::now() + self.expiry;
+        let is_silent = |node| !self.cluster().peers.answering(node);
+        if crate::bugs::NEEDS_EVERY_NODE.is_enabled() && (0..self.cluster().roles.len()).any(is_silent) {
+            return Err(ApiError::unavailable("a node does not answer"));
+        }
         let held = self.cluster().store.accept(trade.clone(), details.clone()).await?;
         let reply = match (held.decision, held.vote) {
             (Some(decision), _) => Reply { trade, requested: details, outcome: Outcome::Decided(decision) },

@@ -21,6 +21,8 @@ use std::time::Duration;
 use anyhow::Context;
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, Server};
 
+#[doc(hidden)]
+pub use bugs::EXTRA_BUGS;
 pub use bugs::{BUGS, Bug};
 use cluster::Cluster;
 use coordinator::Coordinator;

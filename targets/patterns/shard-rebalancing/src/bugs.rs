@@ -28,3 +28,8 @@ ordeal_kit::bugs! {
     AckBeforeSync = "ack-before-sync":
         "data nodes acknowledge changes up to 500 ms before they are on disk",
 }
+
+ordeal_kit::extra_bugs! {
+    MOVE_LOCKS_NODE = "move-locks-node":
+        "the source of the first move serves none of its customers for 12 s, also those that stay",
+}

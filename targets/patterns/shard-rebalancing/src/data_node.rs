@@ -1,6 +1,6 @@
 //! A data node: serves the customers of its shards, carries out the metadata nodes' orders, and copies shards.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use ordeal_kit::internal::{locked, post_json};
@@ -22,6 +22,9 @@ use crate::store::{Copied, NotDone, Put, Served, Store};
 /// The pause between two rounds of a copy, and after a failed one.
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(20);
 const AFTER_FAILURE: Duration = Duration::from_millis(50);
+/// The bug `move-locks-node`: how long the node is locked, and the routing's last epoch that belongs to the first move.
+const LOCKED: Duration = Duration::from_secs(12);
+const FIRST_MOVE_EPOCH: u64 = 4;
 
 /// Why a customer is not served here.
 pub(crate) enum Elsewhere {
@@ -66,12 +69,22 @@ pub(crate) struct DataNode {
     pub(crate) bug: Option<Bug>,
     table: Mutex<Table>,
     copying: Mutex<Option<Copying>>,
+    locked_at: OnceLock<Instant>,
 }
 
 impl DataNode {
     pub(crate) fn new(names: Vec<String>, store: Store, peers: PeerClient, bug: Option<Bug>) -> Self {
         let (meter, table, copying) = (Meter::new(Instant::now()), Mutex::default(), Mutex::default());
-        DataNode { names, store, peers, meter, bug, table, copying }
+        DataNode { names, store, peers, meter, bug, table, copying, locked_at: OnceLock::new() }
+    }
+
+    /// Refuses every customer while the bug `move-locks-node` has locked the node.
+    fn admit(&self) -> Result<(), Refusal> {
+        if self.locked_at.get().is_some_and(|at| at.elapsed() < LOCKED) {
+            Err(Refusal::Moving)
+        } else {
+            Ok(())
+        }
     }
 
     /// The routing that this node uses.
@@ -89,6 +102,7 @@ impl DataNode {
 
     /// A customer's record.
     pub(crate) fn read(&self, key: &Key, epoch: Option<u64>) -> Result<Served<Customer>, Elsewhere> {
+        self.admit()?;
         let served = self.store.customer(key, epoch)??;
         self.meter.count(key, Instant::now());
         Ok(served)
@@ -96,6 +110,7 @@ impl DataNode {
 
     /// Changes a customer's record.
     pub(crate) async fn put(&self, put: Put) -> Result<Served<Receipt>, Elsewhere> {
+        self.admit()?;
         let key = put.key.clone();
         let served = self.store.put(put).await?.map_err(|why| match why {
             NotDone::Refused(refusal) => refusal.into(),
@@ -117,6 +132,10 @@ impl DataNode {
             for obeyed in self.store.obey(tell.orders.clone()).await? {
                 if let Some((step, shard)) = obeyed.step {
                     steps::done(step, shard);
+                    let is_first_move = step == steps::FROZEN && self.table().epoch <= FIRST_MOVE_EPOCH;
+                    if crate::bugs::MOVE_LOCKS_NODE.is_enabled() && is_first_move {
+                        self.locked_at.get_or_init(Instant::now);
+                    }
                 }
             }
         }

@@ -40,6 +40,8 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
+#[doc(hidden)]
+pub use bugs::EXTRA_BUGS;
 pub use bugs::{BUGS, Bug};
 use data_node::DataNode;
 pub use metadata_node::METADATA_NODES;

@@ -14,3 +14,8 @@ ordeal_kit::bugs! {
     EventSkippedAfterRestart = "event-skipped-after-restart":
         "a restarted node publishes only events applied since; those it missed are never in its stream",
 }
+
+ordeal_kit::extra_bugs! {
+    NEEDS_EVERY_NODE = "needs-every-node":
+        "a node accepts a reading or a reset only if all other nodes answer a ping",
+}

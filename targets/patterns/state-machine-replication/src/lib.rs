@@ -13,12 +13,15 @@ mod shared;
 mod stream;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
-use ordeal_kit::{BoxFuture, NodeArgs, Server, strict};
+use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, Server, strict};
 use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::Semaphore;
 
+#[doc(hidden)]
+pub use bugs::EXTRA_BUGS;
 pub use bugs::{BUGS, Bug};
 use gate::Gate;
 use shared::Shared;
@@ -45,6 +48,11 @@ pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
 
 async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     let options = Options::new(&args.node, args.raft, defects(&args.node))?;
+    let mut everyone = None;
+    if bugs::NEEDS_EVERY_NODE.is_enabled() {
+        let options = PeerOptions::usual(Duration::from_millis(args.raft.request_timeout_ms), 1 << 10);
+        everyone = Some((Arc::new(PeerClient::new(&args.node.peers, options)?), args.node.peers.len()));
+    }
     let NodeArgs { id, listen, bug, .. } = args.node;
     let consensus = match Consensus::start(options).await {
         Ok(consensus) => consensus,
@@ -56,7 +64,7 @@ async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     };
     let gate = Arc::new(Gate::new(bug == Some(Bug::EventSkippedAfterRestart)));
     let streams = Arc::new(Semaphore::new(stream::STREAMS_MAX));
-    let shared = Shared { consensus: consensus.clone(), gate: Arc::clone(&gate), streams };
+    let shared = Shared { consensus: consensus.clone(), gate: Arc::clone(&gate), streams, everyone };
     let router = Router::new()
         .merge(routes::router(shared))
         .merge(gate::status_route(consensus.clone(), Arc::clone(&gate)))

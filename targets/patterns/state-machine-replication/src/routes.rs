@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State as Node};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
-use ordeal_kit::internal::JsonResult;
+use ordeal_kit::internal::{JsonResult, post_json};
 use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -25,6 +25,9 @@ const MACHINES_MAX: usize = 10_000;
 /// The most items on a page, and the default.
 const PAGE_MAX: usize = 1_000;
 
+/// The route of the bug `needs-every-node`.
+const PING: &str = "/internal/ping";
+
 /// The routes for clients, closed until the gate is open.
 pub(crate) fn router(shared: Shared) -> Router {
     let gate = Arc::clone(&shared.gate);
@@ -37,7 +40,7 @@ pub(crate) fn router(shared: Shared) -> Router {
         .route("/events/stream", get(stream::stream))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(shared);
-    InFlight::new(REQUESTS_MAX).around(Gate::around(gate, routes))
+    InFlight::new(REQUESTS_MAX).around(Gate::around(gate, routes)).route(PING, post(async || Answer(())))
 }
 
 #[derive(Deserialize)]
@@ -86,6 +89,12 @@ async fn propose(node: &Shared, request_id: Id, machine: Id, action: Action) -> 
     let command = Command { request_id: request_id.into(), machine: machine.into(), action };
     if !node.consensus.local(|factory| factory.has_room(&command.machine, MACHINES_MAX)) {
         return Err(ApiError::too_large(format!("the factory already has {MACHINES_MAX} machines")));
+    }
+    if let Some((peers, nodes)) = &node.everyone {
+        for peer in 0..*nodes {
+            let answer: Result<(), _> = post_json(peers, peer, PING, &()).await;
+            answer.map_err(|why| ApiError::unavailable(why.to_string()))?;
+        }
     }
     let done = node.consensus.propose(&command.request_id, &command).await?.answer;
     if (&done.machine, &done.action) != (&command.machine, &command.action) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use ordeal_kit::ApiError;
+use ordeal_kit::{ApiError, PeerClient};
 use ordeal_raft::Consensus;
 use tokio::sync::Semaphore;
 
@@ -17,6 +17,8 @@ pub(crate) struct Shared {
     pub(crate) gate: Arc<Gate>,
     /// Slots for consumers of the event stream.
     pub(crate) streams: Arc<Semaphore>,
+    /// The bug `needs-every-node`: a client for all nodes, and their number.
+    pub(crate) everyone: Option<(Arc<PeerClient>, usize)>,
 }
 
 impl Shared {
