@@ -1,12 +1,11 @@
 //! Judges a promised failover: while one node is away, writes stop for no longer than the promised time.
 //!
-//! Silence proves nothing. Clients must have tried for all that time, and have failed after it at every node that is left.
+//! Silence proves nothing. Clients must have tried for all that time, and have failed after it at every node that is
+//! left. If all nodes accept writes in the healthy system, the failover must also reach the clients of each one.
 
 mod absences;
 #[cfg(test)]
 pub(crate) mod tests;
-
-use std::collections::BTreeSet;
 
 use ordeal_checkers::internal::{at_time, keyless_anomaly};
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
@@ -45,11 +44,13 @@ pub(crate) fn checker<'a>(plan: &TypedPlan, workload: &'a dyn Workload) -> Optio
     }
     let may_refuse = workload.name() == ordeal_workloads::objects::lock::NAME;
     let nodes = plan.nodes;
+    let only_primary_answers = plan.only_primary_answers();
     Some(streaming(NAME, move || Observed {
         workload,
         promised_ms,
         may_refuse,
         nodes,
+        only_primary_answers,
         events: Vec::new(),
         primaries: Vec::new(),
         writes: Vec::new(),
@@ -63,6 +64,7 @@ struct Observed<'a> {
     may_refuse: bool,
     /// The number of initial members.
     nodes: usize,
+    only_primary_answers: bool,
     /// Those of the harness.
     events: Vec<Event>,
     /// Each change of the primaries, with its time.
@@ -82,6 +84,22 @@ struct Write {
 impl Write {
     fn is_at(&self, node: &str) -> bool {
         self.node.map(usize::from) == names::index(node)
+    }
+}
+
+/// Whose writes are judged together.
+#[derive(Clone, Copy)]
+enum Clients<'a> {
+    All,
+    Of(&'a str),
+}
+
+impl Clients<'_> {
+    fn have_sent(self, write: &Write) -> bool {
+        match self {
+            Clients::All => true,
+            Clients::Of(node) => write.is_at(node),
+        }
     }
 }
 
@@ -112,8 +130,16 @@ impl Intake for Observed<'_> {
         let timeline = Timeline::of(&self.events);
         let mut absences = absences::all(&timeline, &self.events);
         absences.retain(|absence| !self.may_refuse && self.was_whole(absence));
-        let anomalies = Vec::from_iter(absences.iter().filter_map(|absence| self.late(absence)));
-        let passed = absences.iter().filter(|absence| self.has_failed_over(absence)).count();
+        let writers = self.writers(&timeline);
+        let mut anomalies = Vec::new();
+        let mut passed = 0;
+        for absence in &absences {
+            let others = writers.iter().filter(|node| *node != absence.node).map(|node| Clients::Of(node));
+            let mut groups = vec![Clients::All];
+            groups.extend(others.filter(|clients| self.were_served(*clients, absence.calm_ns, absence)));
+            anomalies.extend(groups.iter().find_map(|clients| self.late(absence, *clients)));
+            passed += usize::from(groups.iter().all(|clients| self.has_failed_over(absence, *clients)));
+        }
         let summary = format!("{passed} in time, {} late", anomalies.len());
         let verdict = if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid };
         let finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
@@ -132,17 +158,35 @@ impl Observed<'_> {
         &self.writes[position(from_ns)..position(to_ns.max(from_ns))]
     }
 
+    /// The nodes that clients are bound to.
+    fn asked(&self) -> Vec<String> {
+        let topology = Topology::of(&self.events);
+        let serving = if topology.client_routes() { Vec::new() } else { topology.serving(self.nodes) };
+        serving.into_iter().map(names::node).collect()
+    }
+
+    /// The same if each has acknowledged a write before the first fault; otherwise none.
+    fn writers(&self, timeline: &Timeline) -> Vec<String> {
+        let healthy = self.between(0, timeline.injections.first().map_or(0, |fault| fault.from_ns));
+        let has_written = |node: &String| healthy.iter().any(|write| write.is_ok && write.is_at(node));
+        let asked = self.asked();
+        if !self.only_primary_answers && asked.iter().all(has_written) { asked } else { Vec::new() }
+    }
+
+    /// Whether a write of these clients was acknowledged between this time and the absence.
+    fn were_served(&self, clients: Clients<'_>, since_ns: u64, absence: &Absence<'_>) -> bool {
+        self.between(since_ns, absence.fault.from_ns).iter().any(|it| it.is_ok && clients.have_sent(it))
+    }
+
     /// Whether the system had got over the faults before, as far as the history tells.
     fn was_whole(&self, absence: &Absence<'_>) -> bool {
-        let acknowledged =
-            |since_ns| self.between(since_ns, absence.fault.from_ns).iter().filter(|it| it.is_ok);
         let is_back =
-            |(node, since_ns): &(String, u64)| acknowledged(*since_ns).any(|write| write.is_at(node));
+            |(node, since_ns): &(String, u64)| self.were_served(Clients::Of(node), *since_ns, absence);
         // A former primary that has not resigned yet cannot take over.
         let mut counts =
             self.primaries.iter().filter(|it| it.0 <= absence.fault.in_force_ns).map(|it| it.1.len());
         let has_former_primary = counts.next().is_some_and(|usual| counts.next_back() > Some(usual));
-        acknowledged(absence.calm_ns).next().is_some()
+        self.were_served(Clients::All, absence.calm_ns, absence)
             && absence.restarted.iter().all(is_back)
             && !has_former_primary
     }
@@ -157,9 +201,12 @@ impl Observed<'_> {
     }
 
     /// Whether writes never stopped for longer than promised, although they could have.
-    fn has_failed_over(&self, absence: &Absence<'_>) -> bool {
+    fn has_failed_over(&self, absence: &Absence<'_>, clients: Clients<'_>) -> bool {
         let from_ns = absence.fault.in_force_ns;
-        let acknowledged = self.between(from_ns, absence.to_ns).iter().filter(|write| write.is_ok);
+        let acknowledged = self
+            .between(from_ns, absence.to_ns)
+            .iter()
+            .filter(|write| write.is_ok && clients.have_sent(write));
         let times_ns = Vec::from_iter([from_ns].into_iter().chain(acknowledged.clone().map(|it| it.to_ns)));
         let last_ns = times_ns[times_ns.len() - 1];
         let is_in_time = |from_ns: u64, to_ns: u64| to_ns - from_ns <= self.promised_ms * MS;
@@ -171,29 +218,48 @@ impl Observed<'_> {
     }
 
     /// The first time in the absence in which writes have failed for longer than promised.
-    fn late(&self, absence: &Absence<'_>) -> Option<Anomaly> {
+    fn late(&self, absence: &Absence<'_>, clients: Clients<'_>) -> Option<Anomaly> {
         let from_ns = absence.fault.in_force_ns;
-        let topology = Topology::of(&self.events);
-        let mut left = BTreeSet::from_iter(topology.serving(self.nodes).into_iter().map(names::node));
-        left.retain(|node| node != absence.node && !topology.client_routes());
+        let mut left = match clients {
+            Clients::All => self.asked(),
+            Clients::Of(node) => vec![node.to_owned()],
+        };
+        left.retain(|node| node != absence.node);
+        let writes =
+            Vec::from_iter(self.between(from_ns, absence.to_ns).iter().filter(|it| clients.have_sent(it)));
         let mut acknowledged_ns = from_ns;
-        self.between(from_ns, absence.to_ns).split_inclusive(|write| write.is_ok).find_map(|writes| {
+        writes.split_inclusive(|write| write.is_ok).find_map(|writes| {
             let since_ns = std::mem::replace(&mut acknowledged_ns, writes.last()?.to_ns);
-            let failed =
-                || writes.iter().filter(|it| !it.is_ok && it.from_ns >= since_ns && !it.is_at(absence.node));
+            let failed = || {
+                writes
+                    .iter()
+                    .copied()
+                    .filter(|it| !it.is_ok && it.from_ns >= since_ns && !it.is_at(absence.node))
+            };
             let first = failed().min_by_key(|write| write.from_ns)?;
             let late =
                 Vec::from_iter(failed().filter(|it| it.from_ns > first.from_ns + self.promised_ms * MS));
             let is_everywhere = left.iter().all(|node| late.iter().any(|write| write.is_at(node)));
-            (late.len() >= LATE_WRITES_MIN && is_everywhere).then(|| self.anomaly(absence, first, &late))
+            (late.len() >= LATE_WRITES_MIN && is_everywhere)
+                .then(|| self.anomaly(absence, clients, first, &late))
         })
     }
 
-    fn anomaly(&self, absence: &Absence<'_>, first: &Write, late: &[&Write]) -> Anomaly {
+    fn anomaly(
+        &self,
+        absence: &Absence<'_>,
+        clients: Clients<'_>,
+        first: &Write,
+        late: &[&Write],
+    ) -> Anomaly {
         let last = late[late.len() - 1];
         let lasted = seconds((last.to_ns - first.from_ns) / MS);
+        let place = match clients {
+            Clients::All => String::new(),
+            Clients::Of(node) => format!(" at {node}"),
+        };
         let mut message = format!(
-            "No write succeeded for {lasted} after `{}` took {} away{}, although `failover` promises {} s.",
+            "No write succeeded{place} for {lasted} after `{}` took {} away{}, although `failover` promises {} s.",
             absence.fault.fault,
             absence.node,
             at_time(absence.fault.in_force_ns),

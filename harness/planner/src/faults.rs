@@ -22,6 +22,8 @@ const DEFAULT_FAULTS: &str = "partition, kill, pause";
 const PACED_MS_MIN: u64 = 10_000;
 /// Unless its duration was requested, a paced load may take three times as long as planned, and this much more.
 const EXTRA_MS: u64 = 120_000;
+/// How often a load may have to wait for a promised time: for three failovers, after each, and for two standbys.
+const PROMISED_WAITS: u64 = 8;
 
 /// Default faults leave the system in service for this share of the load.
 const IN_SERVICE: f64 = 0.6;
@@ -245,7 +247,10 @@ pub(crate) fn choose_faults(
     let is_paced = plan.is_paced();
     if is_paced && request.duration.is_none() {
         let trial_ms = demand.map_or(0, |demand| demand.longest_ms());
-        let extra_ms = (2 * plan.duration_ms + EXTRA_MS.max(trial_ms)).min(TIME_MS_MAX);
+        let promised_ms = settings.failover_ms.unwrap_or(0).saturating_add(settings.recovery_ms.unwrap_or(0));
+        let waits_ms =
+            EXTRA_MS.max(trial_ms).max(PROMISED_WAITS.saturating_mul(promised_ms).min(TIME_MS_MAX));
+        let extra_ms = (2 * plan.duration_ms + waits_ms).min(TIME_MS_MAX);
         settings.extra_ms.get_or_insert(extra_ms);
     }
     if is_paced && request.faults.is_none() {

@@ -4,6 +4,7 @@ mod conditions;
 mod first_use;
 mod held;
 mod injections;
+mod leaders;
 mod locks;
 mod outages;
 mod primaries;
@@ -42,10 +43,14 @@ const WATCH_SHARE: u32 = 10;
 
 /// What the run has learnt about its primaries.
 #[derive(Default)]
-pub(crate) struct Primaries {
+struct Primaries {
     /// Those of the healthy system: the longest answer before the first fault.
-    pub(crate) usual: Vec<usize>,
+    usual: Vec<usize>,
     longest_failover: Duration,
+    /// The nodes that clients are bound to, if each has acknowledged a write before the first fault; otherwise none.
+    writers: Vec<usize>,
+    /// Whether several of one group have outlasted a wait.
+    have_stayed: bool,
 }
 
 /// The state shared by the tasks of all faults.
@@ -61,6 +66,8 @@ pub(crate) struct Driver {
     pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
     primaries: Arc<Mutex<Primaries>>,
     promises_failover: bool,
+    /// The promised time of recovery, if former primaries must resign between the faults.
+    resignation: Option<Duration>,
     /// The shortest outage, if the schedule depends on outages.
     outage_ms_min: Option<u64>,
 }
@@ -85,6 +92,8 @@ impl Driver {
             faults,
             primaries: Arc::default(),
             promises_failover: plan.settings().failover_ms.is_some(),
+            resignation: (plan.settings().recovery_ms.is_some() && !plan.has_scenarios())
+                .then(|| plan.recovery_wait()),
             outage_ms_min: plan.settings().in_service.map(|_| outage_ms_min(plan)),
         }
     }

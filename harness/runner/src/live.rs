@@ -11,7 +11,6 @@ mod damage;
 mod end_state;
 mod exec;
 mod faults;
-mod leaders;
 mod lifecycle;
 mod load;
 pub(crate) mod recovery;

@@ -75,6 +75,10 @@ fn one_node_must_lead_after_the_healing() {
         |more: &str| run(LEADERS, &format!("--faults 'pause(primary) at 500ms for 3s' --for 4s {more}"));
     elect("--promise recovery=2s").exits(1).says("several-primaries");
     elect("--ready-timeout 2s").exits(3).says("--promise recovery=");
+    // The kill would end the second leader.
+    run(LEADERS, "--faults 'pause(primary), kill(primary)' --promise recovery=2s --stop-at-violation")
+        .exits(1)
+        .says("several-primaries");
     for build in ["sound", "slow --promise recovery=60s"] {
         elect(&format!("-o build={build}"))
             .exits(0)

@@ -40,6 +40,8 @@ struct Run {
     asked: &'static [&'static str],
     /// The seconds in which all writes fail.
     failing: Range<u64>,
+    /// A node whose writes also fail in these seconds.
+    lagging: (&'static str, Range<u64>),
     error: &'static str,
 }
 
@@ -50,6 +52,7 @@ fn run(events: &[Vec<Event>], failing: Range<u64>) -> Run {
         events: events.concat(),
         asked: &["n2", "n3"],
         failing,
+        lagging: ("", 0..0),
         error: "no leader",
     }
 }
@@ -65,7 +68,7 @@ impl Run {
         {
             let event = |kind: &str, ms: u64| json!({ "time": second * S + ms * MS, "process": process, "type": kind, "f": f, "key": 0, "value": 1, "node": node });
             let mut end = event("ok", 2);
-            if self.failing.contains(&second) {
+            if self.failing.contains(&second) || *node == self.lagging.0 && self.lagging.1.contains(&second) {
                 end = event("fail", 2);
                 end["error"] = self.error.into();
             }
@@ -99,6 +102,18 @@ fn a_takeover_must_reach_the_clients() {
     assert!(finding.anomalies[0].message.ends_with("n2 had taken over, but that did not reach the clients."));
     assert_eq!(run(&[pause("n1", 5, 30)], 5..20).outcome(), "broken", "it came, but late");
     assert_eq!(run(&[pause("n1", 5, 30)], 9..30).outcome(), "broken", "the old primary went on for a while");
+}
+
+#[test]
+fn it_must_reach_each_node_if_all_accept_writes() {
+    let with = |lagging| Run { asked: &["n1", "n2", "n3"], lagging, ..run(&[pause("n1", 5, 30)], 5..7) };
+    let finding = with(("n3", 5..30)).finding();
+    assert!(finding.anomalies[0].message.starts_with("No write succeeded at n3 for"), "{finding:?}");
+    assert_eq!(with(("n3", 5..14)).outcome(), "held");
+    assert_eq!(with(("n1", 5..30)).outcome(), "held", "it is the lost node");
+    assert_eq!(with(("n3", 0..100)).outcome(), "held", "it never accepts writes");
+    let healed_early = Run { events: [pause("n1", 5, 12), primary("n2", 7)].concat(), ..with(("n3", 5..12)) };
+    assert_eq!(healed_early.outcome(), "not tested");
 }
 
 #[test]

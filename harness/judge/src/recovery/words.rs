@@ -73,8 +73,8 @@ impl fmt::Display for Reason {
                 &format!("{node} was still making progress ({}); raise `--ready-timeout`", cut(sign, SHOWN))
             }
             Reason::Stuck => &format!(
-                "{IDLE}. If it needs more time, raise `--ready-timeout`; to make this a violation if it recurs, run the \
-                 plan again with `--promise {}=true`",
+                "{IDLE}. If it needs more time, raise `--ready-timeout`; to make this a violation if it recurs while \
+                 they serve, run the plan again with `--promise {}=true`",
                 Settings::STUCK_BEFORE
             ),
             Reason::NoPromise => {

@@ -1,5 +1,6 @@
 //! Which nodes have joined, and what clients do: shared by the cluster and its clients.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,6 +16,8 @@ pub(crate) struct SharedState {
     members: AtomicUsize,
     /// The node that last acknowledged a write, plus one; 0 before the first.
     acknowledged: AtomicUsize,
+    /// The nodes that have acknowledged a write.
+    writers: Mutex<BTreeSet<usize>>,
     /// The last nodes that were seen to be primary.
     primaries: Mutex<Vec<usize>>,
     /// The faults that wait for operations of clients.
@@ -29,6 +32,7 @@ impl SharedState {
             started: founders(),
             members: founders(),
             acknowledged: AtomicUsize::new(0),
+            writers: Mutex::default(),
             primaries: Mutex::default(),
             operations: Operations::default(),
         })
@@ -37,6 +41,12 @@ impl SharedState {
     /// Records that the node acknowledged a write.
     pub(crate) fn acknowledge(&self, node: usize) {
         self.acknowledged.store(node + 1, Ordering::Relaxed);
+        ordeal_os::mutex::lock(&self.writers).insert(node);
+    }
+
+    /// Whether the node has ever acknowledged a write.
+    pub(crate) fn has_acknowledged(&self, node: usize) -> bool {
+        ordeal_os::mutex::lock(&self.writers).contains(&node)
     }
 
     /// The node that last acknowledged a write.

@@ -38,12 +38,13 @@ impl Driver {
     ) -> Result<bool, RecorderError> {
         let &Expectation { condition, until_ms, .. } = expectation;
         let (begun, (give_up, given_up)) = (Instant::now(), watch::channel(false));
-        let (mut deadline, mut stop) = (start + Duration::from_millis(until_ms), stop.clone());
+        let mut deadline = start + Duration::from_millis(until_ms);
+        let mut stop = stop.clone();
         if let (Condition::Service, Some(service)) = (condition, &self.clients.service) {
             let allowed = Duration::from_millis(service.demand.longest_ms());
             deadline = deadline.min(begun + allowed + SERVICE_MARGIN + 2 * self.clients.op_timeout);
         }
-        let _wait = self.progress.waits.begin(condition.to_string(), deadline - begun);
+        let wait = self.progress.waits.begin(condition.to_string(), deadline - begun);
         let mut is_abandoned = false;
         let limit = async {
             tokio::select! {
@@ -58,9 +59,18 @@ impl Driver {
             met = self.is_met(expectation, given_up) => met,
             never = limit => never,
         };
+        drop(wait);
         if begun.elapsed() >= NOTABLE_WAIT_MIN && !is_abandoned {
             let waited = RunEvent::Waited { condition, for_ms: begun.elapsed().as_millis() as u64, met };
             self.journal.note_run(waited).await?;
+        }
+        // The next fault might restart a former primary that would never resign.
+        if let Some(time) = self.resignation
+            && met
+            && condition == Condition::Ready
+            && self.progress.faults().is_empty()
+        {
+            self.await_one_primary(time, stop).await?;
         }
         Ok(met)
     }
@@ -131,6 +141,14 @@ impl Driver {
         let acknowledged = Awaited { acknowledged: true, ..Awaited::default() };
         if cluster.operations().wait(acknowledged, *writes, &mut stop).await.is_err() {
             return false;
+        }
+        if *condition == Condition::NewPrimary && self.promises_failover {
+            // The judge decides about a node that does not follow in time.
+            let writers = self.known_primaries().writers.clone();
+            for node in writers.into_iter().filter(|node| !hit.contains(node)) {
+                let at_node = Awaited { acknowledged: true, node: Some(node), ..Awaited::default() };
+                _ = cluster.operations().wait(at_node, 1, &mut stop).await;
+            }
         }
         // A queue accepts jobs before its consumers have reconnected, and a fault would then hit no consumer.
         while *condition == Condition::Ready && self.clients.are_consumers_silent(since_ns) {

@@ -45,7 +45,8 @@ impl Settling {
 }
 
 /// Reads at least once, because a write that timed out may remain half-finished until a read completes it. Only reads
-/// that lack less than before are progress here, or any change if the workload says so. `patience`: the longest time without any.
+/// that lack less than before are progress here, or any change if the workload says so.
+/// `patience`: the longest time without any.
 pub(super) async fn read_until_settled(
     cluster: &LiveCluster,
     patience: Duration,

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::catch_up::{CATCH_UP_TIMEOUT, CaughtUp, read, read_until_settled};
 use super::load::Staying;
 use super::slowness::{note_idle, note_progress};
-use super::{LiveCluster, consumers, copies, damage, leaders, lifecycle, stuck_keys};
+use super::{LiveCluster, consumers, copies, damage, lifecycle, stuck_keys};
 use crate::advance::{Awaited, Deadline};
 use crate::final_reads::{RefusedRead, Round};
 use crate::load::{answer, no_answer, shortened};
@@ -41,8 +41,10 @@ impl LiveCluster {
                 self.settle_and_read(&deadline, staying).await?;
                 note_idle(&self.journal, &deadline).await?;
             }
-            if !*interrupt.borrow() {
-                leaders::await_one(self).await?;
+            if !*interrupt.borrow()
+                && let Some(driver) = &self.driver
+            {
+                driver.await_one_primary(self.plan.recovery_wait(), interrupt.clone()).await?;
             }
             if !*interrupt.borrow() {
                 self.run_checks(CheckTime::Healed, interrupt).await;

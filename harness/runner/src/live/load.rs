@@ -123,7 +123,8 @@ impl LiveCluster {
 
     /// Sends the last operations of these clients. Returns those whose operations have succeeded, and drops the others.
     pub(super) async fn send_last_ops(&self, staying: Vec<Staying>) -> Result<Vec<Connection>, RunError> {
-        let (source, mut connected) = (Source::nothing(), Vec::new());
+        let source = Source::nothing();
+        let mut connected = Vec::new();
         'clients: for (connection, ops) in staying {
             let mut worker = Worker::resume(&self.clients, &source, 0, Some(connection));
             for op in &ops {

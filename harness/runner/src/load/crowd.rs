@@ -37,7 +37,9 @@ impl Clients {
         let end = Instant::now() + DURATION_MAX;
         let mut tasks = JoinSet::new();
         for thread in threads.take(count.into()) {
-            let (clients, source, stop) = (Arc::clone(self), Arc::clone(source), stop.clone());
+            let clients = Arc::clone(self);
+            let source = Arc::clone(source);
+            let stop = stop.clone();
             tasks.spawn(async move {
                 let mut worker = Worker::new(&clients, &source, thread);
                 for _ in 0..OPERATIONS_MAX {
