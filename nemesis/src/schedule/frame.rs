@@ -99,8 +99,10 @@ pub fn schedule_framed(
         steps.push(outage);
     }
     let mut schedule = Schedule { steps, duration_ms };
-    if let (Some(troubles), true) = (leeway.troubles, leeway.may_prolong) {
-        super::troubles::lose_responses_again(&mut schedule, troubles, has_conditions);
+    if leeway.may_prolong
+        && let Some(troubles) = leeway.troubles
+    {
+        super::troubles::repeat(&mut schedule, troubles, has_conditions);
     }
     super::standbys::append(&mut schedule, asked, setting, leeway)?;
     Ok(schedule)

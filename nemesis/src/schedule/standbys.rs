@@ -24,14 +24,16 @@ pub(super) fn append(
     leeway: Leeway<'_>,
 ) -> Result<(), String> {
     let may_pause = |asked: &&Asked<'_>| {
-        let (clause, spec) = (asked.clause, asked.clause.kind.spec());
+        let clause = asked.clause;
+        let spec = clause.kind.spec();
         let is_open = clause.when == When::Drawn && clause.words.are_all(|word| word == "one");
         spec.is(Feature::FailsOver) && spec.has(Effect::Suspended) && (leeway.are_defaults || is_open)
     };
     let has_failovers = schedule.steps.iter().any(|step| step.until() == Some(Condition::NewPrimary));
-    let (Some(pause), true) = (asked.iter().find(may_pause), has_failovers && leeway.may_prolong) else {
+    if !has_failovers || !leeway.may_prolong {
         return Ok(());
-    };
+    }
+    let Some(pause) = asked.iter().find(may_pause) else { return Ok(()) };
     let rng = &mut Rng::fork(setting.seed, "standbys");
     for position in 0..STANDBYS_MAX.min(setting.nodes - setting.joining - 1) {
         // The run puts the standby in the place of this node.

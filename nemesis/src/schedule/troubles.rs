@@ -2,11 +2,9 @@
 //!
 //! Drawn faults hit nodes at random moments. These hit one step of a request:
 //! - Connections break inside a message, and then answers are lost.
-//! - Meanwhile, each call of another server is slow. None times out, but a request with several outlasts a lease.
-//! - A server is paused during a request, for longer than a lease.
+//! - Meanwhile, each call of another server is slow. So its requests are between two calls when it is paused, for longer
+//!   than a lease. The other servers can take over what it holds. A single server is only paused during a write.
 //! - The store fails when a restarted server has just begun to use it.
-//!
-//! While one server is slow or paused, another one can take over what it holds, unless there is only one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,16 +21,20 @@ use crate::process::kill;
 const END: &str = "end-connections";
 const LOSE: &str = "lose-response";
 const DELAY: &str = "delay";
+const PAUSE: &str = "pause";
 /// The kinds of fault that troubles need besides `kill` and `pause`.
 pub const TROUBLES_ON_LINKS: [&str; 3] = [END, LOSE, DELAY];
 
 /// The longest lease that the troubles outlast. Longer ones are left to failovers, and to the promises of use cases.
 const SHORT_LEASE_MS: u64 = 3_000;
 const PAUSE_MS: u64 = SHORT_LEASE_MS + 1_000;
-/// A request needs its first calls to get the lease.
-const SLOW_MS: u64 = SHORT_LEASE_MS + 2_000;
 /// In each direction. Few timeouts are below a second.
-const LATENCY: &str = "500ms";
+const LATENCY_MS: u64 = 400;
+/// A slow server is paused while its requests wait for their second call.
+const PAUSE_AFTER_MS: u64 = 3 * LATENCY_MS;
+/// A pause may end those calls by their timeout. So in the repetition, the server is only slower, for over four calls.
+const REPEAT_LATENCY_MS: u64 = 750;
+const REPEAT_MS: u64 = 7_000;
 /// Connections break after so many bytes: within their first exchanges, and then beyond a usual handshake.
 const BREAK_BYTES: [(u64, u64); 2] = [(64, 256), (1_000, 4_000)];
 const BREAK_MS: u64 = 750;
@@ -75,17 +77,7 @@ pub fn troubles(
         at_ms += BREAK_MS;
     }
     script.add(LOSE, &format!("{others}, {LOST_SHARE}"), &[], at_ms, LOSE_MS);
-    if let Some(slow) = slow {
-        script.add(DELAY, &format!("{LATENCY}, {}", links(&uses, |server| server == slow)), &[], 0, SLOW_MS);
-    }
-    // A third server is paused at the same time.
-    let (paused, at_ms) = servers.get(2).map_or((servers[0], script.end_ms()), |third| (*third, 0));
-    let gets_writes = leeway.is_paced && topology.role_of(paused).is_some_and(|role| role.clients);
-    if let Some(pause) = script.add("pause", &names::node(paused), &[paused], at_ms, PAUSE_MS)
-        && gets_writes
-    {
-        pause.trigger = Some(Trigger::During { f: None, node: Some(names::node(paused)) });
-    }
+    script.stall(&uses, slow, servers[0]);
     let mut duration_ms = script.end_ms();
     if script.restart(&uses, duration_ms) {
         duration_ms += RESTARTS_MS;
@@ -103,16 +95,21 @@ pub fn troubles(
     fits.then_some(Schedule { steps, duration_ms })
 }
 
-/// Prolongs a schedule by the lost responses of its troubles. The restarts after their first time may have removed what
-/// they left behind, such as a lock that nobody knows of.
-pub(super) fn lose_responses_again(schedule: &mut Schedule, troubles: &Schedule, is_paced: bool) {
-    let Some(first) = troubles.steps.iter().find(|step| step.fault == LOSE) else { return };
-    let mut again = FaultStep { at_ms: schedule.duration_ms, ..first.clone().without_conditions() };
-    if is_paced {
-        again.set_after(Condition::Ready);
+/// Prolongs a schedule by its lost responses and its slow server, which hit the decisive call of only a few requests.
+/// The restarts after their first time may also have removed what they left behind, such as a lock.
+pub(super) fn repeat(schedule: &mut Schedule, troubles: &Schedule, is_paced: bool) {
+    let at_ms = schedule.duration_ms;
+    for first in troubles.steps.iter().filter(|step| [LOSE, DELAY].contains(&&*step.fault)) {
+        let mut again = FaultStep { at_ms, for_ms: REPEAT_MS, ..first.clone().without_conditions() };
+        if again.fault == DELAY {
+            again.args["delay_ms"] = REPEAT_LATENCY_MS.into();
+        }
+        if is_paced && schedule.duration_ms == at_ms {
+            again.set_after(Condition::Ready);
+        }
+        schedule.duration_ms = again.end_ms();
+        schedule.steps.push(again);
     }
-    schedule.duration_ms = again.end_ms();
-    schedule.steps.push(again);
 }
 
 /// The nodes of a role, and those of a role that it uses.
@@ -210,6 +207,24 @@ impl Script<'_> {
         Marks::edit(&mut args, |marks| marks.extra = Some(true));
         self.steps.push(FaultStep { at_ms, for_ms, fault: name.to_owned(), args, trigger: None });
         self.steps.last_mut()
+    }
+
+    /// Slows this server down, and then pauses it. If that is not possible, it pauses the `other` during a write.
+    fn stall(&mut self, uses: &[Use], slow: Option<usize>, other: usize) {
+        if let Some(slow) = slow {
+            let words = format!("{LATENCY_MS}ms, {}", links(uses, |server| server == slow));
+            if self.add(DELAY, &words, &[], 0, PAUSE_AFTER_MS + PAUSE_MS).is_some() {
+                self.add(PAUSE, &names::node(slow), &[slow], PAUSE_AFTER_MS, PAUSE_MS);
+                return;
+            }
+        }
+        let gets_writes =
+            self.leeway.is_paced && self.topology.role_of(other).is_some_and(|role| role.clients);
+        if let Some(pause) = self.add(PAUSE, &names::node(other), &[other], self.end_ms(), PAUSE_MS)
+            && gets_writes
+        {
+            pause.trigger = Some(Trigger::During { f: None, node: Some(names::node(other)) });
+        }
     }
 
     /// Adds the restart of a server, and the failure of a store that follows it. Returns whether that is possible.

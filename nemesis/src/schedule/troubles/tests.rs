@@ -51,7 +51,7 @@ fn kinds(schedule: &Schedule) -> BTreeSet<&str> {
 
 #[test]
 fn every_stack_gets_the_troubles_and_keeps_its_other_faults() {
-    for (servers, added_ms) in [(1, 12_000), (2, 13_500), (3, 9_500)] {
+    for (servers, added_ms) in [(1, 17_000), (2, 14_700), (3, 14_700)] {
         for seed in 0..20 {
             let [plain, troubled] = planned(USUAL, &stack(servers), 20_000, seed, leeway());
             assert_eq!(troubled.duration_ms, plain.duration_ms + added_ms);
@@ -59,8 +59,10 @@ fn every_stack_gets_the_troubles_and_keeps_its_other_faults() {
             assert_eq!(once_at_a_time(&troubled.steps), Ok(()));
             let (outage, drawn) = plain.steps.split_last().unwrap();
             assert!(troubled.steps.starts_with(drawn));
-            let [.., same_outage, last] = &troubled.steps[..] else { panic!("{troubled:?}") };
-            assert_eq!((&same_outage.args, &*last.fault), (&outage.args, LOSE));
+            let repeated: &[&str] = if servers > 1 { &[DELAY, LOSE] } else { &[LOSE] };
+            let (earlier, last) = troubled.steps.split_at(troubled.steps.len() - repeated.len());
+            assert_eq!(earlier.last().unwrap().args, outage.args);
+            assert_eq!(Vec::from_iter(last.iter().map(|step| &*step.fault)), repeated);
             let mut expected = BTreeSet::from([END, LOSE, "kill", "pause"]);
             if servers > 1 {
                 expected.insert(DELAY);
@@ -69,9 +71,17 @@ fn every_stack_gets_the_troubles_and_keeps_its_other_faults() {
 
             let steps = extra(&troubled);
             let pause = steps.iter().find(|step| step.fault == "pause").unwrap();
-            let paused = pause.trigger.as_ref().and_then(Trigger::node).and_then(names::index);
-            assert_eq!(pause.args["nodes"], json!([paused]));
-            let [.., restart, failure, _] = &steps[..] else { panic!("{steps:?}") };
+            if let Some(delay) = steps.iter().find(|step| step.fault == DELAY) {
+                assert_eq!(delay.args["links"]["pairs"][0][0], pause.args["nodes"][0]);
+                assert_eq!(
+                    [&delay.args["delay_ms"], &last[0].args["delay_ms"]],
+                    [LATENCY_MS, REPEAT_LATENCY_MS]
+                );
+                assert!(delay.at_ms < pause.at_ms && pause.end_ms() == delay.end_ms());
+            } else {
+                assert_eq!(pause.trigger.as_ref().and_then(Trigger::node), Some("n1"));
+            }
+            let [.., restart, failure] = &steps[..steps.len() - repeated.len()] else { panic!("{steps:?}") };
             let FirstUse { node, to, .. } = Marks::of(&failure.args).first_use.unwrap();
             assert_eq!((&restart.args["nodes"], &failure.args["nodes"]), (&json!([node]), &json!([servers])));
             assert!(node < servers && to == [servers]);
@@ -107,7 +117,7 @@ fn troubles_stay_within_the_survived_faults() {
 #[test]
 fn a_given_duration_has_troubles_only_if_they_displace_little() {
     for (text, duration_ms, has_troubles) in
-        [(USUAL, 20_000, false), (USUAL, 30_000, true), ("kill; pause every 5s", 30_000, false)]
+        [(USUAL, 20_000, false), (USUAL, 35_000, true), ("kill; pause every 5s", 35_000, false)]
     {
         let [_, troubled] =
             planned(text, &stack(3), duration_ms, 1, Leeway { may_prolong: false, ..leeway() });
