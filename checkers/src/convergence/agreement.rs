@@ -108,7 +108,9 @@ impl Streaming for Convergence {
             }
             return gathered.take_change(op, phases);
         }
-        if let (true, Some(value)) = (self.keeps_trail, op.output()) {
+        if self.keeps_trail
+            && let Some(value) = op.output()
+        {
             gathered.trail.take_read(op, trail::digest(value, self.as_sets), phases);
         }
         let (Some(node), Some(value)) = (node, op.output()) else {
@@ -267,9 +269,8 @@ impl Convergence {
             written += usize::from(self.is_written(answers, &gathered.trail));
             match self.agreement(key, answers, gathered) {
                 Agreement::Reached => {}
-                Agreement::PerhapsLate => {
-                    late.extend((!self.ignores_unknown).then(|| format!("{}`{f}`", of())));
-                }
+                Agreement::PerhapsLate if self.ignores_unknown => {}
+                Agreement::PerhapsLate => late.push(format!("{}`{f}`", of())),
                 Agreement::StillChanging => changing.push(format!("{}`{f}`", of())),
                 Agreement::Divergent => {
                     divergent += 1;

@@ -57,17 +57,12 @@ pub(super) fn divergence(
     let odd = others().next().and_then(|nodes| answers.get(*nodes.first()?));
     let first = odd.map(|answer| {
         let answered = who.asked(&answer.op).did("answered", f);
-        match is_short(reference) && is_short(&answer.value) {
-            true => format!(
-                "{answered} with {}, but {} with {reference}",
-                quoted(&answer.value),
-                majority.join(", "),
-                reference = quoted(reference)
-            ),
-            false => {
-                let what = difference(reference, &answer.value, NAMED);
-                format!("{answered} differently from {}: it {}", majority.join(", "), cut(&what, SHORT))
-            }
+        let others = majority.join(", ");
+        if is_short(reference) && is_short(&answer.value) {
+            format!("{answered} with {}, but {others} with {}", quoted(&answer.value), quoted(reference))
+        } else {
+            let what = difference(reference, &answer.value, NAMED);
+            format!("{answered} differently from {others}: it {}", cut(&what, SHORT))
         }
     });
     let differing = others().map(|nodes| {

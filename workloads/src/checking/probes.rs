@@ -2,6 +2,8 @@
 //!
 //! A history without their events lists none of these rules.
 
+mod never_done;
+
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
@@ -12,6 +14,7 @@ use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operat
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use self::never_done::NeverDone;
 use crate::checking::report::Report;
 
 /// The name of the checker.
@@ -47,7 +50,7 @@ impl Demand {
             Demand::Valid => Rule {
                 sentence: "A valid request is carried out, even at a limit of the contract",
                 anomalies: &["valid-refused", "valid-mishandled"],
-                cause: "a limit is off by one, or a type is too small",
+                cause: "",
                 evidence: "edge case(s)",
             },
         }
@@ -103,7 +106,9 @@ pub(crate) enum Wrong {
     Accepted,
     /// A valid request was refused.
     Refused,
-    /// The response to a valid request lacks what was due.
+    /// A valid request got status 500.
+    Failed,
+    /// The response lacks what was due. For a reused request id, that is the first response.
     Answered { due: String },
     /// A later read lacks what was due.
     Read { read: Exchange, due: String },
@@ -136,7 +141,10 @@ fn code(text: &str) -> String {
 }
 
 /// The checker.
-pub(crate) struct ProbeResults;
+pub(crate) struct ProbeResults {
+    /// The functions of the load that every service must carry out.
+    pub(crate) writes: &'static [&'static str],
+}
 
 impl Checker for ProbeResults {
     fn name(&self) -> String {
@@ -144,13 +152,14 @@ impl Checker for ProbeResults {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::<Observed>::default())
+        Some(Box::new(Observed { writes: NeverDone::of(self.writes), ..Observed::default() }))
     }
 }
 
 #[derive(Default)]
 struct Observed {
     report: Report,
+    writes: NeverDone,
     tallies: BTreeMap<Demand, Tally>,
     /// Whether any attempt has decided it, for each reason of a probe.
     reasons: BTreeMap<String, bool>,
@@ -161,13 +170,16 @@ struct Tally {
     decided: usize,
     /// Why none was decided, if that is so.
     reason: &'static str,
+    are_sent: bool,
     is_conditional: bool,
     held: usize,
     anomalies: Vec<Anomaly>,
 }
 
 impl Intake for Observed {
-    fn take(&mut self, _op: &Operation<'_>) {}
+    fn take(&mut self, op: &Operation<'_>) {
+        self.writes.take(op);
+    }
 
     fn mark(&mut self, event: &Event) {
         if event.f != PROBE_EVENT {
@@ -183,6 +195,7 @@ impl Intake for Observed {
         match result {
             Conclusion::Planned | Conclusion::IfValidating => {
                 tally.reason = "the load ended before a probe was complete";
+                tally.are_sent = true;
                 tally.is_conditional = result == Conclusion::IfValidating;
             }
             Conclusion::TurnedOff => tally.reason = "the promise `probes` leaves these requests out",
@@ -211,6 +224,11 @@ impl Intake for Observed {
     }
 
     fn finish(mut self: Box<Self>) -> Finding {
+        if let Some(valid) = self.tallies.get_mut(&Demand::Valid).filter(|tally| tally.are_sent) {
+            let found = self.writes.anomalies(Demand::Valid.rule().anomalies[0]);
+            valid.decided += found.len();
+            valid.anomalies.extend(found);
+        }
         for tally in self.tallies.values_mut() {
             if tally.is_conditional && 2 * tally.held < tally.decided {
                 let reason = "the service does not validate its input; to demand that, promise `probes=all`";
@@ -245,12 +263,15 @@ fn anomaly(demand: Demand, about: &str, violation: &Violation, event: &Event) ->
     let did = match (demand, &violation.wrong) {
         (Demand::Valid, Wrong::Refused) => format!("refused a valid `{operation}`"),
         (Demand::Valid, _) => format!("mishandled a valid `{operation}`"),
+        (_, Wrong::Answered { .. }) => {
+            format!("answered a forbidden `{operation}` as if it had taken effect")
+        }
         _ if violation.requests.len() > 1 => format!("let a forbidden `{operation}` take effect in a race"),
         _ => format!("let a forbidden `{operation}` take effect"),
     };
     let mut message = format!("{node} {did}{} ({about}). {sent}", at_time(event.time));
     match &violation.wrong {
-        Wrong::Accepted | Wrong::Refused => message += ".",
+        Wrong::Accepted | Wrong::Refused | Wrong::Failed => message += ".",
         Wrong::Answered { due } => message += &format!(" instead of {}.", code(due)),
         Wrong::Read { read, due } => {
             message += &format!(". Then {} instead of {}.", read.clause(), code(due));

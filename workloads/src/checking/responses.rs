@@ -14,6 +14,7 @@ use crate::checking::contrast::contrast;
 use crate::checking::mismatch::{Mismatch, wrapped_result};
 use crate::checking::probes::ProbeResults;
 use crate::checking::report::{Report, anomaly, answered, which};
+use crate::load::retries::Retries;
 
 const NAME: &str = "responses";
 /// The most wrong fields that keep an example each.
@@ -29,23 +30,21 @@ const FIELDS: Rule = Rule {
     cause: "",
     evidence: "response(s)",
 };
-/// Broken if two operations differ in a [`Constant`].
+/// Broken if two operations differ in a [`Constant`]. Its sentence fits [responses to retries](response_to).
 const CONSTANTS: Rule = Rule {
-    sentence: "Responses agree on what never changes",
+    sentence: "A retry gets the response of its first attempt",
     anomalies: &["contradictory-responses"],
     cause: "",
-    evidence: "repeated value(s)",
+    evidence: "answered retry attempt(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FIELDS, CONSTANTS]);
-/// Those of a contract whose only constants are [responses to retries](response_to).
-pub(crate) const RULES_OF_RETRIES: CheckerRules = RULES.with_optional(&[
-    FIELDS,
-    Rule {
-        sentence: "A retry gets the response of its first attempt",
-        evidence: "answered retry attempt(s)",
-        ..CONSTANTS
-    },
-]);
+/// Those of a contract without constants.
+pub(crate) const WITHOUT_CONSTANTS: CheckerRules = RULES.with_optional(&[FIELDS]);
+
+/// The rules of a contract with further constants. The sentence names them all, and nothing that other checkers judge.
+pub(crate) const fn with_constants(sentence: &'static str) -> [Rule; 2] {
+    [FIELDS, Rule { sentence, evidence: "repeated value(s)", ..CONSTANTS }]
+}
 
 /// Something that never changes in a run: a unique description such as "the amount of claim c1", and its value. Null
 /// means that the operation does not show it.
@@ -56,6 +55,7 @@ pub(crate) type Constants = fn(&Operation<'_>, &Value) -> Vec<Constant>;
 
 /// All checkers of a use case. Its `own` ones see the attempts of the functions `merged` as one operation.
 pub(crate) fn with_shared_checkers(
+    writes: Retries,
     own: Vec<Box<dyn Checker>>,
     merged: &'static [&'static str],
     constants: Constants,
@@ -64,7 +64,7 @@ pub(crate) fn with_shared_checkers(
         own.into_iter().map(|checker| Box::new(Merged { checker, requests: Requests::Of(merged) }) as _);
     let shared: [Box<dyn Checker>; 3] = [
         Box::new(Responses { constants, has_contract: true, retried: Requests::Of(merged) }),
-        Box::new(ProbeResults),
+        Box::new(ProbeResults { writes: writes.functions }),
         Box::new(Stats),
     ];
     own.chain(shared).collect()
@@ -264,10 +264,10 @@ mod tests {
     #[test]
     fn only_what_was_compared_is_evidence() {
         let responses = [1, 2, 1].map(|id| (id, json!(5)));
-        assert_eq!(outcomes(&finding(responses), &RULES), ["3 responses", "1 repeated value"]);
+        assert_eq!(outcomes(&finding(responses), &RULES), ["3 responses", "1 answered retry attempt"]);
         let retried = [10, 20].map(|ms| Line::new(ms, "move", json!([5, 1]), json!(5)));
         let of_user = Responses { has_contract: false, ..RESPONSES }.check(&history(&retried, Vec::new()));
-        assert_eq!(outcomes(&of_user, &RULES), ["1 repeated value"]);
+        assert_eq!(outcomes(&of_user, &RULES), ["1 answered retry attempt"]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The user's own operations. The workload `custom` has those that a manifest declares, checked by the user's
-//! [model](crate::model), or with `reads=eventual` only for the agreement of their final reads. With [`command`](crate::command), the whole load is a program of the user.
+//! [model](crate::model), or with `reads=eventual` only for the agreement of their final reads.
+//! With [`command`](crate::command), the whole load is a program of the user.
 //!
 //! A run records the names of its operations, but no command. So checking its directory cannot start a program.
 

@@ -159,7 +159,8 @@ impl<'o> Analysis<'o> {
         let mut of_node: FastMap<Option<u32>, &Step> = FastMap::default();
         for step in &object.steps {
             let is_acknowledged = step.kind == EventKind::Ok && step.op.ret < end;
-            let (client, node) = (who.process(&step.op), who.node_of(&step.op));
+            let client = who.process(&step.op);
+            let node = who.node_of(&step.op);
             match step.action {
                 Action::Read(..) => {
                     of_client.insert(client, step);

@@ -96,10 +96,12 @@ fn text(analysis: &Analysis<'_>, step: &Step) -> String {
 pub(super) fn anomaly(analysis: &Analysis<'_>, key: Option<&Key>, read: &Step, flaw: &Flaw<'_>) -> Anomaly {
     let Flaw { problem, value, evidence, .. } = flaw;
     let reader = analysis.who.asked(&read.op);
-    let (shown, short) = (quoted(value), marked(*value));
+    let shown = quoted(value);
+    let short = marked(*value);
     let returned = format!("{} returned {shown}", reader.named_at("read"));
     let cause = evidence.last().copied().unwrap_or(read);
-    let (other, did) = (analysis.who.asked(&cause.op), text(analysis, cause));
+    let other = analysis.who.asked(&cause.op);
+    let did = text(analysis, cause);
     let acknowledged = other.did("acknowledged", &did);
     let came_back =
         format!("{acknowledged} after it had returned {shown}, but {} ends with that value", reader.place());

@@ -41,7 +41,9 @@ impl EndState for Converging {
             return;
         }
         let mut answer = completion.value.clone();
-        if let (true, Value::Array(elements)) = (self.as_sets, &mut answer) {
+        if self.as_sets
+            && let Value::Array(elements) = &mut answer
+        {
             elements.sort_unstable_by_key(Value::as_i64);
             elements.dedup();
         }

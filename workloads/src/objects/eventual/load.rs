@@ -2,10 +2,10 @@
 //!
 //! A later write would repair a key on which the nodes differ. So a key gets only a few changes, mostly from several
 //! nodes at once, and then rests. Some keys get a second round much later, when all nodes have their value: that is how
-//! a deletion on one side of a partition meets an old value on the other. Some registers are written again at any time
-//! after their deletion, and at its node, because only there the write is known to follow it.
+//! a deletion on one side of a partition meets an old value on the other. Some registers leave the load at their first
+//! deletion. They get one more write, at any time and at that node, because only there it is known to follow the deletion.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::internal::{Eventual, Shape};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
@@ -19,7 +19,8 @@ const CHANGES_MAX: u64 = 5;
 const SECOND_ROUNDS: f64 = 0.35;
 /// The share of deletions among the changes of a key that is not empty.
 const DELETIONS: f64 = 0.4;
-
+/// The share of registers that leave the load at their first deletion.
+const LEAVING: f64 = 0.5;
 /// The share of changes that write a deleted register again.
 const RECREATIONS: f64 = 0.08;
 
@@ -44,8 +45,9 @@ pub(super) struct Load {
     readers: Readers,
     slots: Vec<Slot>,
     resting: Vec<i64>,
-    /// The registers that each node was asked to delete.
-    deleted: HashMap<usize, Vec<Key>>,
+    deleted: HashSet<Key>,
+    /// The registers that wait for their last write, by the node that was asked to delete them.
+    to_recreate: HashMap<usize, Vec<Key>>,
     next_key: i64,
     /// The last value written; every value is unique in a run.
     value: i64,
@@ -64,7 +66,8 @@ impl Load {
             choice: Keys::new(plan, count),
             readers: Readers::new(plan, plan.nodes),
             resting: Vec::new(),
-            deleted: HashMap::new(),
+            deleted: HashSet::new(),
+            to_recreate: HashMap::new(),
             next_key: count as i64,
             value: 0,
             turns: HashMap::new(),
@@ -90,11 +93,21 @@ impl Load {
         self.resting.extend(retired);
     }
 
+    /// Takes a key out of all further rounds.
+    fn retire(&mut self, key: &Key) {
+        if let Some(place) = self.slots.iter().position(|slot| Key::Int(slot.key) == *key) {
+            self.slots[place].changes_left = 1;
+            self.slots[place].is_second_round = true;
+            self.use_up(place);
+        }
+        self.resting.retain(|resting| Key::Int(*resting) != *key);
+    }
+
     /// The key of a client's next change, and whether that may be a deletion.
     fn next_key(&mut self, node: usize) -> (Key, bool) {
-        let deleted = self.deleted.entry(node).or_default();
-        if !deleted.is_empty() && self.rng.chance(RECREATIONS) {
-            return (deleted.swap_remove(self.rng.below(deleted.len() as u64) as usize), false);
+        let waiting = self.to_recreate.entry(node).or_default();
+        if !waiting.is_empty() && self.rng.chance(RECREATIONS) {
+            return (waiting.swap_remove(self.rng.below(waiting.len() as u64) as usize), false);
         }
         let place = self.choice.next(&mut self.rng) as usize;
         let key = Key::Int(self.slots[place].key);
@@ -112,8 +125,9 @@ impl Load {
         };
         match removable {
             Some(input) if may_delete && self.rng.chance(DELETIONS) => {
-                if shape == Shape::Register {
-                    self.deleted.entry(node).or_default().push(key.clone());
+                if shape == Shape::Register && self.deleted.insert(key.clone()) && self.rng.chance(LEAVING) {
+                    self.retire(&key);
+                    self.to_recreate.entry(node).or_default().push(key.clone());
                 }
                 Op::new(shape.removal(), key, input)
             }

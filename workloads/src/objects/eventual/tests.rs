@@ -248,6 +248,28 @@ fn the_load_reveals_each_flaw_with_every_seed() {
 }
 
 #[test]
+fn some_registers_end_with_one_write_after_their_only_deletion() {
+    let plan = plan("register", 1, &[("deletes", "true")]);
+    let mut load = Variant::of(&plan).unwrap().generator(&plan);
+    let mut changes: HashMap<Key, Vec<(usize, bool)>> = HashMap::new();
+    for turn in 0..4_000 {
+        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!("no operation") };
+        load.observe(&Event { process: Process::Client(0), ..event_of(&op, EventKind::Ok, json!(1)) });
+        if op.f != "read" {
+            changes.entry(op.key.unwrap()).or_default().push((turn, op.f == "delete"));
+        }
+    }
+    let is_recreated_later = |changes: &&Vec<(usize, bool)>| match changes[..] {
+        [ref before @ .., (deleted, true), (written, false)] => {
+            written > deleted + 40 && before.iter().all(|(_, is_deletion)| !is_deletion)
+        }
+        _ => false,
+    };
+    let recreated = changes.values().filter(is_recreated_later).count();
+    assert!(recreated * 6 > changes.len(), "{recreated} of {}", changes.len());
+}
+
+#[test]
 fn a_client_is_asked_to_delete_only_with_its_consent() {
     for (workload, answer, removal) in [("register", json!(1), "delete"), ("set", json!([1]), "remove")] {
         for deletes in ["true", "false"] {

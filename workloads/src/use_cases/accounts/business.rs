@@ -19,13 +19,13 @@ use super::checkers::BANK_RULES;
 use super::load::Load;
 use super::op::AccountOp;
 use super::{ABOUT, Accounts, NAME, RETRIES, final_reads, total_checker};
-use crate::checking::responses::{Constant, RULES_OF_RETRIES, response_to, with_shared_checkers};
+use crate::checking::responses::{Constant, response_to, with_shared_checkers};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::serving::SERVE_MS_IN_MOVES;
 
-pub(super) const RULES: &[CheckerRules] = &[BANK_RULES, model::RULES, RULES_OF_RETRIES];
+pub(super) const RULES: &[CheckerRules] = &[BANK_RULES, model::RULES];
 
 /// The workload.
 pub(super) struct Business;
@@ -56,7 +56,7 @@ impl Workload for Business {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own = vec![total_checker(plan), model::checker()];
-        let mut checkers = with_shared_checkers(own, RETRIES.functions, receipt);
+        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, receipt);
         checkers.extend([Box::new(super::refusals::REFUSALS), super::refusals::absences()]);
         // Two receipts for one request explain more than a search that found no order.
         sort_by_key(&mut checkers, |checker| checker.name().starts_with("linearizable"));

@@ -59,9 +59,9 @@ info:
     - No snapshot shows an overdrawn account: `negative-value`
     - A snapshot without a null has the requested accounts, and no others: `missing-account`, `no-number`,
       `unexpected-account`
+    - A response is well-formed and matches its request: `wrong-field`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
     - A write gets 404 only if it refers to a missing record: `refused-as-absent`
-    - A response is well-formed and matches its request: `wrong-field`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
@@ -84,7 +84,6 @@ info:
     - Rebalancing moves no more partitions than necessary: `moved-needlessly`
     - In the end, the partitions are spread evenly: `unbalanced`
     - During a move, data that is not moving is served within `serve-ms`: `stopped-by-move`
-    - Responses agree on what never changes: `contradictory-responses`
 
     With `pattern=false`, it adds these rules or anomalies:
 

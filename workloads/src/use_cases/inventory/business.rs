@@ -20,7 +20,7 @@ use super::http::send;
 use super::load::Load;
 use super::op::{InventoryOp, asked, business_sku, warehouse};
 use super::{ABOUT, CONVERGENCE_MS, Inventory, NAME, RETRIES, checkers};
-use crate::checking::responses::{RULES_OF_RETRIES, with_shared_checkers};
+use crate::checking::responses::with_shared_checkers;
 use crate::http::body::parse;
 use crate::http::{Effect, HttpClient, outcome};
 use crate::load::draw::{MIX, SKEW};
@@ -40,7 +40,6 @@ const OWN_UPDATES: Rule = Rule {
 };
 
 pub(super) const RULES: &[CheckerRules] = &[
-    RULES_OF_RETRIES,
     totals::RULES,
     CheckerRules::new("linearizable(level)", &[OWN_UPDATES]).with_main(&[OWN_UPDATES]),
     checkers::CONVERGENCE_RULES,
@@ -93,7 +92,7 @@ impl Workload for Business {
         let mut own: Vec<Box<dyn Checker>> =
             vec![Box::new(totals::TOTALS), Box::new(Amount { name: "level", initial: 0, change }.checker())];
         own.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
-        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
+        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("version vectors, conflicts and availability during partitions"));
         checkers

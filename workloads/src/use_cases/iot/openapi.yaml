@@ -50,6 +50,7 @@ info:
 
     - A machine's state follows from all earlier readings and resets: `nonlinearizable`
     - A response is well-formed and matches its request: `wrong-field`
+    - A retry gets the response of its first attempt: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
@@ -78,11 +79,6 @@ info:
     - Every event matches a transition in the log: `event-invented`
     - A node that cannot replay its log tells its operator: `damage-not-reported`
     - Without a minority, the other nodes serve within `serve-ms`: `stopped-serving`
-    - Responses agree on what never changes: `contradictory-responses`
-
-    With `pattern=false`, it adds these rules or anomalies:
-
-    - A retry gets the response of its first attempt: `contradictory-responses`
 
     <!-- rules: end -->
 servers:

@@ -20,12 +20,15 @@ use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 use super::checkers::quiet_ms;
 use super::op::{OrderOp, WINDOW, sku_name};
 use super::{ABOUT, NAME, Orders, RETRIES};
-use crate::checking::responses::with_shared_checkers;
+use crate::checking::responses::{self, with_shared_checkers};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope, stated};
 use crate::use_cases::parts::refusals::Refusals;
 
-pub(super) const RULES: &[CheckerRules] = &[checker::RULES];
+const RESPONSES: CheckerRules = responses::RULES
+    .with_optional(&responses::with_constants("A retry gets its first response; an order keeps its outcome"));
+
+pub(super) const RULES: &[CheckerRules] = &[checker::RULES, RESPONSES];
 
 /// The workload.
 pub(super) struct Business;
@@ -60,7 +63,7 @@ impl Workload for Business {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let sales = Box::new(checker::sales(stated(plan, &WINDOW)));
-        let mut checkers = with_shared_checkers(vec![sales], RETRIES.functions, checker::constants);
+        let mut checkers = with_shared_checkers(RETRIES, vec![sales], RETRIES.functions, checker::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("the order of delayed events, dependencies and the buffer"));
         checkers

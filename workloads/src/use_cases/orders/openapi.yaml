@@ -85,7 +85,6 @@ info:
     - A read of an order shows what became of it: `read-otherwise`
     - Reads of orders and stock show at least what earlier responses did: `went-back`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
@@ -110,11 +109,13 @@ info:
     - An order does not stay buffered after its window has passed: `overdue`
     - The buffer never exceeds its capacity: `buffer-over-capacity`
     - In the end, the buffer is drained: `buffer-not-drained`
+    - A retry gets its first response; the buffer keeps its settings: `contradictory-responses`
 
     With `pattern=false`, it adds these rules or anomalies:
 
     - An order is only rejected if the stock is too low: `wrong-outcome`
     - Every accepted order is processed: `accepted-not-processed`
+    - A retry gets its first response; an order keeps its outcome: `contradictory-responses`
 
     <!-- rules: end -->
 servers:

@@ -39,6 +39,8 @@ const TRIES_MAX: usize = 3;
 const RACES: usize = 4;
 /// The rounds after the first. Their number is fixed, because contracts let a service limit its records.
 const LATER_ROUNDS: usize = 2;
+/// How often status 500 must recur, each time after the success of an ordinary request. A fault may cause it at random.
+const FAILURE_REPETITIONS: usize = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 
 /// Whether a record belongs to a probe. The checkers of lists of all records need to know.
@@ -141,16 +143,23 @@ impl Schedule {
         if probe.is_race() {
             return first;
         }
-        // A service that is full, or lacks the operation, refuses an ordinary request too.
-        if violation.wrong == Wrong::Refused
-            && self.attempt(&probe.ordinary(), wire, place).await != Conclusion::Held
-        {
-            return Conclusion::Inconclusive;
+        // A service that is full or down, or lacks the operation, does not carry out an ordinary request either.
+        let needs_control = matches!(violation.wrong, Wrong::Refused | Wrong::Failed);
+        // The size of a large probe alone may overload a slow service.
+        let repetitions = match violation.wrong {
+            Wrong::Failed if probe.is_large() => return Conclusion::Inconclusive,
+            Wrong::Failed => FAILURE_REPETITIONS,
+            _ => 1,
+        };
+        for _ in 0..repetitions {
+            if needs_control && self.attempt(&probe.ordinary(), wire, place).await != Conclusion::Held {
+                return Conclusion::Inconclusive;
+            }
+            if !matches!(self.attempt(probe, wire, place).await, Conclusion::Broken(_)) {
+                return Conclusion::Inconclusive;
+            }
         }
-        match self.attempt(probe, wire, place).await {
-            second @ Conclusion::Broken(_) => second,
-            _ => Conclusion::Inconclusive,
-        }
+        first
     }
 
     async fn attempt(&self, probe: &Probe, wire: &mut Wire, place: usize) -> Conclusion {

@@ -15,7 +15,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::rules::Rule;
+use ordeal_core::internal::rules::{Marked, Rule};
 use ordeal_core::internal::{Alternatives, Demand, HttpStatus, TimeBound};
 use ordeal_core::{Anomaly, Operation, Plan, Promise, Workload};
 
@@ -83,6 +83,8 @@ struct Stream<'h> {
 /// The unserved requests that began between two successes.
 struct Gap<'h> {
     first: Operation<'h>,
+    /// The first that proves the violation. The anomaly cites no later one, so that no later stall puts it in doubt.
+    overdue: Operation<'h>,
     last: Operation<'h>,
     requests: usize,
     follows_success: bool,
@@ -98,10 +100,16 @@ impl<'h> Stream<'h> {
         let unserved = Vec::from_iter(ended().filter(|it| !it.is_served).map(|it| it.op));
         let gap = |ops: &[Operation<'h>]| {
             let (&first, &last) = ops.first().zip(ops.last())?;
-            let is_long = last.invoke.time.saturating_sub(first.invoke.time) > limit_ms * NS_PER_MS;
-            let gap =
-                Gap { first, last, requests: ops.len(), follows_success: earlier_successes(&first) > 0 };
-            (is_long && ops.len() >= UNSERVED_MIN).then_some(gap)
+            let is_overdue =
+                |op: &&Operation<'_>| op.invoke.time.saturating_sub(first.invoke.time) > limit_ms * NS_PER_MS;
+            let &overdue = ops.iter().skip(UNSERVED_MIN - 1).find(is_overdue)?;
+            Some(Gap {
+                first,
+                overdue,
+                last,
+                requests: ops.len(),
+                follows_success: earlier_successes(&first) > 0,
+            })
         };
         let gaps = unserved.chunk_by(|a, b| earlier_successes(a) == earlier_successes(b)).filter_map(gap);
         let is_served = !served_ns.is_empty();
@@ -125,8 +133,13 @@ impl Gap<'_> {
             count(self.requests, "request"),
             Demand::PROMISE
         );
-        let mut found = anomaly(rule.anomalies[0], None, &[&self.first, &self.last], message).time_bound();
-        let error = self.last.complete.and_then(|end| end.error.as_deref());
+        let mut found = anomaly(rule.anomalies[0], None, &[&self.first, &self.overdue], message)
+            .marking(format!(
+                "still not served after {}",
+                seconds(self.overdue.invoke.time - self.first.invoke.time)
+            ))
+            .time_bound();
+        let error = self.overdue.complete.and_then(|end| end.error.as_deref());
         if error.is_some_and(|error| HttpStatus::of_error(error).is_none()) {
             found.add_alternative(
                 "If the system answers, but later than clients wait, raise `--op-timeout`.".into(),

@@ -61,7 +61,6 @@ info:
     - In the end, an entry is in its record only once: `duplicate-element`
     - In the end, a read gets the same answer at every clinic: `divergence`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::copies;
+use crate::checking::responses;
 use crate::use_cases::parts::serving::absences;
 
 const ENTRIES: Rule = Rule {
@@ -50,9 +51,17 @@ const OF_SUMMARIES: CheckerRules =
 const DURABILITY: CheckerRules = CheckerRules::new("set-durability", &[KEPT, SENT, ONCE]).with_main(&[KEPT]);
 const CONVERGENCE: CheckerRules = CheckerRules::new("convergence", &[SAME_ANSWERS]);
 
-pub(super) const RULES: &[CheckerRules] =
-    &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE, copies::RULES, absences::RULES];
-pub(super) const CORE_RULES: &[CheckerRules] = &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE];
+pub(super) const RULES: &[CheckerRules] = &[
+    OF_ENTRIES,
+    OF_SUMMARIES,
+    DURABILITY,
+    CONVERGENCE,
+    copies::RULES,
+    absences::RULES,
+    responses::WITHOUT_CONSTANTS,
+];
+pub(super) const CORE_RULES: &[CheckerRules] =
+    &[OF_ENTRIES, OF_SUMMARIES, DURABILITY, CONVERGENCE, responses::WITHOUT_CONSTANTS];
 
 #[cfg(test)]
 mod tests {

@@ -14,7 +14,7 @@ use ordeal_core::{Checker, Client, EndState, Event, EventKind, Generator, Op, Ou
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::checkers::{FEEDS, LINEARIZABLE_RULES, UNNUMBERED_FEED_RULES, constants};
+use super::checkers::{FEEDS, LINEARIZABLE_RULES, RESPONSES, UNNUMBERED_FEED_RULES, constants};
 use super::faults::LEASE;
 use super::http::{PAGES_MAX, Page, ScoreBody, put_goal};
 use super::load::Load;
@@ -30,7 +30,7 @@ use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::adapter::Adapter;
 use crate::use_cases::parts::refusals::Refusals;
 
-pub(super) const RULES: &[CheckerRules] = &[UNNUMBERED_FEED_RULES, LINEARIZABLE_RULES];
+pub(super) const RULES: &[CheckerRules] = &[UNNUMBERED_FEED_RULES, LINEARIZABLE_RULES, RESPONSES];
 
 /// The workload.
 pub(super) struct Business;
@@ -65,7 +65,7 @@ impl Workload for Business {
         let checker = Linearizable::new(Register { names, ..Register::default() });
         let own: Vec<Box<dyn Checker>> =
             vec![Box::new(FEEDS), Box::new(Adapter { checker, adapt: only_score })];
-        let mut checkers = with_shared_checkers(own, RETRIES.functions, constants);
+        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("cache hits, reads of the database and the numbers of events"));
         checkers

@@ -48,7 +48,7 @@ info:
     - The stream only has goals that were sent and not refused: `refused-goal`, `unknown-goal`
     - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
+    - A goal keeps its score, and a retry gets its first `sequence`: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

@@ -80,7 +80,7 @@ info:
     - In the end, every customer is served: `customer-unreachable`
     - In the end, the nodes' shards match the routing table: `leftover-copy`, `orphan-shard`
     - During a move, data that is not moving is served within `serve-ms`: `stopped-by-move`
-    - Responses agree on what never changes: `contradictory-responses`
+    - A retry gets its first receipt; responses agree on an epoch's shards: `contradictory-responses`
 
     With `pattern=false`, it adds these rules or anomalies:
 

@@ -65,7 +65,6 @@ info:
     - A trade is executed only once: `executed-twice`
     - A position is the sum of its counterparty's bookings: `wrong-position`
     - A response is well-formed and matches its request: `wrong-field`
-    - Responses agree on what never changes: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
@@ -83,6 +82,7 @@ info:
     - The waiting lists are empty in the end: `entry-leaked`
     - A waiting list has only trades from clients' requests: `invented-entry`
     - Without a minority, uncontested trades are confirmed within `serve-ms`: `stopped-serving`
+    - A node keeps its role and its votes: `contradictory-responses`
 
     With `pattern=false`, it adds these rules or anomalies:
 

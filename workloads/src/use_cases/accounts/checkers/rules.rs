@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{effects, order, partition_moves};
+use crate::checking::responses;
 use crate::use_cases::parts::serving::moves;
 
 const TOTAL: Rule = Rule {
@@ -27,5 +28,11 @@ const COMPLETE: Rule = Rule {
 pub(in crate::use_cases::accounts) const BANK_RULES: CheckerRules =
     CheckerRules::new("bank", &[TOTAL, COVERED]).with_optional(&[COMPLETE]).with_main(&[TOTAL]);
 
-pub(in crate::use_cases::accounts) const RULES: &[CheckerRules] =
-    &[effects::RULES, BANK_RULES, order::RULES, partition_moves::RULES, moves::RULES];
+pub(in crate::use_cases::accounts) const RULES: &[CheckerRules] = &[
+    effects::RULES,
+    BANK_RULES,
+    order::RULES,
+    partition_moves::RULES,
+    moves::RULES,
+    responses::WITHOUT_CONSTANTS,
+];

@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{decisions, documents, premiums, versions};
+use crate::checking::responses;
 use crate::use_cases::claims::serving;
 
 const LATEST_CLAIM: Rule = Rule {
@@ -27,6 +28,10 @@ const LATEST_PREMIUM: Rule = Rule {
     evidence: "response(s) after an adjustment",
 };
 
+const RESPONSES: CheckerRules = responses::RULES.with_optional(&responses::with_constants(
+    "A retry gets its first response; a claim keeps its policy and amount",
+));
+
 /// The rules of the whole contract.
 pub(in crate::use_cases::claims) const RULES: &[CheckerRules] = &[
     decisions::RULES,
@@ -36,6 +41,7 @@ pub(in crate::use_cases::claims) const RULES: &[CheckerRules] = &[
     documents::RULES,
     documents::FINAL_RULES,
     serving::RULES,
+    RESPONSES,
 ];
 
 /// The rules of the business core.
@@ -47,4 +53,5 @@ pub(in crate::use_cases::claims) const CORE_RULES: &[CheckerRules] = &[
     premiums::RULES,
     documents::RULES,
     documents::FINAL_RULES,
+    RESPONSES,
 ];

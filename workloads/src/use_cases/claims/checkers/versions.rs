@@ -26,7 +26,7 @@ const SAME_POLICY: Rule = Rule {
     evidence: "response(s) with a known version of a policy",
 };
 const CORE_IS_CURRENT: Rule = Rule {
-    sentence: "The core never answers from an older version than before",
+    sentence: "The core never answers a new request from an older version",
     anomalies: &["stale-core"],
     cause: "a follower or a deposed leader answers, or a committed change was lost",
     evidence: "response(s) of the core after a change",

@@ -20,7 +20,7 @@ use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
 
 use super::op::{READ, READING, RESET};
-use crate::checking::responses::{Constant, RULES_OF_RETRIES, response_to};
+use crate::checking::responses::{Constant, response_to};
 use crate::use_cases::parts::serving::absences;
 
 const LATEST_STATE: Rule = Rule {
@@ -37,7 +37,7 @@ pub(super) const RULES: &[CheckerRules] =
     &[log::RULES, answers::RULES, events::RULES, MACHINES, replay::RULES, absences::RULES];
 
 /// The rules of the business core.
-pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES, RULES_OF_RETRIES];
+pub(super) const CORE_RULES: &[CheckerRules] = &[MACHINES];
 
 /// Each machine is linearizable.
 pub(super) fn linearizable() -> Box<dyn Checker> {

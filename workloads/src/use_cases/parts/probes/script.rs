@@ -99,7 +99,9 @@ impl<'a> Script<'a> {
                     self.setup.push(exchange);
                 }
                 // What later requests take from a response, such as a token, belongs to the pattern.
-                if let (Value::Object(fields), true) = (response.body, self.table.mode.has_pattern) {
+                if self.table.mode.has_pattern
+                    && let Value::Object(fields) = response.body
+                {
                     self.scope.responses.extend(fields);
                 }
             }
@@ -128,6 +130,9 @@ impl<'a> Script<'a> {
         if is_done && !self.probe.is_reuse {
             return Err(Stop::Broken(Wrong::Accepted));
         }
+        if is_done && self.fit(&step.patterns, &response) == Fit::Different {
+            return Err(Stop::Broken(Wrong::Answered { due: self.due(&step.patterns) }));
+        }
         if is_decided { Ok(()) } else { Err(Stop::Inconclusive) }
     }
 
@@ -135,6 +140,9 @@ impl<'a> Script<'a> {
         let response = self.send(step).await;
         if response.is_refusal() && response.is_definite && !self.is_pending(&response) {
             return Err(Stop::Broken(Wrong::Refused));
+        }
+        if response.status == 500 {
+            return Err(Stop::Broken(Wrong::Failed));
         }
         if !self.is_done(&response) {
             return Err(Stop::Inconclusive);

@@ -160,7 +160,7 @@ probe addDocument
   given addDocument {"request_id":"$d"}
   watch document {"document":"$d"} -> {"text":"first"}
   breaks changed-document
-  reuse {"request_id":"$d","text":"second"} : another document has this name
+  reuse {"request_id":"$d","text":"second"} -> {"text":"first"} : another document has this name
 "#;
 
 /// Two documents with one name at once, of which the service must refuse one.
@@ -177,6 +177,8 @@ enum Service {
     Correct,
     /// It answers a second document of one name with 200, and keeps the first.
     Replays,
+    /// The same, but its response has the second text.
+    Pretends,
     Overwrites,
     /// It overwrites, and then answers with an error.
     OverwritesAndFails,
@@ -189,6 +191,10 @@ enum Service {
     Truncates,
     /// It answers a forbidden request with 500.
     Crashes,
+    /// It answers the longest valid text with 500.
+    Overflows,
+    /// It answers the first such texts with 500, as if a fault had met them.
+    FailsForAWhile,
     Full,
     NotImplemented,
 }
@@ -201,11 +207,17 @@ fn router(service: Service) -> Router {
         let name = body["request_id"].as_str().unwrap().to_owned();
         let mut text = body["text"].as_str().unwrap().to_owned();
         let is_taken = documents.contains_key(&name);
-        *conflicts += usize::from(is_taken);
+        *conflicts += usize::from(is_taken || service == Service::FailsForAWhile && text.len() == 8);
         match service {
             Service::NotImplemented => return refused(StatusCode::NOT_IMPLEMENTED, true),
             Service::Full => return refused(StatusCode::PAYLOAD_TOO_LARGE, true),
             Service::Crashes if is_taken || text.len() > 8 => {
+                return refused(StatusCode::INTERNAL_SERVER_ERROR, false);
+            }
+            Service::Overflows if text.len() == 8 => {
+                return refused(StatusCode::INTERNAL_SERVER_ERROR, false);
+            }
+            Service::FailsForAWhile if text.len() == 8 && *conflicts <= 9 => {
                 return refused(StatusCode::INTERNAL_SERVER_ERROR, false);
             }
             Service::HasNoLimit if !is_taken => {}
@@ -214,6 +226,7 @@ fn router(service: Service) -> Router {
             Service::Truncates if !is_taken => text.truncate(7),
             _ if !is_taken => {}
             Service::Replays => return ok(json!({})),
+            Service::Pretends => return ok(json!({ "text": text })),
             Service::Overwrites => {}
             Service::OverwritesOnce if *conflicts == 1 => {}
             Service::OverwritesAndFails => {
@@ -305,7 +318,7 @@ async fn run(text: &'static str, service: Service, promise: &str, has_program: b
     };
     Box::new(schedule).begin(Arc::<Host>::clone(&host)).await.await;
     let events = host.events.lock().unwrap().clone();
-    let finding = ProbeResults.check(&History { events, truncated: None });
+    let finding = ProbeResults { writes: &[] }.check(&History { events, truncated: None });
     says_what_is_wrong(&finding);
     finding
 }
@@ -328,12 +341,15 @@ async fn probes_demand_the_lack_of_an_effect_and_not_a_status() {
     for (service, due) in [
         (Service::Correct, &["held", "held", "held"][..]),
         (Service::Replays, &["held", "held", "held"]),
+        (Service::Pretends, &["forbidden-effect", "held", "held"]),
         (Service::OverwritesOnce, &["held", "held", "held"]),
         (Service::Overwrites, overwritten),
         (Service::OverwritesAndFails, overwritten),
         (Service::HasNoLimit, &["held", "limit-ignored", "held"]),
         (Service::HasLowerLimit, &["held", "held", "valid-refused"]),
         (Service::Truncates, &["held", "held", "valid-mishandled"]),
+        (Service::Overflows, &["held", "held", "valid-mishandled"]),
+        (Service::FailsForAWhile, &["held", "held", "held"]),
         (Service::Forgets, &["untested", "held", "held"]),
         (Service::Crashes, &["untested", "untested", "held"]),
         (Service::Full, &["untested", "held", "untested"]),
@@ -395,7 +411,7 @@ async fn the_promise_and_a_client_program_leave_rules_untested() {
 
 #[test]
 fn a_history_without_probes_lists_none_of_their_rules() {
-    let finding = ProbeResults.check(&History::default());
+    let finding = ProbeResults { writes: &[] }.check(&History::default());
     assert_eq!(finding.verdict, Verdict::Valid);
     assert!(outcomes(&finding).is_empty());
 }

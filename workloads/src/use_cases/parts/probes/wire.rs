@@ -88,8 +88,10 @@ impl Wire {
             };
             request.fields.insert("from".to_owned(), next.clone());
             let (page, _) = self.send(place, &request).await;
-            let is_done = page.is_done();
-            let (true, Value::Object(fields)) = (is_done, page.body) else { break };
+            if !page.is_done() {
+                break;
+            }
+            let Value::Object(fields) = page.body else { break };
             whole.body["next"] = Value::Null;
             for (name, value) in fields {
                 match (&mut whole.body[name], value) {

@@ -27,7 +27,7 @@ pub(crate) const WITHOUT_A_MINORITY: Rule = Rule {
 pub(crate) const RULES: CheckerRules = CheckerRules::new(SERVING, &[]).with_optional(&[WITHOUT_A_MINORITY]);
 
 pub(crate) const LEASE_EXPIRES: Rule = Rule {
-    sentence: "An expired lease changes hands within `serve-ms`",
+    sentence: "The lease is free within `serve-ms` after an adjusting node is lost",
     anomalies: &["lease-not-taken-over"],
     cause: "a lease never expires, or only its holder can release it",
     evidence: "node(s) lost during an adjustment",

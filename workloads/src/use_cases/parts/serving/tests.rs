@@ -62,6 +62,16 @@ fn a_gap_is_a_violation_only_if_it_outlasts_the_stated_time() {
 }
 
 #[test]
+fn a_gap_that_goes_on_cites_the_same_requests() {
+    let cited = |until_ms| {
+        let mut lines = writes(&(1_000..5_000));
+        lines.retain(|line| line.from_ms < until_ms);
+        judged(lines, &[pause(&["n3"], 1_000..5_000)]).anomalies.remove(0).events
+    };
+    assert_eq!(cited(3_000), cited(5_000));
+}
+
+#[test]
 fn each_remaining_node_must_serve() {
     let mut lines = writes(&(0..0));
     lines.retain(|line| line.node != "n2");

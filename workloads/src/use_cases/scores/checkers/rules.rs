@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{feeds, hits, viewers};
+use crate::checking::responses;
 
 const LINEARIZABLE: Rule = Rule { anomalies: &["nonlinearizable"], ..viewers::LATEST };
 const AGREEMENT: Rule = Rule {
@@ -15,10 +16,15 @@ const AGREEMENT: Rule = Rule {
 pub(in crate::use_cases::scores) const LINEARIZABLE_RULES: CheckerRules =
     CheckerRules::new("linearizable", &[LINEARIZABLE]).with_main(&[LINEARIZABLE]);
 
+pub(in crate::use_cases::scores) const RESPONSES: CheckerRules = responses::RULES.with_optional(
+    &responses::with_constants("A goal keeps its score, and a retry gets its first `sequence`"),
+);
+
 pub(in crate::use_cases::scores) const RULES: &[CheckerRules] = &[
     feeds::RULES,
     viewers::RULES,
     LINEARIZABLE_RULES,
     CheckerRules::new("convergence", &[AGREEMENT]),
     hits::RULES,
+    RESPONSES,
 ];

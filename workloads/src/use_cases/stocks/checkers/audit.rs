@@ -19,7 +19,7 @@ use crate::use_cases::stocks::op::two_numbers;
 const NAME: &str = "audit-feeds";
 
 const KEPT: Rule = Rule {
-    sentence: "An acknowledged price is never lost from the audit feeds",
+    sentence: "In the end, an acknowledged price is in at least one audit feed",
     anomalies: &["lost-price"],
     cause: "a price is acknowledged before a majority of price nodes has it on disk",
     evidence: "acknowledged price(s)",

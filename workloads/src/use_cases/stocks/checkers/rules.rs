@@ -3,6 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{audit, local_reads, takeover, tenure, tokens};
+use crate::checking::responses;
 
 const LATEST_PRICE: Rule = Rule {
     sentence: "A strong read sees the latest price",
@@ -17,6 +18,9 @@ const LATEST_CORE_PRICE: Rule = Rule {
     ..LATEST_PRICE
 };
 
+const RESPONSES: CheckerRules =
+    responses::RULES.with_optional(&responses::with_constants("Lookups agree on the holder of a token"));
+
 /// The rules of the whole contract.
 pub(in crate::use_cases::stocks) const RULES: &[CheckerRules] = &[
     tokens::RULES,
@@ -25,8 +29,11 @@ pub(in crate::use_cases::stocks) const RULES: &[CheckerRules] = &[
     audit::RULES,
     takeover::RULES,
     tenure::RULES,
+    RESPONSES,
 ];
 
 /// The rules of the business core.
-pub(in crate::use_cases::stocks) const CORE_RULES: &[CheckerRules] =
-    &[CheckerRules::new("linearizable(register)", &[LATEST_CORE_PRICE]).with_main(&[LATEST_CORE_PRICE])];
+pub(in crate::use_cases::stocks) const CORE_RULES: &[CheckerRules] = &[
+    CheckerRules::new("linearizable(register)", &[LATEST_CORE_PRICE]).with_main(&[LATEST_CORE_PRICE]),
+    responses::WITHOUT_CONSTANTS,
+];

@@ -21,7 +21,7 @@ const NAME: &str = "fencing-tokens";
 pub(in super::super) const FENCING_TOKENS: Batch = Batch::new(NAME, check);
 
 const FENCED: Rule = Rule {
-    sentence: "No update with an outdated fencing token is acknowledged",
+    sentence: "No new update with an outdated fencing token is acknowledged",
     anomalies: &["older-token-accepted"],
     cause: "a holder trusts its own lease, and the replicas do not check the token",
     evidence: "update(s) with an outdated token",

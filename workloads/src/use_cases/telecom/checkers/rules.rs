@@ -3,7 +3,7 @@
 use ordeal_core::internal::rules::{CheckerRules, Rule};
 
 use super::{balance, handovers, leftovers, owners, records, routings};
-use crate::checking::responses::RULES_OF_RETRIES;
+use crate::checking::responses;
 use crate::use_cases::parts::serving::moves;
 
 const LINEARIZABLE: Rule =
@@ -12,8 +12,11 @@ const LIST_RULES: CheckerRules =
     CheckerRules::new("linearizable(list)", &[LINEARIZABLE]).with_main(&[LINEARIZABLE]);
 
 /// Those of the checkers that know nothing of shards.
-pub(in crate::use_cases::telecom) const RULES_OF_CALLS: &[CheckerRules] =
-    &[records::RULES, LIST_RULES, RULES_OF_RETRIES];
+pub(in crate::use_cases::telecom) const RULES_OF_CALLS: &[CheckerRules] = &[records::RULES, LIST_RULES];
+
+const RESPONSES: CheckerRules = responses::RULES.with_optional(&responses::with_constants(
+    "A retry gets its first receipt; responses agree on an epoch's shards",
+));
 
 pub(in crate::use_cases::telecom) const RULES: &[CheckerRules] = &[
     records::RULES,
@@ -24,4 +27,5 @@ pub(in crate::use_cases::telecom) const RULES: &[CheckerRules] = &[
     leftovers::RULES,
     handovers::RULES,
     moves::RULES,
+    RESPONSES,
 ];
