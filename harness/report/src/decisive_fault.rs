@@ -10,6 +10,8 @@ use crate::format::seconds;
 
 /// The most faults that are named for one request.
 const NAMED_MAX: usize = 2;
+/// A stop that comes later after an answer explains less than a fault during that request.
+const SOON_NS: u64 = 5_000_000_000;
 
 /// An operation of an example.
 pub(crate) struct Cited<'h> {
@@ -27,19 +29,29 @@ enum Threat {
     Other,
 }
 
+/// A fault after an answer.
+struct Later {
+    threat: Threat,
+    is_soon: bool,
+    fault: String,
+    when: String,
+}
+
 /// `None` if no fault came during these operations, or between them and the wrong one.
 pub(crate) fn in_words(faults: &Faults, cited: &[Cited<'_>]) -> Option<String> {
     let wrong = cited.iter().find(|it| it.is_wrong).or(cited.last())?;
     let meanwhile = during(faults, wrong);
     match (first_after_answer(faults, cited, wrong), meanwhile) {
-        (Some((Threat::Other, ..)) | None, Some(meanwhile)) => Some(format!("during {meanwhile}")),
-        (Some((_, fault, when)), Some(meanwhile)) if meanwhile != fault => {
+        (Some(Later { threat: Threat::Other, .. }) | None, Some(meanwhile)) => {
+            Some(format!("during {meanwhile}"))
+        }
+        (Some(Later { fault, when, .. }), Some(meanwhile)) if meanwhile != fault => {
             Some(format!("`{fault}` came {when}; later {meanwhile}"))
         }
-        (Some((threat, fault, when)), _) => {
+        (Some(Later { threat, is_soon, fault, when }), _) => {
             let earlier = cited.iter().find_map(|it| during_earlier(faults, it));
             Some(match earlier {
-                Some(earlier) if threat == Threat::Other => earlier,
+                Some(earlier) if threat == Threat::Other || !is_soon => earlier,
                 _ => format!("`{fault}` came {when}"),
             })
         }
@@ -66,11 +78,7 @@ fn during_earlier(faults: &Faults, cited: &Cited<'_>) -> Option<String> {
 }
 
 /// The most threatening fault between an earlier answer and the end of the wrong one, and how soon it came.
-fn first_after_answer(
-    faults: &Faults,
-    cited: &[Cited<'_>],
-    wrong: &Cited<'_>,
-) -> Option<(Threat, String, String)> {
+fn first_after_answer(faults: &Faults, cited: &[Cited<'_>], wrong: &Cited<'_>) -> Option<Later> {
     let role = |node: &str| Some(&faults.topology.role_of(names::index(node)?)?.name);
     let (wrong_from_ns, wrong_to_ns) = span(&wrong.op);
     let mut found = Vec::new();
@@ -89,7 +97,8 @@ fn first_after_answer(
     let ((threat, is_read, after_ns), fault, own, answered_ns) = found.into_iter().min()?;
     let who = if own.is_empty() { "a node" } else { faults.names.get(own) };
     let did = if is_read { "answered" } else { "acknowledged a request" };
-    Some((threat, fault, format!("{} s after {who} {did} at {} s", seconds(after_ns), seconds(answered_ns))))
+    let when = format!("{} s after {who} {did} at {} s", seconds(after_ns), seconds(answered_ns));
+    Some(Later { threat, is_soon: after_ns <= SOON_NS, fault, when })
 }
 
 #[cfg(test)]
@@ -101,10 +110,10 @@ mod tests {
 
     const MS: u64 = 1_000_000;
 
-    #[test]
-    fn of_many_faults_the_stop_of_the_node_that_acknowledged_is_named() {
+    /// n2 acknowledges a write at 1 s, and answers wrongly at 50 s. Each fault lasts 50 ms.
+    fn words(faults: &[(&str, &str, u64)]) -> String {
         let mut events = Vec::new();
-        for (kind, node, ms) in [("pause", "n2", 1_100), ("kill", "n3", 1_200), ("kill", "n2", 1_300)] {
+        for &(kind, node, ms) in faults {
             let fault = kind.to_owned();
             let installed = json!({ "nodes": [node] });
             let report =
@@ -121,7 +130,7 @@ mod tests {
             events.push(HarnessEvent::Healed(report).at((ms + 50) * MS));
         }
         for (ms, kind, f) in
-            [(990, "invoke", "add"), (1_000, "ok", "add"), (5_000, "invoke", "read"), (5_010, "ok", "read")]
+            [(990, "invoke", "add"), (1_000, "ok", "add"), (50_000, "invoke", "read"), (50_010, "ok", "read")]
         {
             let event = json!({ "index": 0, "time": ms * MS, "process": 0, "type": kind, "f": f, "value": null, "node": "n2" });
             events.push(serde_json::from_value(event).unwrap());
@@ -131,7 +140,18 @@ mod tests {
         let history = History { events, truncated: None };
         let operations = history.operations().unwrap().into_iter();
         let cited = operations.map(|op| Cited { op, is_wrong: op.f() == "read", is_read: op.f() == "read" });
-        let words = in_words(&Faults::of(&history), &Vec::from_iter(cited));
-        assert_eq!(words.unwrap(), "`kill n2` came 0.300 s after n2 acknowledged a request at 1.000 s");
+        in_words(&Faults::of(&history), &Vec::from_iter(cited)).unwrap()
+    }
+
+    #[test]
+    fn of_many_faults_the_stop_of_the_node_that_acknowledged_is_named() {
+        let words = words(&[("pause", "n2", 1_100), ("kill", "n3", 1_200), ("kill", "n2", 1_300)]);
+        assert_eq!(words, "`kill n2` came 0.300 s after n2 acknowledged a request at 1.000 s");
+    }
+
+    #[test]
+    fn a_fault_during_the_write_explains_more_than_a_much_later_stop() {
+        let words = words(&[("pause", "n3", 980), ("kill", "n2", 40_000)]);
+        assert_eq!(words, "the request of 0.990 s was sent during pause n3");
     }
 }

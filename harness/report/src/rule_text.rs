@@ -173,8 +173,8 @@ impl Lines {
         }
     }
 
-    /// An example in this many lines. It first loses the fields that are no evidence, then the usual cause, and then the
-    /// least important requests, down to two.
+    /// An example in this many lines. It first loses the fields that are no evidence, then the usual cause, then the
+    /// least important requests, down to two, and at last its faults.
     fn fitted(&self, mut example: Example, cause: &str, lines_max: usize) -> String {
         use Detail::{Evidence, Full};
         loop {
@@ -192,7 +192,7 @@ impl Lines {
             if let Some(text) = texts.iter().find(|text| text.lines().count() <= lines_max) {
                 return text.clone();
             }
-            if !example.drop_request() {
+            if !example.drop_request() && example.faults.take().is_none() {
                 return texts.into_iter().min_by_key(|text| text.lines().count()).unwrap_or_default();
             }
         }

@@ -49,7 +49,11 @@ impl NodeNames {
         let mut named = String::with_capacity(message.len());
         let mut rest = message;
         let mut has_node = false;
-        while let Some(first) = rest.chars().next().filter(|first| !(has_node && *first == ':')) {
+        while let Some(first) = rest.chars().next() {
+            let joins_quotations = named.ends_with('`') && rest.starts_with(": `");
+            if has_node && first == ':' && !joins_quotations {
+                break;
+            }
             let length = match first {
                 '`' | '"' => rest[1..].find(first).map(|at| at + 2),
                 _ if is_in_word(first) => rest.find(|c| !is_in_word(c)),
@@ -108,6 +112,10 @@ mod tests {
             ("db (n3) is down", "db (n3) is down"),
             ("key n1: n3 answered `read n1` with \"n2\".", "key n1: db answered `read n1` with \"n2\"."),
             ("see nodes/n3, n30 and `n3", "see nodes/n3, n30 and `n3"),
+            (
+                "n1 failed (`read`: `no n2`), and n2 too",
+                "my-api-1 failed (`read`: `no n2`), and my-api-2 too",
+            ),
         ] {
             assert_eq!(names.in_message(message), expected);
             assert_eq!(names.in_message(expected), expected);
