@@ -25,7 +25,7 @@ const DESCRIPTION_CHARS: usize = 100;
 
 /// Broken if the client found a [mismatch](crate::checking::mismatch).
 const FIELDS: Rule = Rule {
-    sentence: "A response is well-formed and matches its request",
+    sentence: "A response has the form that the contract gives for its request",
     anomalies: &["wrong-field"],
     cause: "",
     evidence: "response(s)",

@@ -59,7 +59,7 @@ info:
     - No snapshot shows an overdrawn account: `negative-value`
     - A snapshot without a null has the requested accounts, and no others: `missing-account`, `no-number`,
       `unexpected-account`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A refusal with 409 has a reason that the contract gives: `unfounded-refusal`
     - A write gets 404 only if it refers to a missing record: `refused-as-absent`
     - A request that the contract refuses has no effect: `forbidden-effect`

@@ -49,7 +49,7 @@ info:
     **Rules.** A verdict lists these rules, and names the anomalies that break them:
 
     - A machine's state follows from all earlier readings and resets: `nonlinearizable`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A retry gets the response of its first attempt: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`

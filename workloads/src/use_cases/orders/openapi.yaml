@@ -84,7 +84,7 @@ info:
     - A stock level follows from the processed events: `wrong-level`
     - A read of an order shows what became of it: `read-otherwise`
     - Reads of orders and stock show at least what earlier responses did: `went-back`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

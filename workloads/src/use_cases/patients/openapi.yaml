@@ -60,7 +60,7 @@ info:
     - In the end, a record has only entries that were sent and not refused: `resurrected-element`, `unexpected-element`
     - In the end, an entry is in its record only once: `duplicate-element`
     - In the end, a read gets the same answer at every clinic: `divergence`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

@@ -47,7 +47,7 @@ info:
     - An event keeps its place and its score: `event-changed`, `misplaced-goal`, `score-not-in-stream`
     - The stream only has goals that were sent and not refused: `refused-goal`, `unknown-goal`
     - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A goal keeps its score, and a retry gets its first `sequence`: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`

@@ -64,7 +64,7 @@ info:
     - A phone call is recorded once, even if its request is retried: `call-recorded-twice`, `retry-done-again`
     - A customer only has calls that were sent and not refused: `unasked-call`
     - A customer's balance, tariff plan and version match their phone calls: `wrong-record`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

@@ -64,7 +64,7 @@ info:
     - A request that was answered with 202 is completed in the end: `accepted-then-forgotten`
     - A trade is executed only once: `executed-twice`
     - A position is the sum of its counterparty's bookings: `wrong-position`
-    - A response is well-formed and matches its request: `wrong-field`
+    - A response has the form that the contract gives for its request: `wrong-field`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`

@@ -27,7 +27,7 @@ const FENCED: Rule = Rule {
     evidence: "update(s) with an outdated token",
 };
 const CURRENT_HOLDER: Rule = Rule {
-    sentence: "Only the node with the newest lease answers strong reads",
+    sentence: "A strong read is only answered under the newest lease",
     anomalies: &["older-holder-served"],
     cause: "a holder that was paused or cut off assumes that its lease is still valid",
     evidence: "strong read(s) after a new lease",
