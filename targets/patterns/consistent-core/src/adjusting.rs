@@ -17,8 +17,9 @@ use crate::errors::{refuse, unexpected};
 use crate::lease::{Acquired, Adjusted, Hold};
 use crate::machine::{Answer, Command, Core, Refusal};
 
-/// Policies per chunk: one, so that even small adjustments hold the lease during several commands.
-const CHUNK: usize = 1;
+/// Small adjustments stage each policy alone, so that they too hold the lease during several commands. Large ones must
+/// not keep the others waiting until their timeout.
+const CHUNKS_MAX: usize = 8;
 /// Attempts to stage a chunk.
 const ATTEMPTS: usize = 5;
 /// The highest premium, in cents.
@@ -86,7 +87,7 @@ impl Adjuster {
     /// Stages the new premiums.
     async fn stage_all(&self, wanted: &Adjustment, token: u64) -> Result<(), ApiError> {
         let rows: Vec<_> = self.new_premiums(wanted).await?.into_iter().collect();
-        for chunk in rows.chunks(CHUNK) {
+        for chunk in rows.chunks(rows.len().div_ceil(CHUNKS_MAX).max(1)) {
             self.stage(token, chunk.iter().cloned().collect()).await?;
         }
         Ok(())

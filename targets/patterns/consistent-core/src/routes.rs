@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, State};
+use axum::http::StatusCode;
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
 use ordeal_kit::internal::JsonResult;
@@ -139,7 +140,15 @@ async fn add_document(
 ) -> JsonResult<Value> {
     let NewDocument { request_id, version, text } = new;
     let document = Document { document: request_id, version, text };
-    node.handle(Request::Data(DataRequest::AddDocument { policy, document })).await.map(Answer)
+    let added =
+        node.handle(Request::Data(DataRequest::AddDocument { policy: policy.clone(), document })).await;
+    // A home lacks a new policy for a moment, which the client may already know of.
+    if added.as_ref().is_err_and(|error| error.status == StatusCode::NOT_FOUND)
+        && !node.handle(Request::Core(CoreRequest::Policy { policy })).await?["policy"].is_null()
+    {
+        return Err(ApiError::unavailable("the policy has not reached its homes yet"));
+    }
+    added.map(Answer)
 }
 
 async fn documents(State(node): Shared, Path(policy): Path<Id>) -> JsonResult<Value> {

@@ -137,6 +137,18 @@ async fn a_document_is_found_while_one_of_its_homes_is_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_policy_that_the_core_lacks_is_missing() {
+    let cluster = TestCluster::start(None).await;
+    let document = json!({ "request_id": "d1", "text": "" });
+    for number in 0..20 {
+        let path = format!("/policies/p{number}/documents");
+        assert_eq!(cluster.post(0, &path, document.clone()).await.0, StatusCode::NOT_FOUND);
+        cluster.put(0, &format!("p{number}"), "Ada").await;
+        assert_ne!(cluster.post(0, &path, document.clone()).await.0, StatusCode::NOT_FOUND);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn malformed_requests_are_rejected() {
     let cluster = TestCluster::start(None).await;
     let cases = [
