@@ -141,10 +141,7 @@ fn code(text: &str) -> String {
 }
 
 /// The checker.
-pub(crate) struct ProbeResults {
-    /// The functions of the load that every service must carry out.
-    pub(crate) writes: &'static [&'static str],
-}
+pub(crate) struct ProbeResults;
 
 impl Checker for ProbeResults {
     fn name(&self) -> String {
@@ -152,14 +149,14 @@ impl Checker for ProbeResults {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Observed { writes: NeverDone::of(self.writes), ..Observed::default() }))
+        Some(Box::<Observed>::default())
     }
 }
 
 #[derive(Default)]
 struct Observed {
     report: Report,
-    writes: NeverDone,
+    never_done: NeverDone,
     tallies: BTreeMap<Demand, Tally>,
     /// Whether any attempt has decided it, for each reason of a probe.
     reasons: BTreeMap<String, bool>,
@@ -178,10 +175,11 @@ struct Tally {
 
 impl Intake for Observed {
     fn take(&mut self, op: &Operation<'_>) {
-        self.writes.take(op);
+        self.never_done.take(op);
     }
 
     fn mark(&mut self, event: &Event) {
+        self.never_done.mark(event);
         if event.f != PROBE_EVENT {
             return;
         }
@@ -225,7 +223,7 @@ impl Intake for Observed {
 
     fn finish(mut self: Box<Self>) -> Finding {
         if let Some(valid) = self.tallies.get_mut(&Demand::Valid).filter(|tally| tally.are_sent) {
-            let found = self.writes.anomalies(Demand::Valid.rule().anomalies[0]);
+            let found = self.never_done.anomalies(Demand::Valid.rule().anomalies[0]);
             valid.decided += found.len();
             valid.anomalies.extend(found);
         }

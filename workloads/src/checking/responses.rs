@@ -14,7 +14,6 @@ use crate::checking::contrast::contrast;
 use crate::checking::mismatch::{Mismatch, wrapped_result};
 use crate::checking::probes::ProbeResults;
 use crate::checking::report::{Report, anomaly, answered, which};
-use crate::load::retries::Retries;
 
 const NAME: &str = "responses";
 /// The most wrong fields that keep an example each.
@@ -55,7 +54,6 @@ pub(crate) type Constants = fn(&Operation<'_>, &Value) -> Vec<Constant>;
 
 /// All checkers of a use case. Its `own` ones see the attempts of the functions `merged` as one operation.
 pub(crate) fn with_shared_checkers(
-    writes: Retries,
     own: Vec<Box<dyn Checker>>,
     merged: &'static [&'static str],
     constants: Constants,
@@ -64,7 +62,7 @@ pub(crate) fn with_shared_checkers(
         own.into_iter().map(|checker| Box::new(Merged { checker, requests: Requests::Of(merged) }) as _);
     let shared: [Box<dyn Checker>; 3] = [
         Box::new(Responses { constants, has_contract: true, retried: Requests::Of(merged) }),
-        Box::new(ProbeResults { writes: writes.functions }),
+        Box::new(ProbeResults),
         Box::new(Stats),
     ];
     own.chain(shared).collect()

@@ -78,10 +78,16 @@ impl Load {
     fn use_up(&mut self, place: usize) {
         let slot = &mut self.slots[place];
         slot.changes_left -= 1;
-        if slot.changes_left > 0 {
-            return;
+        if slot.changes_left == 0 {
+            let retired = (!slot.is_second_round).then_some(slot.key);
+            self.replace(place);
+            self.resting.extend(retired);
         }
-        let retired = (!slot.is_second_round).then_some(slot.key);
+    }
+
+    /// Gives this slot another key.
+    fn replace(&mut self, place: usize) {
+        let slot = &mut self.slots[place];
         slot.changes_left = self.rng.between(1, CHANGES_MAX);
         slot.is_second_round = !self.resting.is_empty() && self.rng.chance(SECOND_ROUNDS);
         if slot.is_second_round {
@@ -90,15 +96,12 @@ impl Load {
             slot.key = self.next_key;
             self.next_key += 1;
         }
-        self.resting.extend(retired);
     }
 
     /// Takes a key out of all further rounds.
     fn retire(&mut self, key: &Key) {
         if let Some(place) = self.slots.iter().position(|slot| Key::Int(slot.key) == *key) {
-            self.slots[place].changes_left = 1;
-            self.slots[place].is_second_round = true;
-            self.use_up(place);
+            self.replace(place);
         }
         self.resting.retain(|resting| Key::Int(*resting) != *key);
     }

@@ -56,7 +56,7 @@ impl Workload for Business {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own = vec![total_checker(plan), model::checker()];
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, receipt);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, receipt);
         checkers.extend([Box::new(super::refusals::REFUSALS), super::refusals::absences()]);
         // Two receipts for one request explain more than a search that found no order.
         sort_by_key(&mut checkers, |checker| checker.name().starts_with("linearizable"));

@@ -134,7 +134,7 @@ impl Workload for Accounts {
             refusals::absences(),
             Box::new(moves_checker(plan.nodes)),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, &[], |_, _| Vec::new());
+        let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
         checkers.extend(moves::checker(&Accounts, plan, serving::PLACEMENT));
         checkers
             .push(untested("transfers that compete for the same funds (only the business core sends them)"));

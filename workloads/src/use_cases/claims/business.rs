@@ -64,7 +64,7 @@ impl Workload for Business {
                 SetDurability::new("add-document", "read-documents").in_field("documents").of_one_service(),
             ),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, MERGED, checkers::constants);
+        let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
         checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
         checkers.splice(..0, models::checkers(RETRIES.functions));
         checkers.push(scope("core versions and the copies on data nodes"));

@@ -101,7 +101,7 @@ impl Workload for Claims {
                 SetDurability::new("add-document", "read-documents").in_field("documents").of_one_service(),
             ),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, MERGED, checkers::constants);
+        let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
         checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
         checkers.extend(Absences::of(&Claims, plan, serving::WITHOUT_ONE).map(Absences::boxed));
         checkers.push(untested("the speed of the core"));

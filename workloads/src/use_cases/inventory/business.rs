@@ -92,7 +92,7 @@ impl Workload for Business {
         let mut own: Vec<Box<dyn Checker>> =
             vec![Box::new(totals::TOTALS), Box::new(Amount { name: "level", initial: 0, change }.checker())];
         own.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("version vectors, conflicts and availability during partitions"));
         checkers

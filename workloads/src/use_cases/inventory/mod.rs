@@ -85,7 +85,7 @@ impl Workload for Inventory {
             Box::new(Convergence::new(["read"])),
             Box::new(AVAILABILITY),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, &[], checkers::constants);
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers
     }

@@ -50,8 +50,7 @@ impl Workload for Business {
     }
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers =
-            with_shared_checkers(RETRIES, vec![checkers::linearizable()], RETRIES.functions, constants);
+        let mut checkers = with_shared_checkers(vec![checkers::linearizable()], RETRIES.functions, constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("the log of transitions and the event stream"));
         checkers

@@ -82,7 +82,7 @@ impl Workload for Iot {
             checkers::linearizable(),
             Box::new(checkers::FAILED_REPLAYS),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.extend(Absences::of(&Iot, plan, WITHOUT_A_MINORITY).map(Absences::boxed));
         checkers

@@ -63,7 +63,7 @@ impl Workload for Business {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let sales = Box::new(checker::sales(stated(plan, &WINDOW)));
-        let mut checkers = with_shared_checkers(RETRIES, vec![sales], RETRIES.functions, checker::constants);
+        let mut checkers = with_shared_checkers(vec![sales], RETRIES.functions, checker::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("the order of delayed events, dependencies and the buffer"));
         checkers

@@ -90,7 +90,7 @@ impl Workload for Orders {
             Box::new(OUTCOMES),
             Box::new(delays_checker(nodes, window_ms(plan))),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, &[], checkers::constants);
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers
     }

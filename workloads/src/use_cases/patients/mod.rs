@@ -179,7 +179,7 @@ fn checkers(plan: &Plan) -> Vec<Box<dyn Checker>> {
         Box::new(SetDurability::new("append-entry", "read-entries").of_one_service()),
     ];
     checkers.extend(convergence(plan, Convergence::new(["read-entries", "read-summary"]).as_sets()));
-    let mut checkers = with_shared_checkers(RETRIES, checkers, RETRIES.functions, |_, _| Vec::new());
+    let mut checkers = with_shared_checkers(checkers, RETRIES.functions, |_, _| Vec::new());
     checkers.push(Refusals::of_reused_ids(RETRIES.functions));
     checkers
 }

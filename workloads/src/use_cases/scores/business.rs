@@ -65,7 +65,7 @@ impl Workload for Business {
         let checker = Linearizable::new(Register { names, ..Register::default() });
         let own: Vec<Box<dyn Checker>> =
             vec![Box::new(FEEDS), Box::new(Adapter { checker, adapt: only_score })];
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, constants);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("cache hits, reads of the database and the numbers of events"));
         checkers

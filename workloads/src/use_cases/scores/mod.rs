@@ -80,7 +80,7 @@ impl Workload for Scores {
             Box::new(answered(Convergence::new(["read", "read-database", "events"]))),
             Box::new(HITS),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers
     }

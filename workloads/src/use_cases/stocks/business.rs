@@ -91,8 +91,7 @@ impl Workload for Business {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let prices = Linearizable::new(Register { names: register_names("read"), ..Register::default() });
-        let mut checkers =
-            with_shared_checkers(RETRIES, vec![Box::new(prices)], RETRIES.functions, |_, _| Vec::new());
+        let mut checkers = with_shared_checkers(vec![Box::new(prices)], RETRIES.functions, |_, _| Vec::new());
         checkers.push(scope("leases, fencing tokens, local reads and audit feeds"));
         checkers
     }

@@ -94,7 +94,7 @@ impl Workload for Stocks {
             Box::new(Takeover { lease_ms: lease_ms(plan), price_nodes }),
             Box::new(tenure_checker(lease_ms(plan))),
         ];
-        with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants)
+        with_shared_checkers(own, RETRIES.functions, checkers::constants)
     }
 
     fn functions(&self) -> Vec<&'static str> {

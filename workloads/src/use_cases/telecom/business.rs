@@ -52,8 +52,7 @@ impl Workload for Business {
     }
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let mut checkers =
-            with_shared_checkers(RETRIES, checkers_of_calls(), RETRIES.functions, checkers::receipt);
+        let mut checkers = with_shared_checkers(checkers_of_calls(), RETRIES.functions, checkers::receipt);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.push(scope("shards, their owners and moves, and the balance of the load"));
         checkers

@@ -91,7 +91,7 @@ impl Workload for Telecom {
             Box::new(HANDOVERS),
         ];
         let own = checkers_of_calls().into_iter().chain(of_shards).collect();
-        let mut checkers = with_shared_checkers(RETRIES, own, RETRIES.functions, checkers::constants);
+        let mut checkers = with_shared_checkers(own, RETRIES.functions, checkers::constants);
         checkers.push(Refusals::of_reused_ids(RETRIES.functions));
         checkers.extend(moves::checker(&Telecom, plan, serving::PLACEMENT));
         checkers

@@ -52,7 +52,7 @@ impl Workload for Business {
 
     fn checkers(&self, _plan: &Plan) -> Vec<Box<dyn Checker>> {
         let own: Vec<Box<dyn Checker>> = vec![Box::new(DECISIONS), Box::new(ANSWERS), Box::new(EXECUTIONS)];
-        let mut checkers = with_shared_checkers(RETRIES, own, &[], |_, _| Vec::new());
+        let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
         checkers.push(Box::new(super::checkers::REFUSALS));
         checkers.push(scope("votes, roles, the copies of each node and waiting lists"));
         checkers

@@ -89,7 +89,7 @@ impl Workload for Trades {
             Box::new(ledgers_checker(plan.nodes)),
             Box::new(WAITING_LISTS),
         ];
-        let mut checkers = with_shared_checkers(RETRIES, own, &[], checkers::constants);
+        let mut checkers = with_shared_checkers(own, &[], checkers::constants);
         checkers.push(Box::new(checkers::REFUSALS));
         let absences = Absences::of(&Trades, plan, serving::CONFIRMS);
         checkers.extend(absences.map(|it| it.selecting(serving::uncontested).boxed()));

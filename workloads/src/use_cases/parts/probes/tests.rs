@@ -318,7 +318,7 @@ async fn run(text: &'static str, service: Service, promise: &str, has_program: b
     };
     Box::new(schedule).begin(Arc::<Host>::clone(&host)).await.await;
     let events = host.events.lock().unwrap().clone();
-    let finding = ProbeResults { writes: &[] }.check(&History { events, truncated: None });
+    let finding = ProbeResults.check(&History { events, truncated: None });
     says_what_is_wrong(&finding);
     finding
 }
@@ -411,7 +411,7 @@ async fn the_promise_and_a_client_program_leave_rules_untested() {
 
 #[test]
 fn a_history_without_probes_lists_none_of_their_rules() {
-    let finding = ProbeResults { writes: &[] }.check(&History::default());
+    let finding = ProbeResults.check(&History::default());
     assert_eq!(finding.verdict, Verdict::Valid);
     assert!(outcomes(&finding).is_empty());
 }
