@@ -13,6 +13,7 @@ const FIELDS: &[&str] = &[
     "back",
     "blocked",
     "clients",
+    "crowded",
     "cut",
     "down",
     "ended_by_itself",

@@ -14,7 +14,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_core::internal::{
-    Aimed, Expectation, LONG_FAULT_MS, Nemesis, Outage, Reach, Step, TrialPart, TypedPlan, outage_ms_min,
+    Aimed, Expectation, LONG_FAULT_MS, Marks, Nemesis, Outage, Reach, Step, TrialPart, TypedPlan,
+    outage_ms_min,
 };
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
@@ -28,7 +29,7 @@ use self::held::{Held, Stage};
 use self::injections::{Attempt, Injections, Permit};
 use self::locks::LockTable;
 use crate::cluster::Handle;
-use crate::load::Clients;
+use crate::load::{Clients, Crowded, Source, join_workers};
 use crate::pause::wait_until;
 use crate::{CallError, Journal, Progress, RecorderError, RunConfig, RunError, trigger};
 
@@ -59,6 +60,7 @@ pub(crate) struct Driver {
     pub(crate) cluster: Handle,
     journal: Journal,
     clients: Arc<Clients>,
+    source: Arc<Source>,
     pub(crate) injections: Arc<Injections>,
     progress: Arc<Progress>,
     locks: Arc<LockTable>,
@@ -78,6 +80,7 @@ impl Driver {
         plan: &TypedPlan,
         faults: Arc<[Arc<dyn Nemesis>]>,
         clients: Arc<Clients>,
+        source: Arc<Source>,
         cluster: Handle,
     ) -> Self {
         let journal = clients.journal.clone();
@@ -86,6 +89,7 @@ impl Driver {
             cluster,
             journal,
             clients,
+            source,
             injections: Arc::new(injections),
             progress: Arc::clone(&config.progress),
             locks: Arc::default(),
@@ -121,6 +125,7 @@ impl Driver {
         let kind_of = |order: &Order| self.fault(&order.step.fault);
         let (reports, mut reported) = mpsc::unbounded_channel();
         let abandon = watch::Sender::new(());
+        let mut bursts = JoinSet::new();
         let mut releases: BTreeMap<usize, watch::Sender<bool>> = BTreeMap::new();
         loop {
             if delay_ms != scheduler.delay_ms() {
@@ -130,6 +135,14 @@ impl Driver {
             }
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
+                    for node in Marks::of(&order.step.args).crowded {
+                        let source = Arc::clone(&self.source);
+                        bursts.spawn(Arc::clone(&self.clients).burst(
+                            source,
+                            Crowded::Slow(node),
+                            stop.clone(),
+                        ));
+                    }
                     tasks.spawn(self.clone().execute(kind_of(&order)?, order, start, stop.clone(), None));
                     continue;
                 }
@@ -163,7 +176,7 @@ impl Driver {
                 _ => None,
             };
             if ended_ms.is_some() && tasks.is_empty() {
-                return Ok(());
+                return join_workers(&mut bursts).await;
             }
             let wake = start + Duration::from_millis(wake_ms.unwrap_or(0));
             tokio::select! {

@@ -140,8 +140,10 @@ impl LiveCluster {
             }
             let shared = SharedState::of(&spec);
             let plan = TypedPlan::of(&config.plan);
-            let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), Arc::clone(&shared)));
-            let driver = lifecycle::build(&config, &plan, &clients, &shared)?;
+            let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
+            let generator = config.workload.generator(&clients.plan);
+            let source = Arc::new(Source::new(generator, config.plan.rate, config.plan.seed));
+            let driver = lifecycle::build(&config, &plan, &clients, &source)?;
             clients.recall(&past);
             for event in past {
                 journal.record(event).await?;
@@ -157,10 +159,9 @@ impl LiveCluster {
                 Arc::clone(&config.progress),
             ));
             tasks.spawn(async move { match heartbeat::watch(&stalls).await {} });
-            let generator = config.workload.generator(&clients.plan);
             Ok(LiveCluster {
                 clients,
-                source: Arc::new(Source::new(generator, config.plan.rate, config.plan.seed)),
+                source,
                 config,
                 recovery_limit: match plan.settings().recovery_ms {
                     Some(_) => TimeLimit::promised(plan.ready_timeout()),

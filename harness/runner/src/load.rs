@@ -28,6 +28,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use self::bursts::Bursts;
+pub(crate) use self::crowd::Crowded;
 use self::service::Service;
 pub(crate) use self::source::Source;
 use self::unanswered::Unanswered;

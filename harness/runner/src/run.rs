@@ -88,8 +88,7 @@ async fn prepare(
     probes: Option<Box<dyn Probes>>,
 ) -> Result<(Option<BoxFuture<'static, ()>>, Duration), RunError> {
     let warmup = Duration::from_millis(cluster.plan.warmup_ms);
-    let burst_clients = cluster.plan.settings().burst_clients.filter(|clients| *clients > 0);
-    if probes.is_none() && burst_clients.is_none() {
+    if probes.is_none() && cluster.plan.settings().burst_clients.unwrap_or(0) == 0 {
         return Ok((None, warmup));
     }
     let mut interrupt = cluster.config.interrupt.clone();
@@ -102,9 +101,7 @@ async fn prepare(
     cluster.start_load().await?;
     let (later_rounds, _) =
         tokio::join!(first_round, wait_until(Instant::now() + warmup / 2, &mut interrupt));
-    if let Some(clients) = burst_clients {
-        cluster.burst(clients).await?;
-    }
+    cluster.burst().await?;
     Ok((later_rounds, warmup / 2))
 }
 

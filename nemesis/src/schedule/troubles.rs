@@ -213,7 +213,9 @@ impl Script<'_> {
     fn stall(&mut self, uses: &[Use], slow: Option<usize>, other: usize) {
         if let Some(slow) = slow {
             let words = format!("{LATENCY_MS}ms, {}", links(uses, |server| server == slow));
-            if self.add(DELAY, &words, &[], 0, PAUSE_AFTER_MS + PAUSE_MS).is_some() {
+            if let Some(delay) = self.add(DELAY, &words, &[], 0, PAUSE_AFTER_MS + PAUSE_MS) {
+                // Its own clients wait for their answers, so it would get only a few requests.
+                Marks::edit(&mut delay.args, |marks| marks.crowded = vec![slow]);
                 self.add(PAUSE, &names::node(slow), &[slow], PAUSE_AFTER_MS, PAUSE_MS);
                 return;
             }

@@ -93,6 +93,8 @@ marks! {
     optional: Option<bool> = FLAG;
     /// Whether Ordeal has added the step to the faults of the plan. It is not tried again, and need not take effect.
     extra: Option<bool> = FLAG;
+    /// The nodes that get a burst of clients when the step begins, if the plan has bursts.
+    crowded: Vec<usize> = NODES;
     /// The restart of a server that the step waits for.
     first_use: Option<FirstUse> = r#"an object like {"node": "n1", "to": ["n3"], "lag_ms": 20}"#;
 }

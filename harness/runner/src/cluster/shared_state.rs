@@ -1,7 +1,6 @@
 //! Which nodes have joined, and what clients do: shared by the cluster and its clients.
 
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::ClusterSpec;
@@ -16,8 +15,8 @@ pub(crate) struct SharedState {
     members: AtomicUsize,
     /// The node that last acknowledged a write, plus one; 0 before the first.
     acknowledged: AtomicUsize,
-    /// The nodes that have acknowledged a write.
-    writers: Mutex<BTreeSet<usize>>,
+    /// For each node, whether it has acknowledged a write.
+    writers: Vec<AtomicBool>,
     /// The last nodes that were seen to be primary.
     primaries: Mutex<Vec<usize>>,
     /// The faults that wait for operations of clients.
@@ -32,7 +31,7 @@ impl SharedState {
             started: founders(),
             members: founders(),
             acknowledged: AtomicUsize::new(0),
-            writers: Mutex::default(),
+            writers: spec.nodes.iter().map(|_| AtomicBool::new(false)).collect(),
             primaries: Mutex::default(),
             operations: Operations::default(),
         })
@@ -41,12 +40,12 @@ impl SharedState {
     /// Records that the node acknowledged a write.
     pub(crate) fn acknowledge(&self, node: usize) {
         self.acknowledged.store(node + 1, Ordering::Relaxed);
-        ordeal_os::mutex::lock(&self.writers).insert(node);
+        self.writers[node].store(true, Ordering::Relaxed);
     }
 
     /// Whether the node has ever acknowledged a write.
     pub(crate) fn has_acknowledged(&self, node: usize) -> bool {
-        ordeal_os::mutex::lock(&self.writers).contains(&node)
+        self.writers[node].load(Ordering::Relaxed)
     }
 
     /// The node that last acknowledged a write.

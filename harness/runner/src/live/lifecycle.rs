@@ -10,9 +10,9 @@ use tokio::time::Instant;
 
 use super::slowness::note_progress;
 use crate::advance::{Awaited, Deadline};
-use crate::cluster::{Handle, LocalCluster, OnExit, SharedState};
+use crate::cluster::{Handle, LocalCluster, OnExit};
 use crate::drive::Driver;
-use crate::load::Clients;
+use crate::load::{Clients, Source};
 use crate::sandbox::{Network, Wiring};
 use crate::{Journal, RunConfig, RunError};
 
@@ -34,9 +34,9 @@ pub(super) fn build(
     config: &RunConfig,
     plan: &TypedPlan,
     clients: &Arc<Clients>,
-    shared: &Arc<SharedState>,
+    source: &Arc<Source>,
 ) -> Result<Option<Driver>, RunError> {
-    let Clients { spec, journal, .. } = &**clients;
+    let Clients { spec, journal, shared, .. } = &**clients;
     let Some(first) = spec.nodes.first() else {
         return Err(RunError::Plan("a cluster needs at least one node".to_owned()));
     };
@@ -59,7 +59,7 @@ pub(super) fn build(
         }
     }
     let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(shared));
-    Ok(Some(Driver::new(config, plan, faults, Arc::clone(clients), Handle::new(cluster))))
+    Ok(Some(Driver::new(config, plan, faults, Arc::clone(clients), Arc::clone(source), Handle::new(cluster))))
 }
 
 /// Takes all kinds of fault through this stage.

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{LiveCluster, LoadTask};
-use crate::load::{Connection, Source, Worker};
+use crate::load::{Connection, Crowded, Source, Worker};
 use crate::{CallError, RunError};
 
 /// A client that stays connected after the load, with the operations that it sends after the healing.
@@ -42,8 +42,9 @@ impl LiveCluster {
     }
 
     /// Runs the burst of the plan beside the load.
-    pub(crate) async fn burst(&self, clients: u16) -> Result<(), RunError> {
-        self.clients.burst(&self.source, clients, &self.config.interrupt).await
+    pub(crate) async fn burst(&self) -> Result<(), RunError> {
+        let source = Arc::clone(&self.source);
+        Arc::clone(&self.clients).burst(source, Crowded::Writer, self.config.interrupt.clone()).await
     }
 
     /// Stops the load, if it is running, and waits for its open operations.

@@ -1,11 +1,12 @@
 //! A burst of clients: for a moment, one node has more requests at once than a usual pool has connections.
 //!
 //! A correct server may refuse them, or answer late. So each client leaves at most one operation with an unknown outcome
-//! to the checkers, and the burst is over before the first fault.
+//! to the checkers.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_core::internal::Settings;
 use ordeal_core::{EventKind, RunEvent, names};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -13,34 +14,56 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{Cause, Clients, Source, Worker, join_workers};
 use crate::RunError;
+use crate::pause::wait_until;
 
 /// The operations of each client. The history of a fast system would otherwise be mostly the burst.
 const OPERATIONS_MAX: usize = 24;
 /// No operation begins after this time.
 const DURATION_MAX: Duration = Duration::from_secs(2);
+/// The clients of a slow node arrive over this time, so that each step of a request is under way in one of them.
+const ARRIVAL: Duration = Duration::from_millis(1_500);
+
+/// Which node gets a burst.
+#[derive(Clone, Copy)]
+pub(crate) enum Crowded {
+    /// The one that last acknowledged a write. All clients arrive at once.
+    Writer,
+    /// This one, which a fault slows down.
+    Slow(usize),
+}
 
 impl Clients {
-    /// Lets so many more clients send operations of the load without a pause, to the node that last acknowledged a write.
+    /// Lets the clients of the plan's burst send operations of the load without a pause. A node without clients gets none.
     pub(crate) async fn burst(
-        self: &Arc<Self>,
-        source: &Arc<Source>,
-        count: u16,
-        stop: &watch::Receiver<bool>,
+        self: Arc<Self>,
+        source: Arc<Source>,
+        crowded: Crowded,
+        stop: watch::Receiver<bool>,
     ) -> Result<(), RunError> {
-        let writer = self.shared.last_acknowledged();
-        let place = self.serving.iter().position(|node| Some(*node) == writer).unwrap_or(0);
+        let place_of = |node| self.serving.iter().position(|serving| *serving == node);
+        let (place, arrival) = match crowded {
+            Crowded::Writer => {
+                (self.shared.last_acknowledged().and_then(place_of).or(Some(0)), Duration::ZERO)
+            }
+            Crowded::Slow(node) => (place_of(node), ARRIVAL),
+        };
+        let (Some(place), Some(count @ 1..)) = (place, Settings::of(&self.plan).burst_clients) else {
+            return Ok(());
+        };
         self.journal
             .note_run(RunEvent::Burst { node: names::node(self.serving[place]), clients: count })
             .await?;
         let places = self.serving.len();
         let threads = (self.plan.concurrency.next_multiple_of(places) + place..).step_by(places);
-        let end = Instant::now() + DURATION_MAX;
+        let start = Instant::now();
+        let end = start + DURATION_MAX;
         let mut tasks = JoinSet::new();
-        for thread in threads.take(count.into()) {
-            let clients = Arc::clone(self);
-            let source = Arc::clone(source);
-            let stop = stop.clone();
+        for (number, thread) in (0..u32::from(count)).zip(threads) {
+            let clients = Arc::clone(&self);
+            let source = Arc::clone(&source);
+            let mut stop = stop.clone();
             tasks.spawn(async move {
+                wait_until(start + arrival * number / u32::from(count), &mut stop).await;
                 let mut worker = Worker::new(&clients, &source, thread);
                 for _ in 0..OPERATIONS_MAX {
                     let Ok(Some(op)) = timeout_at(end, worker.next(&stop)).await else { break };

@@ -77,6 +77,7 @@ fn every_stack_gets_the_troubles_and_keeps_its_other_faults() {
                     [&delay.args["delay_ms"], &last[0].args["delay_ms"]],
                     [LATENCY_MS, REPEAT_LATENCY_MS]
                 );
+                assert_eq!([&delay.args["crowded"], &last[0].args["crowded"]], [&pause.args["nodes"]; 2]);
                 assert!(delay.at_ms < pause.at_ms && pause.end_ms() == delay.end_ms());
             } else {
                 assert_eq!(pause.trigger.as_ref().and_then(Trigger::node), Some("n1"));
