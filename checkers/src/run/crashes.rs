@@ -8,6 +8,7 @@ pub(crate) mod describe;
 use std::collections::BTreeMap;
 
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_core::internal::{NodeNames, finding_names};
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
@@ -61,6 +62,7 @@ impl Checker for Crashes {
 struct CrashReports {
     /// Whether the history has any event.
     any: bool,
+    /// With the requests of a test suite.
     operations: usize,
     /// The unexpected exits, each with the name of its node.
     crashes: Vec<(String, NodeExit, Event)>,
@@ -82,6 +84,9 @@ impl Intake for CrashReports {
         self.any = true;
         if let Some(RunEvent::Topology(topology)) = RunEvent::of(event) {
             self.topology = topology;
+        }
+        if let Some(SuiteEvent::Repetition(repetition)) = SuiteEvent::of(event) {
+            self.operations = self.operations.saturating_add(repetition.requests as usize);
         }
         self.stops.take(event);
         let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { return };
@@ -225,6 +230,7 @@ pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use ordeal_core::FaultReport;
+    use ordeal_core::internal::rules::{RuleOutcome, rule_results};
 
     use super::*;
 
@@ -241,6 +247,21 @@ mod tests {
         ] {
             assert_eq!(is_runtime_error(&panics_in_log("n1", log)[0]), expected, "{log}");
         }
+    }
+
+    #[test]
+    fn the_requests_of_a_suite_are_chances_to_crash() {
+        let outcome = |requests: u64| {
+            let value = json!({
+                "number": 1, "purpose": "faults", "began_ns": 0, "exit_code": 0, "requests": requests, "repeated": 0,
+                "output": "suite/1.log",
+            });
+            let events = vec![SuiteEvent::Repetition(serde_json::from_value(value).unwrap()).at(1)];
+            let finding = Crashes.check(&ordeal_core::History { events, truncated: None });
+            rule_results(&finding, Some(&RULES)).remove(0).outcome
+        };
+        assert_eq!(outcome(7), RuleOutcome::Held { evidence: "7 operations".to_owned() });
+        assert!(matches!(outcome(0), RuleOutcome::NotTested { .. }));
     }
 
     #[test]

@@ -48,7 +48,7 @@ SETS = {
     "service": MutantSet(
         mutations.SERVICE, mutations.service_mutants, "-o use-case={use_case} --faults none --for 5s", timeout_s=180
     ),
-    "safeguards": MutantSet(mutations.APPLICATION, mutations.safeguard_mutants, "", timeout_s=900),
+    "safeguards": MutantSet(mutations.APPLICATION, mutations.safeguard_mutants, "--stop-at-violation", timeout_s=900),
 }
 
 
