@@ -264,7 +264,8 @@ impl Streaming for TotalQueue {
 
     fn conclude(&self, work: CheckState<Queues>) -> Finding {
         let has_begun = |phase: Phase| work.phases.began(phase).is_some();
-        let is_unfinished = has_begun(Phase::Load) && !has_begun(Phase::FinalReads);
+        let has_load = has_begun(Phase::WarmUp) || has_begun(Phase::Load);
+        let is_unfinished = has_load && !has_begun(Phase::FinalReads);
         let mut total = Total { is_unfinished, ..Total::default() };
         let explains = work.kept.disturbances.explains();
         let mut progress = work.kept.progress;
@@ -542,6 +543,7 @@ mod tests {
 
     #[test]
     fn a_run_must_reach_its_final_reads_to_show_a_loss() {
+        assert_eq!(verdict(&["warm-up"]), Verdict::Vacuous);
         assert_eq!(verdict(&["load"]), Verdict::Vacuous);
         assert_eq!(verdict(&["load", "heal", "settle"]), Verdict::Vacuous);
         assert_eq!(verdict(&["load", "heal", "settle", "final-reads"]), Verdict::Invalid);
