@@ -7,10 +7,10 @@ use ordeal_core::{Container, Launch, Mount, NodeSpec};
 use ordeal_images::Image;
 use ordeal_images::internal::is_for_root;
 
+use super::Manifest;
 use super::commands::Values;
 use super::entrypoint::{UserChange, user_change};
 use super::volumes::{Places, Volume};
-use super::{Manifest, ready};
 
 /// How long a node must run before it is ready, if nothing else shows that. A program that fails at once then fails the
 /// start, not the run.
@@ -52,7 +52,7 @@ impl Contained<'_> {
         let (program, args) = command
             .split_first()
             .ok_or("its image has neither an entrypoint nor a command: set `program`")?;
-        let (container, mut all) = self.base(&self.volumes()?)?;
+        let (container, mut all) = self.base(&Volume::all_of(self.role, self.values)?)?;
         all.insert("HOSTNAME".to_owned(), container.hostname.unwrap_or_else(|| self.node.id.clone()));
         all.insert(DIGEST.to_owned(), self.image.digest());
         // Tini warns if it is not process 1.
@@ -67,19 +67,16 @@ impl Contained<'_> {
         mut templates: impl Iterator<Item = &'t String>,
     ) -> Result<Container, String> {
         let Contained { role, image, node, values } = self;
-        let mut volumes = self.volumes()?;
+        let mut volumes = Volume::all_of(role, values)?;
         let (mut container, _) = self.base(&volumes)?;
-        // It outlives an upgrade, because data that is lost with it would be blamed on the system.
-        let layer = ready::home(node).join(Container::LAYER);
         let tmpfs = role.service.as_ref().map_or(&[][..], |service| &service.tmpfs);
         for own in image.volumes().map(Volume::own) {
             if !tmpfs.contains(&own.at) && volumes.iter().all(|volume| volume.at != own.at) {
                 volumes.push(own);
             }
         }
-        let places =
-            Places { image: Some(image), folder: &role.folder, data_dir: &node.data_dir, layer: &layer };
-        container.mounts = volumes.iter().map(|volume| volume.mount(&places)).collect::<Result<_, _>>()?;
+        let places = Places::of(node, role, Some(image));
+        container.mounts = places.mounts(&volumes)?;
         let has_data = container.mounts.iter().any(|mount| mount.source.starts_with(&node.data_dir))
             || !role.files.is_empty()
             || self.texts().any(|text| text.contains("data_dir}"));
@@ -123,7 +120,7 @@ impl Contained<'_> {
             container.uptime_ms =
                 if container.listens || !container.health.is_empty() { 0 } else { UPTIME_MS };
         }
-        (container.layer, container.once) = (Some(layer), role.once);
+        (container.layer, container.once) = (Some(places.layer), role.once);
         Ok(container)
     }
 
@@ -133,10 +130,6 @@ impl Contained<'_> {
         let commands = args.iter().chain(health).chain(before).flatten().chain(program).chain(workdir);
         let others = process.iter().flat_map(|process| process.command.iter().chain(process.env.values()));
         commands.chain(others).chain(env.values()).chain(texts.values())
-    }
-
-    fn volumes(&self) -> Result<Vec<Volume>, String> {
-        self.values.fill_all(&self.role.volumes)?.iter().map(|text| Volume::parse(text)).collect()
     }
 
     /// Whether this command gives up root, by the scripts in the image and in these volumes.

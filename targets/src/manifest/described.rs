@@ -318,11 +318,8 @@ impl Target for ManifestTarget {
             return Ok(Vec::new());
         }
         let role = self.of(node);
-        let layer = ready::home(node).join(Container::LAYER);
-        let places = Places { image: None, folder: &role.folder, data_dir: &node.data_dir, layer: &layer };
-        let texts = self.values(node, cluster)?.fill_all(&role.volumes);
-        let mounts =
-            texts.and_then(|texts| texts.iter().map(|text| Volume::parse(text)?.mount(&places)).collect());
+        let volumes = Volume::all_of(role, &self.values(node, cluster)?);
+        let mounts = volumes.and_then(|volumes| Places::of(node, role, None).mounts(&volumes));
         mounts.map_err(|why| self.manifest.refuse(&why))
     }
 

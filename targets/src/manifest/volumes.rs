@@ -5,9 +5,12 @@ use std::fs::DirEntry;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Mutex;
 
-use ordeal_core::{Container, Mount};
+use ordeal_core::{Container, Mount, NodeSpec};
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
+
+use super::commands::Values;
+use super::{Manifest, ready};
 
 const FORMS: &str = r#"expected "/path", "./folder:/path", "./folder:/path:ro" or "name:/path:shared""#;
 /// How deep a mounted folder is searched for tests.
@@ -27,14 +30,31 @@ pub(super) struct Volume {
 
 /// Where the files of a node's volumes are.
 pub(super) struct Places<'a> {
-    pub(super) image: Option<&'a Image>,
+    image: Option<&'a Image>,
     /// The manifest's folder.
-    pub(super) folder: &'a Path,
-    pub(super) data_dir: &'a Path,
-    pub(super) layer: &'a Path,
+    folder: &'a Path,
+    data_dir: &'a Path,
+    /// It outlives an upgrade, because data that is lost with it would be blamed on the system.
+    pub(super) layer: PathBuf,
+}
+
+impl<'a> Places<'a> {
+    pub(super) fn of(node: &'a NodeSpec, role: &'a Manifest, image: Option<&'a Image>) -> Self {
+        let layer = ready::home(node).join(Container::LAYER);
+        Places { image, folder: &role.folder, data_dir: &node.data_dir, layer }
+    }
+
+    pub(super) fn mounts(&self, volumes: &[Volume]) -> Result<Vec<Mount>, String> {
+        volumes.iter().map(|volume| volume.mount(self)).collect()
+    }
 }
 
 impl Volume {
+    /// Those that a role lists, with the values of one node.
+    pub(super) fn all_of(role: &Manifest, values: &Values) -> Result<Vec<Self>, String> {
+        values.fill_all(&role.volumes)?.iter().map(|text| Volume::parse(text)).collect()
+    }
+
     /// A volume that only the node has, and that starts with the image's files.
     pub(super) fn own(at: &Path) -> Self {
         Volume { source: None, at: Path::new("/").join(at), read_only: false, shared: false, optional: false }
@@ -72,10 +92,7 @@ impl Volume {
         path.map(|path| folder.join(path))
     }
 
-    pub(super) fn mount(
-        &self,
-        Places { image, folder, data_dir, layer }: &Places<'_>,
-    ) -> Result<Mount, String> {
+    fn mount(&self, Places { image, folder, data_dir, layer }: &Places<'_>) -> Result<Mount, String> {
         let source = self.source.as_deref().unwrap_or_default();
         let of_host = self.of_host(folder);
         let run = data_dir.ancestors().nth(3).unwrap_or(data_dir);

@@ -63,19 +63,28 @@ pub(crate) fn of_run(dir: &RunDir, plan: &TypedPlan, history: &History, stage: S
     if !is_crash_test {
         doubts.extend(caveats::doubt(events).map(|why| Doubt::Caveat { why }));
     }
-    doubts.extend(events.iter().find_map(|event| match RunEvent::of(event)? {
-        RunEvent::SyncsUnseen { why } => Some(Doubt::UnseenSyncs { why }),
-        _ => None,
-    }));
-    doubts.extend(events.iter().find_map(|event| match RunEvent::of(event)? {
-        RunEvent::NotImplemented { functions } => Some(Doubt::NotImplemented { functions }),
-        _ => None,
-    }));
+    doubts.extend(of_missing_abilities(events));
     if plan.speed() > 1 {
         doubts.push(Doubt::Speed);
     }
     doubts.extend(Some(stalls::all(events)).filter(|all| !all.is_empty()).map(Doubt::Stall));
     doubts
+}
+
+/// The doubts from what this machine cannot see, and from what the client cannot do.
+fn of_missing_abilities(events: &[Event]) -> impl Iterator<Item = Doubt> {
+    let mut of_machine = None;
+    let mut of_client = None;
+    for event in events.iter().filter_map(RunEvent::of) {
+        match event {
+            RunEvent::SyncsUnseen { why } => of_machine = of_machine.or(Some(Doubt::UnseenSyncs { why })),
+            RunEvent::NotImplemented { functions } => {
+                of_client = of_client.or(Some(Doubt::NotImplemented { functions }));
+            }
+            _ => {}
+        }
+    }
+    of_machine.into_iter().chain(of_client)
 }
 
 /// The doubts from how the run has ended.

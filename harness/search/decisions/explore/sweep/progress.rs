@@ -59,9 +59,10 @@ impl PhaseProgress {
     /// Adds the classes of calls that the search can strike in this phase, unless their ids were `seen` in another.
     fn add_calls(&mut self, sweep: &Sweep, phase: &Phase, space: &Space, seen: &mut BTreeSet<u32>) {
         let scope = phase.scope();
+        let at_calls = Injection::at_calls(space);
         for class in sweep.classes_of(phase).filter(|class| class.nth == 1) {
-            let mut injections = Injection::at_calls(space);
-            injections.retain(|injection| !injection.needless_calls().contains(&class.call));
+            let injections =
+                Vec::from_iter(at_calls.iter().filter(|it| !it.needless_calls().contains(&class.call)));
             let id = scope.id(class);
             if !injections.is_empty() && seen.insert(id) {
                 let attempts = |injection| sweep.attempts_of(&Trial::at_new_classes(phase, injection, 1));
