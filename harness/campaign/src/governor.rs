@@ -74,7 +74,7 @@ impl Governor {
         } else if idle_cores < OVERLOADED * cores && usage.runs <= self.limit {
             self.limit = (self.limit - 1).max(self.cores.min(self.limit));
         } else if usage.runs >= self.limit {
-            let more = (by_time.min(by_memory) as usize).min(usage.runs.div_ceil(2));
+            let more = (by_time.round().min(by_memory) as usize).min(usage.runs.div_ceil(2));
             let ceiling = self.ceiling.map_or(usize::MAX, |(ceiling, left)| ceiling + (HOLD - left) / 2);
             self.limit = (self.limit + more).min(ceiling).min(PER_CORE_MAX * self.cores);
         }
@@ -124,8 +124,21 @@ mod tests {
 
     #[test]
     fn a_job_leaves_the_other_cores_of_its_machine_alone() {
-        assert_eq!(settled(&mut Governor::new(2), 0.3, 0, 0.0), 5);
+        assert_eq!(settled(&mut Governor::new(2), 0.3, 0, 0.0), 6);
         assert_eq!(settled(&mut Governor::new(2), 1.5, 0, 0.0), 1);
+    }
+
+    #[test]
+    fn a_third_of_two_cores_does_not_stay_idle() {
+        let mut governor = Governor::new(2);
+        governor.observe(Usage {
+            runs: 2,
+            used_cores: 1.3,
+            idle_cores: 0.7,
+            used_bytes: 0,
+            available_bytes: 1 << 30,
+        });
+        assert_eq!(governor.limit(), 3);
     }
 
     #[test]

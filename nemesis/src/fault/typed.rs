@@ -235,7 +235,7 @@ pub enum Change<'a> {
     Silent,
     /// Every sync takes this many microseconds.
     StallSyncs(u64),
-    /// Damage hits the files with the pattern of this call, and a delay begins at the first such call.
+    /// A crash comes at this file call, damage hits the files with its pattern, and a delay begins at the first such call.
     Point(&'a CallPoint),
     /// It is injected at the first file call of such a class.
     Class(&'a WantedClass),

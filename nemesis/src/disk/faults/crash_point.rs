@@ -164,6 +164,12 @@ impl TypedFault for CrashPoint {
 
     fn change(&self, args: &mut Args, change: Change<'_>) {
         match change {
+            Change::Point(point) => {
+                args.call = point.call;
+                args.path = Some(point.pattern.clone());
+                args.exact = true;
+                args.nth = point.nth;
+            }
             Change::Class(wanted) => args.class = Some(wanted.clone()),
             Change::LosePower(power) => args.power = power,
             _ => {}

@@ -10,7 +10,7 @@ use super::phase::{Absence, Recipe, Subject, joining_kind};
 use super::point::Point;
 use super::state::Sweep;
 use super::steps::Scenario;
-use super::trial::{Injection, Trial, TrialOutcome};
+use super::trial::{Injection, PARTS_OF_RUN, Trial, TrialOutcome};
 use crate::explore::kinds::FaultKind;
 use crate::explore::layout::Layout;
 use crate::explore::lesson::{NewFailure, RunFeedback};
@@ -142,7 +142,8 @@ pub(super) fn fill_run(in_order: Vec<Trial>) -> Option<Vec<Trial>> {
         if trials.len() == trials_max {
             break;
         }
-        if trials.iter().all(|chosen| *chosen != trial && share_a_cluster(chosen, &trial)) {
+        let has_time = trials.iter().chain([&trial]).map(Trial::parts_of_run).sum::<u64>() <= PARTS_OF_RUN;
+        if has_time && trials.iter().all(|chosen| *chosen != trial && share_a_cluster(chosen, &trial)) {
             let partner = trials.iter().rposition(|chosen| share_an_epilogue(chosen, &trial));
             trials.insert(partner.map_or(trials.len(), |partner| partner + 1), trial);
         }

@@ -50,6 +50,8 @@ mod penalty {
     pub(super) const FREQUENT_CALLS: f64 = 1.0;
     /// They are later occurrences of calls that were tried, or calls on files that are never written.
     pub(super) const LATER_OCCURRENCES: f64 = 2.0;
+    /// The phase is slow, so that other phases get more strikes in the same time.
+    pub(super) const SLOW_PHASE: f64 = 0.3;
     /// For each injection that comes before this one.
     pub(super) const LATER_INJECTION: f64 = 0.2;
     /// For each run that has had this trial, so that a phase with many classes does not hold up the others.
@@ -139,7 +141,12 @@ fn rank_passages(sweep: &Sweep, space: &Space) -> Vec<RankedTrial> {
         if matches!(phase.recipe, Recipe::Outage | Recipe::StaleQuorum(_)) {
             due.extend(rank_risky(sweep, phase));
         }
-        let trial = first_injection.as_ref().map_or(plain, |it| Trial::at_new_classes(phase, it, 1));
+        let trial = match &first_injection {
+            // Most classes of a slow phase are those of the load. One passage shows whether it has others.
+            Some(_) if phase.is_slow() && !sweep.recordings.contains_key(phase) => plain,
+            Some(injection) => Trial::at_new_classes(phase, injection, 1),
+            None => plain,
+        };
         let attempts = sweep.attempts_of(&trial);
         let rank = match sweep.recordings.get(phase) {
             _ if !attempts.is_due(u32::MAX) => continue,
@@ -194,6 +201,9 @@ fn rank_new_classes(sweep: &Sweep, injection: &Injection) -> Vec<RankedTrial> {
                 + penalty::LATER_INJECTION * f64::from(injection.place())
                 + penalty::EARLIER_RUN * f64::from(attempts.done)
                 + penalty::MISS * f64::from(attempts.missed);
+            if phase.is_slow() {
+                rank += penalty::SLOW_PHASE;
+            }
             if left.iter().all(|class| class.call.is_frequent()) {
                 rank += penalty::FREQUENT_CALLS;
             }
@@ -206,7 +216,7 @@ fn rank_new_classes(sweep: &Sweep, injection: &Injection) -> Vec<RankedTrial> {
     due
 }
 
-/// The kills at the log lines among these events of a phase, and the damage to the files that they write.
+/// The kills at the log lines and renames among these events of a phase, and the damage to the files that they write.
 fn rank_events(sweep: &Sweep, phase: &Phase, events: &[&Event], space: &Space) -> Vec<RankedTrial> {
     let has_calls = sweep.recordings.get(phase).is_some_and(|recording| recording.has_file_calls());
     let mut ranked = Vec::new();
@@ -216,6 +226,10 @@ fn rank_events(sweep: &Sweep, phase: &Phase, events: &[&Event], space: &Space) -
                 (vec![Injection::Kill], penalty::LOG_LINE * (1.0 + jitter(&point)))
             }
             Point::LogLine(_) => (vec![Injection::Kill], penalty::LOG_LINE_WITHOUT_CALLS),
+            // After a strike at that class, the action runs again at once. Here the node first works with the file left behind.
+            Point::Call(CallPoint { call: CallKind::Rename, .. }) if phase.is_quiet_action() => {
+                (vec![Injection::Kill], 0.0)
+            }
             Point::Call(CallPoint { call: CallKind::Write, .. }) if phase.allows_damage(space) => {
                 (damaging_kinds(space).map(|kind| Injection::Damage(kind.name.clone())).collect(), 0.0)
             }

@@ -210,6 +210,11 @@ impl Phase {
         matches!(self.recipe, Recipe::Action(_))
     }
 
+    /// Whether a passage takes long, because nodes must notice that one is gone, or must find each other again.
+    pub(super) fn is_slow(&self) -> bool {
+        !matches!(self.recipe, Recipe::Load | Recipe::Action(_) | Recipe::BusyAction(_))
+    }
+
     /// Whether it shares no cluster with other phases. Such a phase either leaves the cluster different from a fresh one,
     /// or can lose data on all nodes, which may only show in the final reads.
     pub(super) fn needs_own_cluster(&self) -> bool {

@@ -14,7 +14,7 @@ use ordeal_nemesis::internal::{Change, Feature};
 
 use super::phase::{Absence, Meanwhile, Recipe, joining_kind};
 use super::point::Point;
-use super::trial::{Injection, Trial};
+use super::trial::{Injection, PARTS_OF_RUN, Trial};
 use crate::explore::kinds::FaultKind;
 use crate::explore::layout::{BURST, Layout, On, StepId};
 use crate::explore::system::Space;
@@ -27,8 +27,6 @@ const OUTAGES: usize = 4;
 const LOCAL_MS: u64 = 1_500;
 /// The same for a phase in which nodes must find each other.
 const REJOIN_MS: u64 = 6_000;
-/// A phase that still shows new classes is repeated for one of so many parts of its run.
-const PARTS_OF_RUN: u64 = 6;
 /// For how long a node may still work on the last writes of a burst.
 const REST_MS: u64 = 200;
 /// The name by which steps refer to the node of the trial.
@@ -300,7 +298,7 @@ impl<'a, 'b> Scenario<'a, 'b> {
                     let repeat_ms = if self.trial.phase.recipe == Recipe::Join {
                         0
                     } else {
-                        self.layout.pace.latest_ms / PARTS_OF_RUN
+                        self.layout.pace.latest_ms / PARTS_OF_RUN * self.trial.parts_of_run()
                     };
                     self.layout.mark(id, |_, mark| mark.repeat_ms = Some(repeat_ms));
                 }

@@ -11,6 +11,9 @@ use crate::explore::events::Event;
 use crate::explore::kinds::FaultKind;
 use crate::explore::system::Space;
 
+/// The trials of a run divide its time into so many parts.
+pub(super) const PARTS_OF_RUN: u64 = 6;
+
 /// One passage of a node through a phase, with a fault at one point or without any. For a fault at new classes, the
 /// passage is repeated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,6 +86,11 @@ impl Trial {
     /// Whether it strikes new classes.
     pub(super) fn is_repeated(&self) -> bool {
         matches!(self.fault, Some((Point::NewClass { .. }, _)))
+    }
+
+    /// How many of the [`PARTS_OF_RUN`] it may take.
+    pub(super) fn parts_of_run(&self) -> u64 {
+        if self.is_repeated() && self.phase.is_slow() { PARTS_OF_RUN / 2 } else { 1 }
     }
 
     pub(super) fn kind(&self) -> TrialKind {

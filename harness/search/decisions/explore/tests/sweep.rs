@@ -67,7 +67,30 @@ fn each_class_is_struck_once_in_each_way_and_then_the_sweep_ends() {
 fn the_first_run_of_the_sweep_strikes_calls_although_no_phase_is_known() {
     let runs = search(&mut explorer(), 5);
     let first = sweeps(&runs).next().unwrap();
-    assert!(strikes(std::slice::from_ref(first)).len() >= 4, "{:?}", first.lesson);
+    let calls = Vec::from_iter(strikes(std::slice::from_ref(first)).into_iter().map(|(_, class)| class.call));
+    assert_eq!(calls, [CallKind::Write, CallKind::Create, CallKind::Rename], "{:?}", first.lesson);
+}
+
+#[test]
+fn a_slow_phase_is_first_passed_without_a_strike_and_then_gets_half_a_run() {
+    let runs = search(&mut explorer(), 60);
+    let is_it = |trial: &Value| trial["phase"]["recipe"] == json!({ "return": ["isolated", "restart"] });
+    let trials = sweeps(&runs).flat_map(|run| &run.proposal.batch.trials).map(|trial| json!(trial));
+    let faults = Vec::from_iter(trials.filter(is_it).map(|trial| trial["fault"].clone()));
+    assert!(faults[0].is_null() && faults.contains(&json!([{ "depth": 1 }, "kill"])), "{faults:?}");
+    let repeats_ms = BTreeSet::from_iter(injections(&runs).filter_map(|step| mark(step).repeat_ms));
+    assert!(repeats_ms.is_superset(&[15_000, 45_000].into()), "{repeats_ms:?}");
+    for run in sweeps(&runs) {
+        assert!(run.plan.faults.iter().filter_map(|step| mark(step).repeat_ms).sum::<u64>() <= 90_000);
+    }
+}
+
+#[test]
+fn a_node_works_with_the_file_that_an_action_was_about_to_rename() {
+    let runs = search(&mut explorer(), 60);
+    let scenario = scenario_with(&runs, |step| step.args["call"] == "rename" && step.args["path"] == "*.tmp");
+    assert_eq!(labels(&scenario), ["crash-point", "compact", "compact", "kill"]);
+    assert!(mark(scenario[2]).writes_before.is_some() && mark(scenario[0]).repeat_ms.is_none());
 }
 
 #[test]
@@ -212,7 +235,7 @@ fn the_strike_before_a_new_violation_is_repeated_alone_and_the_later_classes_are
     };
     let runs = search_failing(&mut explorer, 160, &is_fatal);
     let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
-    let [first, repetition] = failing[..] else { panic!("{} runs have failed", failing.len()) };
+    let [first, repetition, ..] = failing[..] else { panic!("{} runs have failed", failing.len()) };
     assert!(first.plan.faults.iter().any(|step| step.args["class"]["new"].is_object()));
     let [step] = Vec::from_iter(injections(std::slice::from_ref(repetition)))[..] else { panic!("several") };
     let class = json!({ "after": ["create", "*.tmp"], "call": "rename", "pattern": "*.tmp", "nth": 1 });
