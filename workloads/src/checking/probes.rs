@@ -73,7 +73,7 @@ pub(crate) struct Record {
 pub(crate) enum Conclusion {
     /// They are about to start.
     Planned,
-    /// The same, but they only count if the service validates its input, which is so if it passes most of them.
+    /// The same, but they only count if the service validates its input, which is so if it passes half of them.
     IfValidating,
     /// The promise `probes` leaves them out.
     TurnedOff,

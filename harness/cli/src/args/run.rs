@@ -42,8 +42,8 @@ pub(crate) struct RunArgs {
     /// Return some nodes to the old version before all are upgraded
     #[arg(long, requires = "upgrade")]
     pub(crate) roll_back: bool,
-    /// Duration of the load with faults, e.g. 30s or 2m [default: the manifest's, else 20s, or up to 60s for many kinds
-    /// of fault; waiting for a slow system can triple that and add 2m]
+    /// Duration of the load with faults, e.g. 30s or 2m [default: the manifest's, else 20s to 60s of random faults,
+    /// followed by failovers and outages; waiting for a slow system can triple that and add 2m]
     #[arg(long = "for", alias = "time-limit", value_name = "DURATION", value_parser = load_time)]
     pub(crate) duration: Option<Duration>,
     /// Duration of the warm-up, a load without faults [default: the manifest's, else 2s]
