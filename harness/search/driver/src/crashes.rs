@@ -144,7 +144,7 @@ impl Search<'_> {
             self.leave_out_recording(0, "the runs left no time for it; raise --budget");
             return Ok(None);
         }
-        if explored.crashes.as_ref().is_some_and(|so_far| !so_far.failures.is_empty()) {
+        if explored.crashes.as_ref().is_some_and(|so_far| so_far.failed > 0) {
             // Each recording may show the same cause again, and tracing that must not take the time of the runs.
             limit = time / 3 * 4;
         }

@@ -43,7 +43,8 @@ const FREED: Rule = Rule {
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[EXPIRES, FREED]);
 
 /// Why the final reads cannot test the rule, and what would.
-pub(super) const CLOCKS: &str = "a wrong clock may prolong a lease or a session; run once without clock faults";
+pub(super) const CLOCKS: &str =
+    "a wrong clock may prolong a lease or a session; run once without clock faults";
 
 /// With what a lock ends that is not released.
 #[derive(Clone, Copy)]

@@ -34,7 +34,7 @@ const RISKY_PASSAGES: u32 = 4;
 const FRUITLESS_PASSAGES_MAX: u32 = 2;
 
 /// A run is not filled with trials whose rank is further above the lowest.
-const RANK_MARGIN: f64 = 2.0;
+const RANK_MARGIN: f64 = 1.0;
 
 /// What puts a trial further back in the order.
 mod penalty {
@@ -46,8 +46,9 @@ mod penalty {
     pub(super) const KNOWN_PHASE: f64 = 4.0;
     /// For each passage without an injection through a phase that can fail by itself.
     pub(super) const RISKY_PASSAGE: f64 = 0.6;
-    /// The classes that are left are those of writes and syncs.
-    pub(super) const FREQUENT_CALLS: f64 = 1.0;
+    /// The classes that are left only differ in the call before them from those that were struck, or that an earlier
+    /// phase has left.
+    pub(super) const FAMILIAR_CALLS: f64 = 1.5;
     /// They are later occurrences of calls that were tried, or calls on files that are never written.
     pub(super) const LATER_OCCURRENCES: f64 = 2.0;
     /// The phase is slow, so that other phases get more strikes in the same time.
@@ -181,6 +182,7 @@ fn rank_new_classes(sweep: &Sweep, injection: &Injection) -> Vec<RankedTrial> {
     let mut assigned = BTreeSet::new();
     let mut due = Vec::new();
     let Some(first) = sweep.own_phases.first() else { return due };
+    let mut familiar = sweep.calls_struck_by(injection);
     let mut depths = [(1, 0.0), (DEPTH_MAX, penalty::LATER_OCCURRENCES)]
         .map(|(depth, of_depth)| (sweep.new_classes(first, injection, depth), of_depth));
     for phase in &sweep.own_phases {
@@ -204,8 +206,9 @@ fn rank_new_classes(sweep: &Sweep, injection: &Injection) -> Vec<RankedTrial> {
             if phase.is_slow() {
                 rank += penalty::SLOW_PHASE;
             }
-            if left.iter().all(|class| class.call.is_frequent()) {
-                rank += penalty::FREQUENT_CALLS;
+            left.retain(|class| familiar.insert((class.call, &class.pattern)));
+            if left.is_empty() {
+                rank += penalty::FAMILIAR_CALLS;
             }
             if attempts.pending == 0 {
                 due.push(RankedTrial { rank, trial });

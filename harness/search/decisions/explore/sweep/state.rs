@@ -172,6 +172,18 @@ impl Sweep {
         NewClass { scope: phase.scope(), except: injection.needless_calls(), spared, depth, tried }
     }
 
+    /// The kinds of call that this injection has struck in any phase, each with the pattern of its files.
+    pub(super) fn calls_struck_by(&self, injection: &Injection) -> BTreeSet<(CallKind, &str)> {
+        let mut calls = BTreeSet::new();
+        let Some(ids) = self.struck.get(injection) else { return calls };
+        for (phase, classes) in &self.classes {
+            let scope = phase.scope();
+            let struck = classes.iter().filter(|class| ids.contains(&scope.id(class)));
+            calls.extend(struck.map(|class| (class.call, &*class.pattern)));
+        }
+        calls
+    }
+
     pub(super) fn attempts_of(&self, trial: &Trial) -> Attempts {
         self.attempts.get(trial).copied().unwrap_or_default()
     }

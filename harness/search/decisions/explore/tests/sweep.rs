@@ -139,6 +139,17 @@ fn later_occurrences_of_a_call_come_after_the_rare_calls() {
 }
 
 #[test]
+fn overlaps_come_before_the_same_calls_are_struck_in_other_phases() {
+    let runs = search(&mut explorer(), 160);
+    let trials = sweeps(&runs).flat_map(|run| &run.proposal.batch.trials).map(|trial| json!(trial));
+    let trials = Vec::from_iter(trials);
+    let second_overlap = (0..).zip(&trials).filter(|(_, it)| it["fault"][1]["hold"] != Value::Null).nth(1);
+    let error_on_primary =
+        trials.iter().position(|it| it["phase"]["subject"] == "primary" && it["fault"][1] == "error");
+    assert!(second_overlap.unwrap().0 < error_on_primary.unwrap(), "{trials:#?}");
+}
+
+#[test]
 fn an_action_runs_quiet_under_load_and_with_large_data() {
     let mut space = space(true, 3);
     space.options.insert("value-bytes".to_owned(), vec!["65536".to_owned()]);
