@@ -63,7 +63,7 @@ pub enum TrialOutcome {
 /// What trials have in common that probably find the same bugs.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TrialKind {
-    Overlap,
+    Overlap { has_rejoin: bool },
     LargeData,
     Recipe(Recipe),
 }
@@ -94,8 +94,11 @@ impl Trial {
     }
 
     pub(super) fn kind(&self) -> TrialKind {
+        if let Some(Injection::Hold(_)) = self.injection() {
+            let has_rejoin = self.recipes().iter().any(|recipe| matches!(recipe, Recipe::Return(..)));
+            return TrialKind::Overlap { has_rejoin };
+        }
         TrialKind::Recipe(match self.phase.recipe.clone() {
-            _ if matches!(self.injection(), Some(Injection::Hold(_))) => return TrialKind::Overlap,
             _ if self.phase.large_data.is_some() => return TrialKind::LargeData,
             Recipe::BusyAction(_) => Recipe::BusyAction(String::new()),
             Recipe::Return(absence, Meanwhile::Action(_)) => {
