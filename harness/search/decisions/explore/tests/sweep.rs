@@ -143,10 +143,10 @@ fn overlaps_come_before_the_same_calls_are_struck_in_other_phases() {
     let runs = search(&mut explorer(), 160);
     let trials = sweeps(&runs).flat_map(|run| &run.proposal.batch.trials).map(|trial| json!(trial));
     let trials = Vec::from_iter(trials);
-    let second_overlap = (0..).zip(&trials).filter(|(_, it)| it["fault"][1]["hold"] != Value::Null).nth(1);
+    let last_overlap = trials.iter().rposition(|it| !it["fault"][1]["hold"].is_null());
     let error_on_primary =
         trials.iter().position(|it| it["phase"]["subject"] == "primary" && it["fault"][1] == "error");
-    assert!(second_overlap.unwrap().0 < error_on_primary.unwrap(), "{trials:#?}");
+    assert!(last_overlap.unwrap() < error_on_primary.unwrap(), "{trials:#?}");
 }
 
 #[test]
@@ -242,11 +242,15 @@ fn the_primary_is_cut_off_one_way_with_and_without_a_delay_and_its_successor_is_
 fn the_strike_before_a_new_violation_is_repeated_alone_and_the_later_classes_are_not_lost() {
     let mut explorer = explorer();
     let is_fatal = |step: &FaultStep| {
-        step.args["path"] == "*.tmp" && step.args["call"] == "rename" && step.args["power"] == false
+        // The kill that is a trial by itself names no class.
+        step.args["class"].is_object()
+            && step.args["path"] == "*.tmp"
+            && step.args["call"] == "rename"
+            && step.args["power"] == false
     };
     let runs = search_failing(&mut explorer, 160, &is_fatal);
     let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
-    let [first, repetition, ..] = failing[..] else { panic!("{} runs have failed", failing.len()) };
+    let [first, repetition] = failing[..] else { panic!("{} runs have failed", failing.len()) };
     assert!(first.plan.faults.iter().any(|step| step.args["class"]["new"].is_object()));
     let [step] = Vec::from_iter(injections(std::slice::from_ref(repetition)))[..] else { panic!("several") };
     let class = json!({ "after": ["create", "*.tmp"], "call": "rename", "pattern": "*.tmp", "nth": 1 });
