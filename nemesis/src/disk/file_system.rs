@@ -43,7 +43,7 @@ mod witness;
 
 /// The rules of the disks, and recordings of their calls.
 pub mod internal {
-    pub use super::class::{CallClass, ClassScope, Classifier, NewClass, WantedClass};
+    pub use super::class::{CallClass, ClassFilter, ClassScope, Classifier, NewClass, WantedClass};
     pub use super::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
     pub use super::pattern::{Call as CallKind, abridged, masked};
     pub use super::point::{CallFailure, CallFault, CallPoint, Hit, Point};

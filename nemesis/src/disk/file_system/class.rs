@@ -81,6 +81,14 @@ impl ClassScope {
 pub struct NewClass {
     /// The scope of its phase.
     pub scope: ClassScope,
+    /// Which classes of that phase they are.
+    #[serde(flatten)]
+    pub filter: ClassFilter,
+}
+
+/// Selects classes, in any phase.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClassFilter {
     /// The kinds of call that it passes over.
     pub except: Vec<Call>,
     /// The patterns of the files that it passes over.
@@ -92,14 +100,14 @@ pub struct NewClass {
     pub tried: BTreeSet<u32>,
 }
 
-impl NewClass {
-    /// Whether the class is one of them.
-    pub fn includes(&self, class: &CallClass) -> bool {
+impl ClassFilter {
+    /// Whether it selects this class of a phase with this scope.
+    pub fn includes(&self, scope: &ClassScope, class: &CallClass) -> bool {
         class.nth <= self.depth
             && class.nth.is_power_of_two()
             && !self.except.contains(&class.call)
             && !self.spared.contains(&class.pattern)
-            && !self.tried.contains(&self.scope.id(class))
+            && !self.tried.contains(&scope.id(class))
     }
 }
 
@@ -142,8 +150,8 @@ impl ClassWatch {
     pub(super) fn strikes(&mut self, call: Call, pattern: &str) -> bool {
         let class = self.classifier.classify(call, pattern);
         let is_wanted = || match &self.wanted {
-            WantedClass::New(new) => {
-                new.includes(&class) && lock(&self.struck.0).insert(new.scope.id(&class))
+            WantedClass::New(NewClass { scope, filter }) => {
+                filter.includes(scope, &class) && lock(&self.struck.0).insert(scope.id(&class))
             }
             WantedClass::This(this) => *this == class,
         };
@@ -173,7 +181,8 @@ mod tests {
 
     fn wanted(beginning: &str, depth: u64) -> NewClass {
         let scope = ClassScope { situation: String::new(), beginning: beginning.to_owned() };
-        NewClass { scope, except: vec![Call::Fsync], spared: BTreeSet::new(), depth, tried: BTreeSet::new() }
+        let (spared, tried) = Default::default();
+        NewClass { scope, filter: ClassFilter { except: vec![Call::Fsync], spared, depth, tried } }
     }
 
     /// The position of the call that is struck.
@@ -190,13 +199,21 @@ mod tests {
     #[test]
     fn each_class_is_struck_once_in_a_run() {
         let struck = StruckClasses::default();
-        assert_eq!(
-            strikes(&struck, &NewClass { spared: ["tmp".to_owned()].into(), ..wanted("load", 1) }),
-            [0, 5]
-        );
+        let mut sparing = wanted("load", 1);
+        sparing.filter.spared.insert("tmp".to_owned());
+        assert_eq!(strikes(&struck, &sparing), [0, 5]);
         assert_eq!(strikes(&struck, &wanted("load", 1)), [4, 6, 7]);
         assert_eq!(strikes(&struck, &wanted("load", 8)), [2]);
         assert_eq!(strikes(&struck, &wanted("start", 1)), [0, 4]);
+    }
+
+    #[test]
+    fn a_plan_has_the_filter_beside_the_scope_and_nothing_else() {
+        let scope = serde_json::json!({"situation": "", "beginning": "load"});
+        let mut stored = serde_json::json!({"scope": scope, "except": ["fsync"], "depth": 1, "tried": []});
+        assert_eq!(serde_json::from_value::<NewClass>(stored.clone()).unwrap(), wanted("load", 1));
+        stored["other"] = 1.into();
+        assert!(serde_json::from_value::<NewClass>(stored).is_err());
     }
 
     #[test]
@@ -212,7 +229,8 @@ mod tests {
     fn the_classes_of_earlier_runs_are_passed_over_unless_the_situation_differs() {
         let mut wanted = wanted("load", 1);
         let mut classifier = Classifier::default();
-        wanted.tried = CALLS.map(|(call, path)| wanted.scope.id(&classifier.classify(call, path))).into();
+        wanted.filter.tried =
+            CALLS.map(|(call, path)| wanted.scope.id(&classifier.classify(call, path))).into();
         assert!(strikes(&StruckClasses::default(), &wanted).is_empty());
         wanted.scope.situation = "large values".to_owned();
         assert_eq!(strikes(&StruckClasses::default(), &wanted).len(), 5);

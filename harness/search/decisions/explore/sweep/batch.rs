@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_nemesis::internal::Feature;
-use ordeal_nemesis::internal::disk::WantedClass;
+use ordeal_nemesis::internal::disk::{NewClass, WantedClass};
 
 use super::large_data::LargeData;
 use super::phase::{Absence, Recipe, Subject, joining_kind};
@@ -35,7 +35,8 @@ impl Batch {
         for trial in &trials {
             let class = match &trial.fault {
                 Some((Point::NewClass { depth }, injection)) => {
-                    WantedClass::New(sweep.new_classes(&trial.phase, injection, *depth, &sweep.empty_files()))
+                    let filter = sweep.new_classes(injection, *depth);
+                    WantedClass::New(NewClass { scope: trial.phase.scope(), filter })
                 }
                 Some((Point::Class(class), _)) => WantedClass::This(class.clone()),
                 _ => continue,

@@ -182,17 +182,19 @@ fn rank_new_classes(sweep: &Sweep, injection: &Injection) -> Vec<RankedTrial> {
     let mut assigned = BTreeSet::new();
     let mut due = Vec::new();
     let mut familiar = sweep.calls_struck_by(injection);
-    let empty_files = sweep.empty_files();
+    let filters = [(1, 0.0), (DEPTH_MAX, penalty::LATER_OCCURRENCES)]
+        .map(|(depth, of_depth)| (sweep.new_classes(injection, depth), of_depth));
     for phase in &sweep.own_phases {
-        for (depth, of_depth) in [(1, 0.0), (DEPTH_MAX, penalty::LATER_OCCURRENCES)] {
-            let trial = Trial::at_new_classes(phase, injection, depth);
+        let scope = phase.scope();
+        for (filter, of_depth) in &filters {
+            let trial = Trial::at_new_classes(phase, injection, filter.depth);
             let attempts = sweep.attempts_of(&trial);
             if attempts.is_given_up() {
                 continue;
             }
-            let wanted = sweep.new_classes(phase, injection, depth, &empty_files);
-            let mut left = Vec::from_iter(sweep.classes_of(phase).filter(|class| wanted.includes(class)));
-            left.retain(|class| assigned.insert(wanted.scope.id(class)));
+            let mut left =
+                Vec::from_iter(sweep.classes_of(phase).filter(|class| filter.includes(&scope, class)));
+            left.retain(|class| assigned.insert(scope.id(class)));
             if left.is_empty() {
                 continue;
             }

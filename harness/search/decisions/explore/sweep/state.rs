@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_nemesis::internal::disk::{CallClass, CallKind, NewClass};
+use ordeal_nemesis::internal::disk::{CallClass, CallKind, ClassFilter};
 
 use super::phase::Phase;
 use super::point::Point;
@@ -156,7 +156,7 @@ impl Sweep {
     }
 
     /// The patterns of the files that are created and deleted but never written, as a lock or a test of permissions is.
-    pub(super) fn empty_files(&self) -> BTreeSet<String> {
+    fn empty_files(&self) -> BTreeSet<String> {
         let files = |call| {
             let classes = self.classes.values().flatten().filter(move |class| class.call == call);
             BTreeSet::from_iter(classes.map(|class| &class.pattern))
@@ -165,18 +165,12 @@ impl Sweep {
         passing.difference(&files(CallKind::Write)).map(|pattern| (*pattern).clone()).collect()
     }
 
-    /// The classes that this injection has still to strike in a phase. The [empty files](Self::empty_files) are left
-    /// to a greater depth.
-    pub(super) fn new_classes(
-        &self,
-        phase: &Phase,
-        injection: &Injection,
-        depth: u64,
-        empty_files: &BTreeSet<String>,
-    ) -> NewClass {
+    /// The classes that this injection has still to strike. The [empty files](Self::empty_files) are left to a greater
+    /// depth.
+    pub(super) fn new_classes(&self, injection: &Injection, depth: u64) -> ClassFilter {
         let tried = self.struck.get(injection).cloned().unwrap_or_default();
-        let spared = if depth == 1 { empty_files.clone() } else { BTreeSet::new() };
-        NewClass { scope: phase.scope(), except: injection.needless_calls(), spared, depth, tried }
+        let spared = if depth == 1 { self.empty_files() } else { BTreeSet::new() };
+        ClassFilter { except: injection.needless_calls(), spared, depth, tried }
     }
 
     /// The kinds of call that this injection has struck in any phase, each with the pattern of its files.

@@ -158,7 +158,7 @@ fn next_strike(wanted: &WantedClass, calls: &CallSequence, struck: &mut BTreeSet
     let mut classes =
         shapes.map(|(call, pattern)| classifier.classify(CallKind::named(call).unwrap(), pattern));
     classes.find(|class| match wanted {
-        WantedClass::New(new) => new.includes(class) && struck.insert(new.scope.id(class)),
+        WantedClass::New(new) => new.filter.includes(&new.scope, class) && struck.insert(new.scope.id(class)),
         WantedClass::This(this) => this == class,
     })
 }
