@@ -203,7 +203,8 @@ impl LocalCluster {
         let log = |stream| beneath::append(&home, &self.log_file(index, stream));
         let stdout = log("stdout").map_err(|e| fail("log", e))?;
         let stderr = log("stderr").map_err(|e| fail("log", e))?;
-        let logged_bytes = stderr.metadata().map_err(|e| fail("log", e))?.len();
+        let stdout_bytes = stdout.metadata().map_err(|e| fail("log", e))?.len();
+        let stderr_bytes = stderr.metadata().map_err(|e| fail("log", e))?.len();
         let (report, child_end) = std::io::pipe().map_err(|e| fail("create a pipe", e))?;
 
         let program = launch.program.as_os_str();
@@ -253,7 +254,8 @@ impl LocalCluster {
         let reported = tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(report, warn)).await;
         let reported = reported.map_err(|_| format!("{}: its init process did not report", node.id))?;
         let init = reported.map_err(|why| {
-            let printed = last_line_after(&self.log_file(index, "stderr"), logged_bytes);
+            let mut logs = [("stderr", stderr_bytes), ("stdout", stdout_bytes)].into_iter();
+            let printed = logs.find_map(|(log, bytes)| last_line_after(&self.log_file(index, log), bytes));
             let quote = printed.map(|line| format!(". It printed: {line}")).unwrap_or_default();
             format!("{}: {why}{quote}", self.name(index))
         })?;

@@ -38,7 +38,12 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
 
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    let text = ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default();
+    lines_within(log, LAST_BYTES)
+}
+
+/// The last lines among so many bytes at the end of a log.
+fn lines_within(log: &Path, bytes: u64) -> Vec<String> {
+    let text = ordeal_os::tail::of_file(log, bytes.min(LAST_BYTES)).unwrap_or_default();
     let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(last_frame).collect();
     lines.reverse();
     lines
@@ -47,8 +52,8 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
 /// The last line of a log that is not blank, if the log has grown beyond this length.
 pub(crate) fn last_line_after(log: &Path, bytes: u64) -> Option<String> {
     let new_bytes = log.metadata().ok()?.len().saturating_sub(bytes);
-    let text = ordeal_os::tail::of_file(log, new_bytes.min(LAST_BYTES)).ok()?;
-    ordeal_os::text::without_colours(&text).lines().map(last_frame).rfind(|line| !line.trim().is_empty())
+    let lines = lines_within(log, new_bytes);
+    lines.iter().map(|line| ordeal_os::text::without_colours(line)).rfind(|line| !line.trim().is_empty())
 }
 
 /// What a terminal shows of a line that a progress bar has overwritten.

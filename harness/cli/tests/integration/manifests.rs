@@ -139,4 +139,7 @@ fn the_slips_of_a_first_manifest_are_explained() {
     dir.call("show run").exits(2).logs("has not reached its end");
     let checked = dir.call("check run").exits(3);
     assert!(!checked.stdout.contains("became ready again"), "{checked}");
+    dir.replace("mine/target.toml", "'mkdir', '{data_dir}/once'", "'sh', '-c', 'echo no licence; false'");
+    let refused = dir.call("run --target ./mine --for 1s --out refused");
+    assert!(refused.both().contains("It printed: no licence"), "{refused}");
 }
