@@ -48,9 +48,13 @@ impl Browser {
 
     /// All that the timeline says about what it has drawn.
     fn tips(&self) -> String {
+        // To read a size or a position lays the page out anew, which is too slow for thousands of moves.
         let script = "const axis = document.querySelector('#axis'), tip = document.querySelector('#tip'), all = new Set(); \
-                      for (let offsetY = 0; offsetY < axis.clientHeight; offsetY += 10) \
-                      for (let offsetX = 0; offsetX < axis.clientWidth; offsetX += 4) \
+                      const {clientWidth, clientHeight} = axis; \
+                      Object.defineProperty(tip, 'offsetWidth', {value: 0}); \
+                      Object.defineProperty(axis, 'offsetTop', {value: axis.offsetTop}); \
+                      for (let offsetY = 0; offsetY < clientHeight; offsetY += 10) \
+                      for (let offsetX = 0; offsetX < clientWidth; offsetX += 4) \
                       { axis.onpointermove({offsetX, offsetY}); all.add(tip.textContent) } \
                       return [...all].join('\\n')";
         self.ask(script).as_str().unwrap().to_owned()
