@@ -37,6 +37,14 @@ pub(crate) fn turn_time(budget: Duration) -> Duration {
     budget / rounds(budget) / ROUND_PARTS
 }
 
+/// For how long a turn tries new states, and when its trials are cut off, if so much of the search is left.
+pub(crate) fn time_and_limit(budget: Duration, left: Duration, has_failed: bool) -> (Duration, Duration) {
+    // The runs may have taken longer than planned, and tracing a failure needs time too.
+    let time = turn_time(budget).min(left / 4 * 3);
+    // Each recording may show the same cause again, and tracing that must not take the time of the runs.
+    (time, if has_failed { time / 3 * 4 } else { left })
+}
+
 /// The times at which the turns are scheduled.
 fn starts(budget: Duration) -> impl Iterator<Item = Duration> {
     let rounds = rounds(budget);
@@ -113,6 +121,17 @@ mod tests {
         let seconds = Duration::from_secs;
         for (start_s, used_s, expected_s) in [(150, 199, None), (150, 200, Some(350)), (550, 610, None)] {
             assert_eq!(postponed(seconds(start_s), seconds(600), seconds(used_s)), expected_s.map(seconds));
+        }
+    }
+
+    #[test]
+    fn only_the_first_failure_may_be_traced_in_the_time_of_the_runs() {
+        for (left_s, has_failed, expected_s) in
+            [(450, false, (50, 450)), (450, true, (50, 66)), (40, false, (30, 40)), (40, true, (30, 40))]
+        {
+            let (time, limit) =
+                time_and_limit(Duration::from_secs(600), Duration::from_secs(left_s), has_failed);
+            assert_eq!((time.as_secs(), limit.as_secs()), expected_s, "{left_s}, {has_failed}");
         }
     }
 

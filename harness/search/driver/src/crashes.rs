@@ -16,7 +16,7 @@ use ordeal_engine::quote::argument;
 
 use crate::crash_claim::CrashClaim;
 use crate::crash_plans;
-use crate::crash_turns::{postponed, turn_time};
+use crate::crash_turns::{postponed, time_and_limit, turn_time};
 use crate::reserve::overtime;
 use crate::state::{ROOM_MIN, Search};
 
@@ -131,10 +131,10 @@ impl Search<'_> {
     fn begin_turn(&mut self) -> Result<Option<Turn>> {
         let budget = &self.campaign.budget;
         let used_s = budget.used_s();
-        // The runs may have taken longer than planned, and tracing a failure needs time too.
-        let mut limit = budget.left_with(overtime(budget)).saturating_sub(self.reserve().for_shrinking);
-        let time = turn_time(budget.total).min(limit / 4 * 3);
+        let left = budget.left_with(overtime(budget)).saturating_sub(self.reserve().for_shrinking);
         let explored = &self.campaign.results.explored;
+        let has_failed = explored.crashes.as_ref().is_some_and(|so_far| so_far.failed > 0);
+        let (time, limit) = time_and_limit(budget.total, left, has_failed);
         let has_cases = explored.crashes.as_ref().is_some_and(Format::has_cases);
         if has_cases && time < turn_time(budget.total) / 2 {
             // A further recording would use up all this time.
@@ -143,10 +143,6 @@ impl Search<'_> {
         if time < ROOM_MIN {
             self.leave_out_recording(0, "the runs left no time for it; raise --budget");
             return Ok(None);
-        }
-        if explored.crashes.as_ref().is_some_and(|so_far| so_far.failed > 0) {
-            // Each recording may show the same cause again, and tracing that must not take the time of the runs.
-            limit = time / 3 * 4;
         }
 
         let last = explored.crash_turns.from_s.len().saturating_sub(1);
