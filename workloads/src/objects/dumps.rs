@@ -60,7 +60,8 @@ pub(super) fn checkers(plan: &Plan, of_object: Vec<Box<dyn Checker>>) -> Vec<Box
         return of_object;
     }
     let of_object = of_object.into_iter().map(|checker| Box::new(WithoutDumps(checker)) as Box<dyn Checker>);
-    of_object.chain([Box::new(Members) as Box<dyn Checker>]).collect()
+    let members = Members { has_one_client: plan.only_primary_answers() };
+    of_object.chain([Box::new(members) as Box<dyn Checker>]).collect()
 }
 
 struct WithDumps {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::dump::{Dump, FUNCTION};
 use crate::checking::contrast::contrast;
-use crate::checking::report::{Report, answered, which};
+use crate::checking::report::{Report, when, which};
 
 const NAME: &str = "members";
 /// The most entries that an anomaly names, and the most characters of a name or a value.
@@ -25,7 +25,10 @@ const EQUAL_COPIES: Rule = Rule {
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[EQUAL_COPIES]);
 
-pub(super) struct Members;
+pub(super) struct Members {
+    /// Whether one client takes the dumps of all nodes.
+    pub(super) has_one_client: bool,
+}
 
 impl Checker for Members {
     fn name(&self) -> String {
@@ -33,7 +36,7 @@ impl Checker for Members {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::<Dumps>::default())
+        Some(Box::new(Dumps { has_one_client: self.has_one_client, ..Dumps::default() }))
     }
 }
 
@@ -41,17 +44,27 @@ impl Checker for Members {
 struct Taken {
     dump: Dump,
     node: String,
-    answered: String,
+    when: String,
     events: Vec<u64>,
 }
 
 #[derive(Default)]
 struct Dumps {
+    has_one_client: bool,
     /// By shard, the dumps that differ in node, position or data.
     shards: BTreeMap<String, Vec<Taken>>,
     /// By the position of each node that was asked: why it gave no copy, unless it did once.
     errors: BTreeMap<u64, Option<String>>,
     report: Report,
+}
+
+impl Dumps {
+    /// The node whose copy it is: the one that the client names, else the one for which it was asked, else its own.
+    fn member(&self, op: &Operation<'_>) -> Option<String> {
+        let named = op.complete.and_then(|end| end.node.as_deref()).filter(|_| op.invoke.node.is_none());
+        let asked = op.input().as_u64().filter(|_| self.has_one_client && named.is_none());
+        asked.map(|node| names::node(node as usize)).or(op.node().map(str::to_owned))
+    }
 }
 
 impl Intake for Dumps {
@@ -66,7 +79,7 @@ impl Intake for Dumps {
         if let Some(why) = error.filter(|why| why.starts_with(CLIENT_ERROR)) {
             self.report.undecided(format!("{}: {why}", which(op)));
         }
-        match (op.output().map(Dump::parse), op.node()) {
+        match (op.output().map(Dump::parse), self.member(op)) {
             (None | Some(Ok(None)), _) => {}
             (Some(Err(why)), _) => self.report.undecided(format!("{} cannot be parsed: {why}", which(op))),
             (Some(Ok(Some(_))), None) => {
@@ -77,7 +90,7 @@ impl Intake for Dumps {
                 let is_same = |it: &Dump| it.position == dump.position && it.entries == dump.entries;
                 if !shard.iter().any(|known| known.node == node && is_same(&known.dump)) {
                     let events = op.events().collect();
-                    shard.push(Taken { dump, node: node.to_owned(), answered: answered(op), events });
+                    shard.push(Taken { dump, node, when: when(op), events });
                 }
             }
         }
@@ -88,7 +101,7 @@ impl Intake for Dumps {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Dumps { shards, errors, mut report } = *self;
+        let Dumps { shards, errors, mut report, .. } = *self;
         let mut left_out = Vec::new();
         let mut members = 0;
         let mut entries = 0;
@@ -154,8 +167,9 @@ fn divergence(dumps: &[Taken]) -> Option<Anomaly> {
     let [odd_value, usual_value] = contrast(&held(odd), &held(usual), QUOTED_CHARS);
     let quoted: Vec<String> = names.iter().map(|name| cut(name, QUOTED_CHARS).into_owned()).collect();
     let message = format!(
-        "{} with {} for {}, but {} with {}, after everything was healed. Both were at position {}, and differ in {}: {}.",
-        odd.answered,
+        "{} answered `{FUNCTION}`{} with {} for {}, but {} with {}, after everything was healed. Both were at position {}, and differ in {}: {}.",
+        odd.node,
+        odd.when,
         odd_value,
         quoted[0],
         usual.node,

@@ -5,6 +5,8 @@ use serde_json::{Value, json};
 use super::*;
 use crate::checking::by_hand::{Line, VALID, check, checked, event_of, found, outcomes, with_final_reads};
 
+const OWN_CLIENTS: Members = Members { has_one_client: false };
+
 fn dump(at_ms: u64, node: &str, position: Value, entries: Value) -> Line {
     let answer = Value::from_iter([("position", position), ("entries", entries)]);
     Line::new(at_ms, FUNCTION, Value::Null, answer).at(node)
@@ -27,18 +29,32 @@ fn only_members_at_the_same_position_must_be_equal() {
     ] {
         let lines =
             [dump(1000, "n1", json!(7), json!({"a": 1})), dump(1010, "n2", position, entries.clone())];
-        assert_eq!(check(&Members, &lines), expected, "{entries}");
+        assert_eq!(check(&OWN_CLIENTS, &lines), expected, "{entries}");
     }
     let unknown = [dump(1000, "n1", Value::Null, json!({"a": 1})), dump(1010, "n2", Value::Null, json!({}))];
-    assert_eq!(check(&Members, &unknown), VALID);
+    assert_eq!(check(&OWN_CLIENTS, &unknown), VALID);
+}
+
+#[test]
+fn the_copies_that_the_client_of_the_primary_takes_are_those_of_the_nodes_that_it_was_asked_for() {
+    let of = |node: u64, value| {
+        let answer = json!({ "position": 7, "entries": { "a": value } });
+        Line::new(1000 + node, FUNCTION, node.into(), answer).at("n1")
+    };
+    let history = with_final_reads(&[of(0, 1), of(1, 1), of(2, 2)], Vec::new());
+    let finding = Members { has_one_client: true }.check(&history);
+    assert!(finding.anomalies[0].message.starts_with("n3 answered `dump`"), "{finding:?}");
 }
 
 #[test]
 fn shards_are_compared_separately_and_a_malformed_dump_decides_nothing() {
     let of = |node, answer| Line::new(1000, FUNCTION, Value::Null, answer).at(node);
     let shard = |name: &str| json!({ "shard": name, "position": 1, "entries": { name: 1 } });
-    assert_eq!(check(&Members, &[of("n1", shard("a")), of("n2", shard("b")), of("n3", Value::Null)]), VALID);
-    assert_eq!(check(&Members, &[of("n1", json!([1]))]).0, Verdict::Unknown);
+    assert_eq!(
+        check(&OWN_CLIENTS, &[of("n1", shard("a")), of("n2", shard("b")), of("n3", Value::Null)]),
+        VALID
+    );
+    assert_eq!(check(&OWN_CLIENTS, &[of("n1", json!([1]))]).0, Verdict::Unknown);
 }
 
 #[test]
@@ -48,8 +64,9 @@ fn the_verdict_names_a_member_that_never_caught_up() {
         dump(1000, "n2", json!(6), json!({})),
         dump(1000, "n3", json!(7), json!({"a": 1})),
     ];
-    let left_out =
-        |lines: &[Line]| Members.check(&with_final_reads(lines, Vec::new())).measurements.remove(LEFT_OUT);
+    let left_out = |lines: &[Line]| {
+        OWN_CLIENTS.check(&with_final_reads(lines, Vec::new())).measurements.remove(LEFT_OUT)
+    };
     assert!(left_out(&lines).unwrap().to_string().contains("the copy of n2"));
     lines.push(dump(1100, "n2", json!(8), json!({"a": 1})));
     assert_eq!(left_out(&lines), None);
@@ -143,7 +160,7 @@ fn equal_copies_are_only_evidence_at_the_same_position() {
     {
         let lines =
             [dump(1000, "n1", json!(7), json!({"a": 1})), dump(1010, "n2", position, json!({"a": 1}))];
-        let finding = checked(&Members, &with_final_reads(&lines, Vec::new()));
+        let finding = checked(&OWN_CLIENTS, &with_final_reads(&lines, Vec::new()));
         assert_eq!(outcomes(&finding, &compare::RULES), [expected]);
     }
 }
