@@ -1,20 +1,20 @@
 //! The steps of a recovery: a cluster starts on the files that a crash has left, and continues the history up to it.
 //!
-//! create → start → read → (catch up) → final reads → check → write. A step that the system refuses for the plan's
-//! `ready_timeout` returns a [`Refusal`].
+//! create → start → read → (catch up) → (recorded write → kill → start again → read → (catch up)) → final reads →
+//! check → write. A step that the system refuses for the plan's `ready_timeout` returns a [`Refusal`].
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ordeal_core::internal::TimeLimit;
-use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, HarnessEvent, Phase, names};
+use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, HarnessEvent, Outcome, Phase, names};
 use tokio::time::Instant;
 
 use super::LiveCluster;
 pub use super::catch_up::CaughtUp;
 use super::catch_up::{self, CATCH_UP_TIMEOUT};
 use super::end_state;
-use super::lifecycle::Setup;
+use super::lifecycle::{self, Setup};
 use crate::advance::{Awaited, Deadline};
 use crate::cluster::OnExit;
 use crate::cluster::activity::until_quiet;
@@ -127,18 +127,40 @@ impl Recovery {
                     .await
                     .map(|()| cluster.journal.now()),
             };
-            let is_late = began.elapsed() >= cluster.plan.ready_timeout();
-            match started {
-                Err(RunError::Start(why)) if is_late => {
-                    self.note_unready(began).await?;
-                    let is_slow =
-                        cluster.driver()?.cluster.0.had_slow_start() && !cluster.recovery_limit.is_promised();
-                    Ok(if is_slow { Start::Slow(why) } else { Start::Late(why) })
-                }
-                Err(RunError::Start(why)) => Ok(Start::Failed(why)),
-                started => started.map(Start::Ready),
-            }
+            self.end_of_start(began, started).await
         })
+    }
+
+    /// Kills all nodes.
+    pub async fn kill(&self) -> Result<(), RunError> {
+        self.cluster.driver()?.cluster.0.stop().await;
+        Ok(())
+    }
+
+    /// Starts the nodes after that.
+    pub fn start_again(&self) -> BoxFuture<'_, Result<Start, RunError>> {
+        Box::pin(async move {
+            let LiveCluster { config, recovery_limit, journal, .. } = &self.cluster;
+            let began = Instant::now();
+            let started =
+                lifecycle::start(config, self.cluster.driver()?, *recovery_limit, &|| Setup::Skip).await;
+            self.end_of_start(began, started.map(|()| journal.now())).await
+        })
+    }
+
+    async fn end_of_start(&self, began: Instant, started: Result<u64, RunError>) -> Result<Start, RunError> {
+        let cluster = &self.cluster;
+        let is_late = began.elapsed() >= cluster.plan.ready_timeout();
+        match started {
+            Err(RunError::Start(why)) if is_late => {
+                self.note_unready(began).await?;
+                let is_slow =
+                    cluster.driver()?.cluster.0.had_slow_start() && !cluster.recovery_limit.is_promised();
+                Ok(if is_slow { Start::Slow(why) } else { Start::Late(why) })
+            }
+            Err(RunError::Start(why)) => Ok(Start::Failed(why)),
+            started => started.map(Start::Ready),
+        }
     }
 
     /// Starts only this node, and waits until it has nothing left to do. Without its peers, it may never be ready.
@@ -245,6 +267,19 @@ impl Recovery {
         })
     }
 
+    /// Offers each node a write that the history has, until one accepts it. To refuse it is no failure.
+    pub async fn recorded_write(&self) {
+        let LiveCluster { config, clients, .. } = &self.cluster;
+        // Every second pass of the final write takes a key of the load, which the final reads show.
+        let attempts = (1..).step_by(2).map(|pass| pass * clients.plan.all_nodes() as u64);
+        for (attempt, &node) in attempts.zip(&clients.serving) {
+            let Some(op) = config.workload.final_write(&clients.plan, attempt) else { break };
+            if let Ok((Outcome::Ok(_), _)) = self.cluster.invoke(Some(node), &op).await {
+                break;
+            }
+        }
+    }
+
     /// Records the end state.
     pub fn final_reads(&self) -> Step<'_, ()> {
         Box::pin(async move {
@@ -262,12 +297,12 @@ impl Recovery {
         })
     }
 
-    /// Tries the workload's final write, and returns the number of attempts.
-    pub fn write(&self) -> Step<'_, u64> {
+    /// Tries the workload's final write.
+    pub fn write(&self) -> Step<'_, ()> {
         Box::pin(async move {
             let deadline = self.cluster.deadline();
             let written = end_state::write(&self.cluster, &deadline).await?;
-            Ok(written.map_err(if deadline.excuses(Awaited::System) {
+            Ok(written.map(drop).map_err(if deadline.excuses(Awaited::System) {
                 Refusal::Slow
             } else {
                 Refusal::Write

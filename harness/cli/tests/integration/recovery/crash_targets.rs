@@ -144,6 +144,17 @@ fn crashes_fall_within_recoveries() {
 
 #[test]
 #[ignore = "a long campaign"]
+fn a_write_behind_a_torn_record_must_survive_the_next_start() {
+    let dir = store("");
+    let line =
+        "crash-test --target ./store --single-crash --out c -- --for 300ms --rate 20 -o flaw=torn-tail";
+    let said = until_found(&dir, line, "c/failures/1");
+    assert!(said.contains("2000000001") && said.contains("at the second start"), "{said}");
+    dir.call("crash-test --again c/failures/1").exits(1);
+}
+
+#[test]
+#[ignore = "a long campaign"]
 fn a_node_may_exit_at_an_error_but_not_hide_it() {
     let dir = store("");
     let flags = "--io-errors --crash kill --single-crash --jobs 4";

@@ -82,7 +82,8 @@ if not is_new:
     with open("log") as log:
         records = [json.loads(line) for line in log if line.endswith("\n") and "\0" not in line]
     assert not records or records.pop(0) == folder, "the log was moved"
-rewrite(in_place=flaw == "recovery" and not is_new)
+if is_new or flaw != "torn-tail":
+    rewrite(in_place=flaw == "recovery" and not is_new)
 listener = socket.create_server(("", 8080))
 while True:
     threading.Thread(target=serve, args=[listener.accept()[0].detach()]).start()

@@ -40,7 +40,7 @@ pub(crate) struct TrialOrder {
     /// With this, only this node is started, and nothing is read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lone_node: Option<usize>,
-    /// How the crash has torn a write, which is part of that class.
+    /// How the crash has torn a write. That is part of the class of a recovery, and makes a target start twice.
     pub(crate) tear: Option<Tear>,
     /// This replaces the stored `--check`.
     pub(crate) check: Option<String>,

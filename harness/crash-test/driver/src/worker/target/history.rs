@@ -41,6 +41,8 @@ pub(super) struct CrashedHistory {
     pub(super) stage: Stage,
     /// The actions that were running, each with its node.
     pub(super) actions: Vec<(String, usize)>,
+    /// The number for a further injection.
+    pub(super) unused_id: InjectionId,
 }
 
 impl RecordedHistory {
@@ -89,7 +91,7 @@ impl RecordedHistory {
         let crash = at_crash.into_crash_events(InjectionId::new(last_id + 1), crash_ns, restart_ns);
         events.extend(crash);
         events.extend(healings(&timeline, restart_ns));
-        CrashedHistory { events, stage, actions }
+        CrashedHistory { events, stage, actions, unused_id: InjectionId::new(last_id + 2) }
     }
 }
 
@@ -176,30 +178,57 @@ impl<'a> ClusterAtCrash<'a> {
 
     /// The events of a fault that stops all nodes, leaves all open operations unknown, and is healed at the restart.
     fn into_crash_events(self, id: InjectionId, crash_ns: u64, restart_ns: u64) -> Vec<Event> {
-        let nodes = json!({ "nodes": self.running_nodes });
-        let effects = Effects::new(&[Effect::Stopped], &nodes);
-        let of_crash = |event: HarnessEvent, time_ns| event.of_injection(time_ns, id, &effects);
-        let report = FaultReport {
-            fault: CRASH.to_owned(),
-            installed: nodes.clone(),
-            proved: true,
-            ..FaultReport::default()
-        };
-
-        let mut events =
-            vec![of_crash(HarnessEvent::Inject { fault: CRASH.to_owned(), args: nodes }, crash_ns)];
+        let fault = CrashFault::new(id, &self.running_nodes);
+        let mut events = vec![fault.beginning(crash_ns)];
         for node in self.running_nodes {
             events.push(HarnessEvent::NodeStopped { node, status: None }.at(crash_ns));
         }
-        events.push(of_crash(HarnessEvent::Injected(report.clone()), crash_ns));
+        events.push(fault.injected(crash_ns));
         for invocation in self.open.into_values() {
             let error = Some("open at the crash".to_owned());
             events.push(Event { time: crash_ns, kind: EventKind::Info, error, ..invocation.clone() });
         }
         events.push(HarnessEvent::Phase(Phase::Heal).at(crash_ns));
-        events.push(of_crash(HarnessEvent::Heal { fault: CRASH.to_owned() }, restart_ns));
-        events.push(of_crash(HarnessEvent::Healed(report), restart_ns));
+        events.extend(fault.healing(restart_ns));
         events
+    }
+}
+
+/// Makes the events of the fault that stands for a crash.
+pub(super) struct CrashFault {
+    id: InjectionId,
+    args: Value,
+}
+
+impl CrashFault {
+    pub(super) fn new(id: InjectionId, nodes: &BTreeSet<String>) -> Self {
+        CrashFault { id, args: json!({ "nodes": nodes }) }
+    }
+
+    pub(super) fn beginning(&self, time_ns: u64) -> Event {
+        self.event(HarnessEvent::Inject { fault: CRASH.to_owned(), args: self.args.clone() }, time_ns)
+    }
+
+    pub(super) fn injected(&self, time_ns: u64) -> Event {
+        self.event(HarnessEvent::Injected(self.report()), time_ns)
+    }
+
+    pub(super) fn healing(&self, time_ns: u64) -> [Event; 2] {
+        [HarnessEvent::Heal { fault: CRASH.to_owned() }, HarnessEvent::Healed(self.report())]
+            .map(|event| self.event(event, time_ns))
+    }
+
+    fn event(&self, event: HarnessEvent, time_ns: u64) -> Event {
+        event.of_injection(time_ns, self.id, &Effects::new(&[Effect::Stopped], &self.args))
+    }
+
+    fn report(&self) -> FaultReport {
+        FaultReport {
+            fault: CRASH.to_owned(),
+            installed: self.args.clone(),
+            proved: true,
+            ..FaultReport::default()
+        }
     }
 }
 

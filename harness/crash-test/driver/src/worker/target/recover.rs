@@ -4,13 +4,12 @@ use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::Symptom;
 use ordeal_core::internal::only_stores;
-use ordeal_core::{ActionPart, EventKind, Key};
+use ordeal_core::{ActionPart, EventKind, InjectionId, names};
 use ordeal_crash_test_decisions::CatchUp;
 use ordeal_runner::internal::{CaughtUp, Recovery, Refusal, Stage, Start};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
-/// The workloads whose final write can be repeated, and changes nothing but its own key.
-const REPEATABLE: [&str; 2] = ["register", "set"];
+use super::history::CrashFault;
 
 pub(super) struct RecoveryOptions {
     pub(super) stage: Stage,
@@ -26,6 +25,9 @@ pub(super) struct RecoveryOptions {
     pub(super) short_wait: Option<Duration>,
     /// How many starts count as having happened, so that this one gets other process ids.
     pub(super) earlier_starts: u64,
+    /// With this number for the crash, the system gets a write, is killed, and must start once more. A recovery that
+    /// leaves a torn record in its log only shows that when it has to read a later one.
+    pub(super) second_crash: Option<InjectionId>,
     /// How the recorded run has failed. Each state inherits that history.
     pub(super) inherited: Vec<Symptom>,
 }
@@ -46,15 +48,6 @@ pub(super) enum RecoveryEnd {
     Down(String),
 }
 
-impl RecoveryEnd {
-    fn of(refusal: &Refusal) -> RecoveryEnd {
-        match refusal {
-            Refusal::Slow(_) => RecoveryEnd::Slow(refusal.to_string()),
-            Refusal::Read(_) | Refusal::Write(_) => RecoveryEnd::Stuck(refusal.to_string()),
-        }
-    }
-}
-
 #[derive(Default)]
 pub(super) struct RecoveryTimes {
     /// The time from the start to the end of the first reads.
@@ -62,6 +55,36 @@ pub(super) struct RecoveryTimes {
     pub(super) catch_up: CatchUp,
     /// When a program other than the workload's clients may have changed the data, in the history's time.
     pub(super) disturbed_ns: Option<u64>,
+    pub(super) has_started_twice: bool,
+}
+
+/// Why a recovery does not make its next step.
+enum Halt {
+    End(RecoveryEnd),
+    Error(RunError),
+}
+
+impl From<RunError> for Halt {
+    fn from(error: RunError) -> Self {
+        Halt::Error(error)
+    }
+}
+
+impl From<Refusal> for Halt {
+    fn from(refusal: Refusal) -> Self {
+        Halt::End(match refusal {
+            Refusal::Slow(_) => RecoveryEnd::Slow(refusal.to_string()),
+            Refusal::Read(_) | Refusal::Write(_) => RecoveryEnd::Stuck(refusal.to_string()),
+        })
+    }
+}
+
+/// What the reads after a start have shown.
+struct FirstReads {
+    /// Whether they lack nothing.
+    are_complete: bool,
+    /// When the target's `settle-ms` is over.
+    settled: Instant,
 }
 
 pub(super) async fn recover(
@@ -69,86 +92,121 @@ pub(super) async fn recover(
     options: &RecoveryOptions,
     times: &mut RecoveryTimes,
 ) -> Result<RecoveryEnd, RunError> {
-    let began = Instant::now();
-    let started = recovery.start(options.earlier_starts).await?;
-    times.until_served = began.elapsed();
-    match started {
-        Start::Ready(_) if options.stage == Stage::SettingUp => return Ok(RecoveryEnd::Complete),
-        // The crash came before the setup, so that has run now.
-        Start::Ready(setup_ns) if options.stage == Stage::Starting => times.disturbed_ns = Some(setup_ns),
-        Start::Ready(_) => {}
-        Start::Late(why) => return Ok(RecoveryEnd::Stuck(why)),
-        Start::Slow(why) => return Ok(RecoveryEnd::Slow(why)),
-        Start::Failed(why) => return Ok(RecoveryEnd::Down(why)),
-    }
-    tokio::select! {
-        end = serve(recovery, options, times, began) => end,
-        exit = recovery.exit() => Ok(RecoveryEnd::Down(exit)),
+    match make_steps(recovery, options, times).await {
+        Ok(end) | Err(Halt::End(end)) => Ok(end),
+        Err(Halt::Error(error)) => Err(error),
     }
 }
 
-/// Reads, waits for missing data, makes the final reads, and writes once more.
-async fn serve(
+async fn make_steps(
     recovery: &Recovery,
     options: &RecoveryOptions,
     times: &mut RecoveryTimes,
-    began: Instant,
-) -> Result<RecoveryEnd, RunError> {
-    let cluster = recovery.cluster();
-    let RunConfig { plan, workload, target, .. } = cluster.config();
-    let workload_plan = cluster.topology().workload_plan(plan);
-    if let Some(nodes) = cluster.processes() {
+) -> Result<RecoveryEnd, Halt> {
+    let began = Instant::now();
+    let started = recovery.start(options.earlier_starts).await?;
+    times.until_served = began.elapsed();
+    let setup_ns = expect_ready(started)?;
+    match options.stage {
+        Stage::SettingUp => return Ok(RecoveryEnd::Complete),
+        // The crash came before the setup, so that has run now.
+        Stage::Starting => times.disturbed_ns = Some(setup_ns),
+        Stage::Opening | Stage::Serving => {}
+    }
+    if let Some(nodes) = recovery.cluster().processes() {
         for (action, node) in &options.actions {
             // If this fails, the reads or the write show what that means.
             let _ = nodes.act(action, ActionPart::Undo, *node).await;
         }
     }
-    let settle_ms = workload.settle_ms(&workload_plan);
-    let settle = Duration::from_millis(settle_ms);
+    let mut reads = until_exit(recovery, read(recovery, options, times, began)).await?;
+    if let Some(id) = options.second_crash.filter(|_| reads.are_complete) {
+        recovery.recorded_write().await;
+        kill(recovery, id).await?;
+        times.has_started_twice = true;
+        let began = Instant::now();
+        expect_ready(recovery.start_again().await?)?;
+        reads = until_exit(recovery, read(recovery, options, times, began)).await?;
+    }
+    until_exit(recovery, finish(recovery, options, times, reads)).await
+}
+
+fn expect_ready(start: Start) -> Result<u64, Halt> {
+    Err(Halt::End(match start {
+        Start::Ready(time_ns) => return Ok(time_ns),
+        Start::Late(why) => RecoveryEnd::Stuck(why),
+        Start::Slow(why) => RecoveryEnd::Slow(why),
+        Start::Failed(why) => RecoveryEnd::Down(why),
+    }))
+}
+
+/// Makes a step, unless a node exits first.
+async fn until_exit<T>(recovery: &Recovery, step: impl Future<Output = Result<T, Halt>>) -> Result<T, Halt> {
+    tokio::select! {
+        done = step => done,
+        exit = recovery.exit() => Err(Halt::End(RecoveryEnd::Down(exit))),
+    }
+}
+
+/// Kills all nodes, and records that as a crash.
+async fn kill(recovery: &Recovery, id: InjectionId) -> Result<(), RunError> {
+    let (journal, spec) = (recovery.cluster().journal(), recovery.cluster().spec());
+    let fault = CrashFault::new(id, &(0..spec.founders).map(names::node).collect());
+    journal.record(fault.beginning(journal.now())).await?;
+    recovery.kill().await?;
+    journal.record(fault.injected(journal.now())).await?;
+    for event in fault.healing(journal.now()) {
+        journal.record(event).await?;
+    }
+    Ok(())
+}
+
+/// Reads after the start that began at this time, and waits for missing data.
+async fn read(
+    recovery: &Recovery,
+    options: &RecoveryOptions,
+    times: &mut RecoveryTimes,
+    began: Instant,
+) -> Result<FirstReads, Halt> {
+    let cluster = recovery.cluster();
+    let RunConfig { plan, workload, target, .. } = cluster.config();
+    let settle = Duration::from_millis(workload.settle_ms(&cluster.topology().workload_plan(plan)));
     tokio::time::sleep(settle).await;
-    let mut is_complete = match recovery.read().await? {
-        Ok(is_complete) => is_complete,
-        Err(refusal) => return Ok(RecoveryEnd::of(&refusal)),
-    };
+    let mut are_complete = recovery.read().await??;
     times.until_served = began.elapsed().saturating_sub(settle);
     // Before the load, nothing was written that could arrive late.
-    let late_ms = if is_complete && options.stage < Stage::Opening { 0 } else { target.settle_ms() };
+    let late_ms = if are_complete && options.stage < Stage::Opening { 0 } else { target.settle_ms() };
     let settled = began + times.until_served + Duration::from_millis(late_ms);
-    let has_to_wait = !is_complete || Instant::now() < settled;
+    let has_to_wait = !are_complete || Instant::now() < settled;
     if has_to_wait && is_violated(cluster, &options.inherited).await? {
-        return Ok(RecoveryEnd::Violated);
+        return Err(Halt::End(RecoveryEnd::Violated));
     }
-    if !is_complete {
+    if !are_complete {
         let caught_up = wait_for_data(recovery, options, times).await?;
         if caught_up == CaughtUp::NotYet {
-            return Ok(RecoveryEnd::Slow("its reads lack some writes, but were still growing".to_owned()));
+            let why = "its reads lack some writes, but were still growing";
+            return Err(Halt::End(RecoveryEnd::Slow(why.to_owned())));
         }
-        is_complete = caught_up == CaughtUp::Wholly;
+        are_complete = caught_up == CaughtUp::Wholly;
     }
-    let skips_settling = options.may_skip_settling && is_complete && Instant::now() < settled;
+    Ok(FirstReads { are_complete, settled })
+}
+
+/// Makes the final reads, and writes once more.
+async fn finish(
+    recovery: &Recovery,
+    options: &RecoveryOptions,
+    times: &mut RecoveryTimes,
+    FirstReads { are_complete, settled }: FirstReads,
+) -> Result<RecoveryEnd, Halt> {
+    let skips_settling = options.may_skip_settling && are_complete && Instant::now() < settled;
     if !skips_settling {
         tokio::time::sleep_until(settled.into()).await;
     }
-    if let Err(refusal) = recovery.final_reads().await? {
-        return Ok(RecoveryEnd::of(&refusal));
-    }
-    let read_ns = cluster.journal().now();
+    recovery.final_reads().await??;
+    times.disturbed_ns.get_or_insert(recovery.cluster().journal().now());
     recovery.check().await;
-    let attempts = match recovery.write().await? {
-        Ok(attempts) => attempts,
-        Err(refusal) => return Ok(RecoveryEnd::of(&refusal)),
-    };
-    // Count an unread final write as part of the recovery: an append after a torn record can break the next start.
-    let is_unread = |attempt| {
-        let key = workload.final_write(&workload_plan, attempt).and_then(|op| op.key);
-        target.objects_max(workload.name()).is_none()
-            && matches!(key, Some(Key::Int(key)) if key >= plan.keys as i64)
-    };
-    let is_write_harmless =
-        REPEATABLE.contains(&workload.name()) && plan.checks.is_empty() && (0..attempts).all(is_unread);
-    if !is_write_harmless {
-        times.disturbed_ns.get_or_insert(read_ns);
-    }
+    recovery.write().await??;
     Ok(if skips_settling { RecoveryEnd::Unsettled } else { RecoveryEnd::Complete })
 }
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
 use ordeal_core::EventKind;
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::internal::{TimeLimit, only_stores};
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result, usage};
 use ordeal_engine::run::recording::Recording;
 use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_nemesis::internal::disk::Files;
 use ordeal_planner::Resolved;
-use ordeal_runner::internal::Recovery;
+use ordeal_runner::internal::{Recovery, Stage};
 use ordeal_runner::{RunConfig, RunDir, cluster_spec};
 
 use super::disks::{RecordedDisks, unrecorded_folders};
@@ -40,7 +40,7 @@ pub(super) fn execute(
     let dir = lay_out(trial, resolved.plan.nodes, folders, &history.path)?;
     let (runtime, interrupt) = run.begin()?;
     let mut config = resolved.config(dir, Default::default(), interrupt)?;
-    let CrashedHistory { events, stage, actions } = history.crash_after(trial.order.acknowledged);
+    let CrashedHistory { events, stage, actions, unused_id } = history.crash_after(trial.order.acknowledged);
     let restart_ns = events.last().map_or(0, |event| event.time);
     let has_data = events.iter().any(|event| is_acknowledgement(&config, event));
     // One recovery stands for all that make the same calls, so it must have something to lose.
@@ -55,6 +55,8 @@ pub(super) fn execute(
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
     let earlier_starts = EARLIER_STARTS * if trial.order.records_recovery() { 2 } else { 1 };
+    let starts_twice =
+        trial.order.tear.is_some() && stage == Stage::Serving && only_stores(config.workload.name());
     let options = RecoveryOptions {
         stage,
         actions,
@@ -63,6 +65,7 @@ pub(super) fn execute(
         catch_up_alone: trial.order.catch_up_alone,
         short_wait: trial.order.short_wait,
         earlier_starts,
+        second_crash: starts_twice.then_some(unused_id),
         inherited,
     };
     let mut times = RecoveryTimes::default();
@@ -75,8 +78,9 @@ pub(super) fn execute(
         recovery.cluster().stop(Ok(())).await.and(end)
     })?;
 
+    let hint = verdict::hint(stage, times.has_started_twice);
     let finished =
-        verdict::of_recovery(run, resolved.workload.clone(), &end, stage, has_data, &options.inherited)?;
+        verdict::of_recovery(run, resolved.workload.clone(), &end, hint, has_data, &options.inherited)?;
     run.drop_data();
     runtime.shutdown_background();
     let recovery = match disks {

@@ -32,12 +32,12 @@ pub(super) fn of_recovery(
     run: &Recording<'_>,
     workload: Arc<dyn Workload>,
     end: &RecoveryEnd,
-    stage: Stage,
+    hint: &str,
     has_data: bool,
     inherited: &[Symptom],
 ) -> Result<FinishedTrial> {
     let judged = judge_masked(run, workload)?;
-    let result = result_of(end, stage, has_data, &without_inherited(&judged.judgement, inherited));
+    let result = result_of(end, hint, has_data, &without_inherited(&judged.judgement, inherited));
     if result != TrialResult::Passed {
         // Only now is a report worth its time.
         judge::save(&run.dir, &judged, run.events);
@@ -66,14 +66,21 @@ fn judge_masked(run: &Recording<'_>, workload: Arc<dyn Workload>) -> Result<RunJ
     Ok(judged)
 }
 
-/// A violation in the history decides. Without one, the way in which the recovery has ended does.
-fn result_of(end: &RecoveryEnd, stage: Stage, has_data: bool, judgement: &Judgement) -> TrialResult {
-    let hint = match stage {
+/// What follows the description of a failure.
+pub(super) fn hint(stage: Stage, has_started_twice: bool) -> &'static str {
+    match stage {
         Stage::Starting => {
             "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
         }
+        _ if has_started_twice => {
+            "\nThis came at the second start. After the first, the system got a write and was killed."
+        }
         _ => "",
-    };
+    }
+}
+
+/// A violation in the history decides. Without one, the way in which the recovery has ended does.
+fn result_of(end: &RecoveryEnd, hint: &str, has_data: bool, judgement: &Judgement) -> TrialResult {
     match (timeless_violation(judgement), end) {
         // Without the time to settle, only a pass counts. As a hang, anything else is tried again with all its time.
         (violation, RecoveryEnd::Unsettled) if violation.is_some() || has_data => {
