@@ -186,7 +186,12 @@ impl Enumerator {
     /// Takes a pass to its next prefix, or ends it.
     fn advance_pass(&mut self, index: usize, run: &mut RecordedRun<'_>) {
         let pass = &mut self.passes[index];
-        let order = if self.round == CLASS_ROUND { &self.places.order } else { &self.strides };
+        let order = match (self.round, pass.family) {
+            // A tear has one class in all places. In a rare one, such as a snapshot, its file is about to be replaced.
+            (CLASS_ROUND, LossFamily::TornWrite) => &self.places.usual_first,
+            (CLASS_ROUND, _) => &self.places.order,
+            _ => &self.strides,
+        };
         let Some(&prefix) = order.get(pass.visited_prefixes) else {
             self.end_pass(index);
             return;

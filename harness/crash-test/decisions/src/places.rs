@@ -2,6 +2,7 @@
 //!
 //! Only calls on the disk of the last one count. The interleavings of several nodes would multiply the places.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_core::sorting::sort_by_key;
@@ -16,6 +17,8 @@ pub(crate) struct Places {
     pub(crate) classes: Vec<u64>,
     /// All prefixes. It begins with one of each place, the most promising first.
     pub(crate) order: Vec<usize>,
+    /// The same with the most visited places first.
+    pub(crate) usual_first: Vec<usize>,
 }
 
 impl Places {
@@ -44,7 +47,14 @@ impl Places {
         let mut order = ranked_examples(run, &classes, &is_routine, &frequencies, first_write);
         let examples: HashSet<usize> = order.iter().copied().collect();
         order.extend((0..=calls.len()).filter(|prefix| !examples.contains(prefix)));
-        Places { classes, order }
+
+        let mut visits: HashMap<u64, usize> = HashMap::new();
+        for class in &classes {
+            *visits.entry(*class).or_default() += 1;
+        }
+        let mut usual_first = order.clone();
+        sort_by_key(&mut usual_first[..examples.len()], |prefix| Reverse(visits[&classes[*prefix]]));
+        Places { classes, order, usual_first }
     }
 }
 

@@ -278,6 +278,26 @@ fn of_the_places_of_a_frequent_call_the_one_beside_a_rare_call_comes_first() {
 }
 
 #[test]
+fn the_first_tear_of_a_log_is_not_within_a_snapshot() {
+    let mut program = Program::default();
+    for _ in 0..5 {
+        for _ in 0..10 {
+            program.write("log", None, 9).sync("log").acknowledge();
+        }
+        program.write("new", None, 9).write("log", None, 9).sync("log").sync("new").rename("new", "snapshot");
+    }
+    let (recording, marks) = program.recorded();
+    let mut explorer = Explorer::new(&recording, &marks, power(DiskModel::Ext4));
+    let mut steps = std::iter::repeat_with(|| explorer.list()).take(10_000);
+    let torn = steps.find_map(|step| match step {
+        ExplorerStep::Try { state, .. } => state.crash.loss.tear().map(|_| state.crash.moment.calls()),
+        _ => None,
+    });
+    let calls = &recording.calls[torn.unwrap() - 2..][..3];
+    assert!(calls.iter().all(|call| call.path == "log"), "{calls:?}");
+}
+
+#[test]
 fn a_rename_that_overtakes_its_data_is_one_cause_among_unrelated_losses() {
     let mut program = Program::default();
     for _ in 0..3 {
