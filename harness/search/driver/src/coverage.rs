@@ -12,6 +12,8 @@ const ADVICE_ON_ACTIONS: &str = "The manifest has no actions. To reach the phase
                                  `[actions.NAME]` for each compaction, backup or failover that an operator can start.";
 const ADVICE_ON_THRESHOLDS: &str = "The manifest has no thresholds, so short runs may never reach a snapshot or a \
                                     rotation. Add an `[options.NAME]` for each such limit, with a small value in `vary`.";
+const ADVICE_ON_PRIMARY: &str = "The manifest has no `primary`, so no fault is aimed at a failover. If one node leads \
+                                 the others, add that command.";
 const NAMED_PHASES_MAX: usize = 3;
 
 /// What a manifest would need for the search to reach more phases.
@@ -21,6 +23,8 @@ pub(crate) struct ManifestGaps {
     lacks_actions: bool,
     #[serde(rename = "thresholds")]
     lacks_thresholds: bool,
+    #[serde(rename = "primary", default)]
+    lacks_primary: bool,
 }
 
 impl ManifestGaps {
@@ -33,18 +37,17 @@ impl ManifestGaps {
         ManifestGaps {
             lacks_actions: actions.is_empty(),
             lacks_thresholds: sample.target.smallest_thresholds().is_empty(),
+            lacks_primary: space.nodes > space.roles.len().max(1) && !space.has_primary,
         }
     }
 
     pub(crate) fn advice(self) -> Vec<String> {
-        let mut advice = Vec::new();
-        if self.lacks_actions {
-            advice.push(ADVICE_ON_ACTIONS.to_owned());
-        }
-        if self.lacks_thresholds {
-            advice.push(ADVICE_ON_THRESHOLDS.to_owned());
-        }
-        advice
+        let all = [
+            (self.lacks_actions, ADVICE_ON_ACTIONS),
+            (self.lacks_thresholds, ADVICE_ON_THRESHOLDS),
+            (self.lacks_primary, ADVICE_ON_PRIMARY),
+        ];
+        all.into_iter().filter(|(is_due, _)| *is_due).map(|(_, advice)| advice.to_owned()).collect()
     }
 }
 

@@ -84,6 +84,7 @@ fn a_sweep_strikes_within_an_action() {
     let (run, said) = search_until(&dir, arguments, |run| run["verdict"] == "invalid" && is_struck(run));
     assert!(said.contains("log.new is in the way") && said.contains("a node during `compact`: "), "{said}");
     assert!(said.contains("The manifest has no thresholds") && !said.contains("has no actions"), "{said}");
+    assert!(!said.contains("has no `primary`"), "{said}");
     let struck = trials(&run).iter().rfind(|trial| trial[1] == "struck").unwrap();
     assert!(struck[0]["fault"][0]["class"]["pattern"] == "log.new", "{run}");
 }

@@ -42,9 +42,7 @@ impl LoneCounts {
                 format!("{} failed, which only counts if the whole cluster fails too.", thousands(failed))
             }
         };
-        Some(format!(
-            "Also made {starts} of one node without its peers; these say nothing about data. {outcome}"
-        ))
+        Some(format!("Also made {starts}, which only start one node and say nothing about data. {outcome}"))
     }
 
     pub(crate) fn left_out(&self) -> Option<String> {
