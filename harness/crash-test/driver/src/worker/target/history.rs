@@ -206,19 +206,19 @@ impl CrashFault {
     }
 
     pub(super) fn beginning(&self, time_ns: u64) -> Event {
-        self.event(HarnessEvent::Inject { fault: CRASH.to_owned(), args: self.args.clone() }, time_ns)
+        self.event(&HarnessEvent::Inject { fault: CRASH.to_owned(), args: self.args.clone() }, time_ns)
     }
 
     pub(super) fn injected(&self, time_ns: u64) -> Event {
-        self.event(HarnessEvent::Injected(self.report()), time_ns)
+        self.event(&HarnessEvent::Injected(self.report()), time_ns)
     }
 
     pub(super) fn healing(&self, time_ns: u64) -> [Event; 2] {
         [HarnessEvent::Heal { fault: CRASH.to_owned() }, HarnessEvent::Healed(self.report())]
-            .map(|event| self.event(event, time_ns))
+            .map(|event| self.event(&event, time_ns))
     }
 
-    fn event(&self, event: HarnessEvent, time_ns: u64) -> Event {
+    fn event(&self, event: &HarnessEvent, time_ns: u64) -> Event {
         event.of_injection(time_ns, self.id, &Effects::new(&[Effect::Stopped], &self.args))
     }
 
