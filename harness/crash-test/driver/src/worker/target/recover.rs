@@ -113,12 +113,7 @@ async fn make_steps(
         Stage::Starting => times.disturbed_ns = Some(setup_ns),
         Stage::Opening | Stage::Serving => {}
     }
-    if let Some(nodes) = recovery.cluster().processes() {
-        for (action, node) in &options.actions {
-            // If this fails, the reads or the write show what that means.
-            let _ = nodes.act(action, ActionPart::Undo, *node).await;
-        }
-    }
+    until_exit(recovery, undo_actions(recovery, options)).await?;
     let mut reads = until_exit(recovery, read(recovery, options, times, began)).await?;
     if let Some(id) = options.second_crash.filter(|_| reads.are_complete) {
         recovery.recorded_write().await;
@@ -146,6 +141,17 @@ async fn until_exit<T>(recovery: &Recovery, step: impl Future<Output = Result<T,
         done = step => done,
         exit = recovery.exit() => Err(Halt::End(RecoveryEnd::Down(exit))),
     }
+}
+
+/// Undoes the actions that the crash has interrupted.
+async fn undo_actions(recovery: &Recovery, options: &RecoveryOptions) -> Result<(), Halt> {
+    if let Some(nodes) = recovery.cluster().processes() {
+        for (action, node) in &options.actions {
+            // If this fails, the reads or the write show what that means.
+            let _ = nodes.act(action, ActionPart::Undo, *node).await;
+        }
+    }
+    Ok(())
 }
 
 /// Kills all nodes, and records that as a crash.
