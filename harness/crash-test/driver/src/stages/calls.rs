@@ -125,7 +125,7 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
             short_wait: if is_last_try { None } else { timeouts.short_wait(campaign.results.nodes) },
             outside: campaign.results.outside.to_watch(is_last_try),
             failing_call: Some(FailingCall { fault: fault.clone(), error_time, load_timeout }),
-            ..self.context.last_try_order(u64::MAX, timeouts.of_start(Company::Alone))
+            ..self.context.last_try_order(u64::MAX, None, timeouts.of_start(Company::Alone))
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_crash_test_decisions::{Timeouts, TrialResult};
+use ordeal_crash_test_decisions::{Tear, Timeouts, TrialResult};
 use ordeal_engine::error::Result;
 
 use super::turn::Turn;
@@ -77,10 +77,16 @@ impl<'a> StageContext<'a> {
     }
 
     /// The order of a start that gets all its time. Other orders are variations of it.
-    pub(super) fn last_try_order(&self, acknowledged: u64, timeout: Duration) -> TrialOrder {
+    pub(super) fn last_try_order(
+        &self,
+        acknowledged: u64,
+        tear: Option<Tear>,
+        timeout: Duration,
+    ) -> TrialOrder {
         TrialOrder {
             is_short: self.campaign.results.is_short,
             acknowledged,
+            tear,
             timeout,
             is_last_try: true,
             hang_time_min: self.hang_time_min,

@@ -85,7 +85,7 @@ fn kill_after_load(context: &StageContext<'_>) -> Crash {
 /// Tries a state alone, without `--load-again`.
 fn check(engine: &Engine, context: &StageContext<'_>, state: CrashState) -> Result<JobEnd> {
     let timeout = context.timeouts.of_start(Company::Alone);
-    let order = TrialOrder { only_checks: true, ..context.last_try_order(state.acknowledged, timeout) };
+    let order = TrialOrder { only_checks: true, ..context.last_try_order(state.acknowledged, None, timeout) };
     let out = layout::of_trial(&context.campaign.dir, "control");
     run_single(engine, worker_job((), out, WorkerOrder::Try(order), state.files), Duration::MAX)
 }

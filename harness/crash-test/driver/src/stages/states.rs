@@ -278,9 +278,12 @@ impl<'a, 'c> StateTrials<'a, 'c> {
             },
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes().to_vec()),
             lone_node: attempt.lone_node(),
-            tear: attempt.state.crash.loss.tear(),
             outside: campaign.results.outside.to_watch(attempt.is_control_or_confirmation()),
-            ..self.context.last_try_order(attempt.state.acknowledged, timeout)
+            ..self.context.last_try_order(
+                attempt.state.acknowledged,
+                attempt.state.crash.loss.tear(),
+                timeout,
+            )
         }
     }
 }

@@ -56,9 +56,8 @@ fn repeat(engine: &Engine, context: &StageContext<'_>, saved: &Path) -> Result<J
     };
     // The folder may be somebody else's, so its order must not decide what is run.
     let order = TrialOrder {
-        tear: stored.tear,
         outside: context.campaign.results.outside.to_watch(true),
-        ..context.last_try_order(stored.acknowledged, stored.timeout)
+        ..context.last_try_order(stored.acknowledged, stored.tear, stored.timeout)
     };
     let out = layout::of_trial(dir, "untraced");
     discard(&out);

@@ -11,7 +11,6 @@ use ordeal_engine::error::Result;
 use ordeal_runner::internal::names_full_disk;
 
 use super::StateTrials;
-use crate::protocol::order::TrialOrder;
 use crate::protocol::reply::Reply;
 use crate::results::journal::JournalEntry;
 use crate::results::keep::{self, StateEvidence, TrialFolder};
@@ -76,7 +75,7 @@ impl StateTrials<'_, '_> {
         }
         let timeout = attempt.timeout(&self.context.timeouts, Company::Alone);
         let tear = attempt.state.crash.loss.tear();
-        let order = TrialOrder { tear, ..self.context.last_try_order(attempt.state.acknowledged, timeout) };
+        let order = self.context.last_try_order(attempt.state.acknowledged, tear, timeout);
         let StateAttempt { state, purpose, .. } = attempt;
         let evidence = StateEvidence::of(&reply.result, TrialFolder { out, files: &state.files, order });
         match purpose {
