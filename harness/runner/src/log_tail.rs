@@ -38,12 +38,7 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
 
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    lines_within(log, LAST_BYTES)
-}
-
-/// The last lines among so many bytes at the end of a log.
-fn lines_within(log: &Path, bytes: u64) -> Vec<String> {
-    let text = ordeal_os::tail::of_file(log, bytes.min(LAST_BYTES)).unwrap_or_default();
+    let text = ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default();
     let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(last_frame).collect();
     lines.reverse();
     lines
@@ -52,8 +47,8 @@ fn lines_within(log: &Path, bytes: u64) -> Vec<String> {
 /// The last line of a log that is not blank, if the log has grown beyond this length.
 pub(crate) fn last_line_after(log: &Path, bytes: u64) -> Option<String> {
     let new_bytes = log.metadata().ok()?.len().saturating_sub(bytes);
-    let lines = lines_within(log, new_bytes);
-    lines.iter().map(|line| ordeal_os::text::without_colours(line)).rfind(|line| !line.trim().is_empty())
+    let text = ordeal_os::tail::of_file(log, new_bytes.min(LAST_BYTES)).ok()?;
+    ordeal_os::text::without_colours(&text).lines().map(last_frame).rfind(|line| !line.trim().is_empty())
 }
 
 /// What a terminal shows of a line that a progress bar has overwritten.
@@ -111,6 +106,15 @@ mod tests {
         assert_eq!(last_lines(&log), lines[lines.len() - LAST_LINES..]);
         std::fs::write(&log, "loading\r\n1%\r2%\r").unwrap();
         assert_eq!(last_lines(&log), ["loading", "2%"]);
+    }
+
+    #[test]
+    fn the_last_new_line_is_found_before_any_number_of_blank_ones() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("stderr.log");
+        std::fs::write(&log, format!("old\n1%\r2%\n{}", "\n".repeat(2 * LAST_LINES))).unwrap();
+        assert_eq!(last_line_after(&log, 4).as_deref(), Some("2%"));
+        assert_eq!(last_line_after(&log, 10), None);
     }
 
     #[test]
