@@ -51,6 +51,7 @@ pub mod wire;
 pub mod wr;
 
 use ordeal_checkers::Convergence;
+use ordeal_core::internal::writes_fresh_key;
 use ordeal_core::{Checker, Generator, Key, Op, Plan, Rng};
 use serde_json::Value;
 
@@ -88,11 +89,9 @@ fn read_all(plan: &Plan, f: &'static str) -> Box<dyn Generator> {
 /// Above every key and value of a load, and within 32 bits.
 pub(crate) const UNUSED: u64 = 2_000_000_000;
 
-/// The key for an attempt at the final write. Every second pass over the nodes takes a key of the load instead of a
-/// fresh one, because some systems have only the keys that their set-up created.
+/// The key for an attempt at the final write.
 pub(crate) fn final_key(plan: &Plan, attempt: u64) -> Key {
-    let fresh = (attempt / plan.all_nodes().max(1) as u64).is_multiple_of(2);
-    Key::Int(if fresh { (plan.keys + attempt) as i64 } else { 0 })
+    Key::Int(if writes_fresh_key(plan, attempt) { (plan.keys + attempt) as i64 } else { 0 })
 }
 
 /// The functions that may wait for another client, or that only the holder of a lock or a job can send.

@@ -6,7 +6,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::internal::{TimeLimit, writes_fresh_key};
 use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, HarnessEvent, Outcome, Phase, names};
 use tokio::time::Instant;
 
@@ -19,7 +19,7 @@ use crate::advance::{Awaited, Deadline};
 use crate::cluster::OnExit;
 use crate::cluster::activity::until_quiet;
 use crate::final_reads::Round;
-use crate::{RunConfig, RunError};
+use crate::{CallError, RunConfig, RunError};
 
 /// The interval at which to look for a node that has exited, or a read that was given up.
 const POLL: Duration = Duration::from_millis(20);
@@ -268,16 +268,18 @@ impl Recovery {
     }
 
     /// Offers each node a write that the history has, until one accepts it. To refuse it is no failure.
-    pub async fn recorded_write(&self) {
+    pub async fn recorded_write(&self) -> Result<(), RunError> {
         let LiveCluster { config, clients, .. } = &self.cluster;
-        // Every second pass of the final write takes a key of the load, which the final reads show.
-        let attempts = (1..).step_by(2).map(|pass| pass * clients.plan.all_nodes() as u64);
+        let attempts = (0..).filter(|&attempt| !writes_fresh_key(&clients.plan, attempt));
         for (attempt, &node) in attempts.zip(&clients.serving) {
             let Some(op) = config.workload.final_write(&clients.plan, attempt) else { break };
-            if let Ok((Outcome::Ok(_), _)) = self.cluster.invoke(Some(node), &op).await {
-                break;
+            match self.cluster.invoke(Some(node), &op).await {
+                Ok((Outcome::Ok(_), _)) => break,
+                Err(CallError::Run(error)) => return Err(error),
+                _ => {}
             }
         }
+        Ok(())
     }
 
     /// Records the end state.
@@ -297,12 +299,12 @@ impl Recovery {
         })
     }
 
-    /// Tries the workload's final write.
-    pub fn write(&self) -> Step<'_, ()> {
+    /// Tries the workload's final write. Returns the number of attempts.
+    pub fn write(&self) -> Step<'_, u64> {
         Box::pin(async move {
             let deadline = self.cluster.deadline();
             let written = end_state::write(&self.cluster, &deadline).await?;
-            Ok(written.map(drop).map_err(if deadline.excuses(Awaited::System) {
+            Ok(written.map_err(if deadline.excuses(Awaited::System) {
                 Refusal::Slow
             } else {
                 Refusal::Write

@@ -136,10 +136,12 @@ fn crashes_fall_within_actions() {
 
 #[test]
 #[ignore = "a long campaign"]
-fn crashes_fall_within_recoveries() {
-    let dir = store("");
-    let said = first_cause(&dir, "--crash kill", "recovery");
-    assert_ne!(dir.json("c/crash-test.json")["failures"][0]["cause"]["crash"]["run"], 0, "{said}");
+fn crashes_fall_within_recoveries_and_the_next_write() {
+    for flaw in ["recovery", "write-after-recovery"] {
+        let dir = store("");
+        let said = first_cause(&dir, "--crash kill", flaw);
+        assert_ne!(dir.json("c/crash-test.json")["failures"][0]["cause"]["crash"]["run"], 0, "{said}");
+    }
 }
 
 #[test]

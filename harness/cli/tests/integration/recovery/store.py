@@ -39,6 +39,8 @@ def perform(op):
     if op["f"] == "compact":
         rewrite(in_place=flaw == "compaction")
     elif op["f"] != "backup":
+        if flaw == "write-after-recovery" and not is_new:
+            rewrite(in_place=True)
         try:
             write("log", "a", json.dumps([op["key"], op["value"]]) + "\n", sync=flaw != "no-sync")
         except OSError:

@@ -3,13 +3,16 @@
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::only_stores;
+use ordeal_core::internal::{only_stores, writes_fresh_key};
 use ordeal_core::{ActionPart, EventKind, InjectionId, names};
 use ordeal_crash_test_decisions::CatchUp;
 use ordeal_runner::internal::{CaughtUp, Recovery, Refusal, Stage, Start};
 use ordeal_runner::{LiveCluster, RunConfig, RunError};
 
 use super::history::CrashFault;
+
+/// The workloads whose final write can be repeated, and changes nothing but its own key.
+const REPEATABLE: [&str; 2] = ["register", "set"];
 
 pub(super) struct RecoveryOptions {
     pub(super) stage: Stage,
@@ -116,7 +119,7 @@ async fn make_steps(
     until_exit(recovery, undo_actions(recovery, options)).await?;
     let mut reads = until_exit(recovery, read(recovery, options, times, began)).await?;
     if let Some(id) = options.second_crash.filter(|_| reads.are_complete) {
-        recovery.recorded_write().await;
+        recovery.recorded_write().await?;
         kill(recovery, id).await?;
         times.has_started_twice = true;
         let began = Instant::now();
@@ -210,10 +213,24 @@ async fn finish(
         tokio::time::sleep_until(settled.into()).await;
     }
     recovery.final_reads().await??;
-    times.disturbed_ns.get_or_insert(recovery.cluster().journal().now());
+    let read_ns = recovery.cluster().journal().now();
     recovery.check().await;
-    recovery.write().await??;
+    let attempts = recovery.write().await??;
+    if !is_end_harmless(recovery.cluster(), attempts) {
+        times.disturbed_ns.get_or_insert(read_ns);
+    }
     Ok(if skips_settling { RecoveryEnd::Unsettled } else { RecoveryEnd::Complete })
+}
+
+/// Whether nothing after the final reads has changed what they show. The first append after a crash then counts as
+/// part of the recovery, so that it is crashed too.
+fn is_end_harmless(cluster: &LiveCluster, write_attempts: u64) -> bool {
+    let RunConfig { plan, workload, target, .. } = cluster.config();
+    let workload_plan = cluster.topology().workload_plan(plan);
+    REPEATABLE.contains(&workload.name())
+        && plan.checks.is_empty()
+        && target.objects_max(workload.name()).is_none()
+        && (0..write_attempts).all(|attempt| writes_fresh_key(&workload_plan, attempt))
 }
 
 /// Waits for the data that the first reads have lacked, and notes how that has ended.

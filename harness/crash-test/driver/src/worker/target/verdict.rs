@@ -73,7 +73,7 @@ pub(super) fn hint(stage: Stage, has_started_twice: bool) -> &'static str {
             "\nThe crash came during the first start. A step that need not survive one belongs in the manifest's `before`."
         }
         _ if has_started_twice => {
-            "\nThis came at the second start. After the first, the system got a write and was killed."
+            "\nThis came at the second start. After the first, the system was sent a write and was killed."
         }
         _ => "",
     }
