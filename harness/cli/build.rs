@@ -1,4 +1,4 @@
-//! Stops the build on systems on which Ordeal cannot run.
+//! Stops the build on systems on which Ordeal cannot run, and lets a debug build start quickly.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -12,5 +12,9 @@ fn main() {
             "cargo::error=Ordeal needs glibc, so it cannot be built for Alpine or another system with musl; \
              build it in a Debian container, for example."
         );
+    }
+    // Each node and each trial starts this program anew, which must then relocate half a million addresses.
+    if std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        println!("cargo::rustc-link-arg-bins=-no-pie");
     }
 }
