@@ -49,7 +49,7 @@ fn failovers(events: &[Event], injections: &[Injection], writes: Writes<'_>) -> 
         let why = match best {
             None => "no such fault took effect",
             Some(Attempt::MissedPrimary) => "none hit the primary",
-            Some(Attempt::TooShort) => "none lasted until another node took over; that needs a longer fault",
+            Some(Attempt::TooShort) => "no other node was seen to take over meanwhile; try a longer fault",
             Some(Attempt::WaitedInVain { ms }) => &format!(
                 "no other node took over within {} s; see the nodes' logs, and the target's `primary` probe",
                 ms.div_ceil(1_000)
@@ -171,7 +171,7 @@ mod tests {
         ];
         let mut events = events.concat();
         let partition = "a failover by partition (no such fault took effect)";
-        let kill = "a failover by kill (none lasted until another node took over; that needs a longer fault)";
+        let kill = "a failover by kill (no other node was seen to take over meanwhile; try a longer fault)";
         assert_eq!(long_faults(&events, 3), [partition, kill]);
         events.push(RunEvent::Waited { condition: Condition::NewPrimary, for_ms: 900, met: false }.at(7 * S));
         assert!(

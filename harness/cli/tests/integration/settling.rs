@@ -59,8 +59,10 @@ fn run(system: &str, arguments: &str) -> Printed {
 fn a_promised_failover_must_reach_the_clients() {
     let lose = "--faults 'partition(primary) at 200ms for 8s' --for 9s";
     run(FRONT, lose).exits(1).says("late-failover");
-    let unpromised = run(&FRONT.replace("failover = \"4s\"", ""), lose);
-    unpromised.exits(0).says("another node took over, but no write succeeded");
+    // The second fault asks for the primary. After the healing, a busy machine may answer too late.
+    let ask = lose.replace("8s", "8s; pause(primary) at 6s for 10ms");
+    let unpromised = run(&FRONT.replace("failover = \"4s\"", ""), &ask);
+    unpromised.exits(0).says("by partition (another node took over, but no write succeeded");
     // The schedule waits for these two.
     for build in ["sound", "slow"] {
         let waited = format!("--faults 'pause(primary)' --for 10s --promise failover=60s -o build={build}");
