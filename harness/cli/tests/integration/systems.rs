@@ -320,6 +320,7 @@ fn outcome_of_s3_error(system: &str, op: &Value, code: &str, reads_body: bool) -
 
 #[test]
 fn a_write_to_an_object_store_fails_only_if_it_cannot_have_taken_effect() {
+    ordeal_testing::need_program("python3", "python3");
     let cas = json!({"f": "cas", "key": 0, "value": [1, 2]});
     let add = json!({"f": "add", "key": 0, "value": 1});
     for (system, op, code, reads_body, expected) in [

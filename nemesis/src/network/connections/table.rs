@@ -105,25 +105,24 @@ mod tests {
 
     #[test]
     fn a_connection_that_lives_on_refutes_the_switch() {
-        refutes(&TcpListener::bind("127.0.0.1:0").unwrap());
+        refutes_on("127.0.0.1:0");
     }
 
     #[test]
     fn so_does_one_over_ipv6() {
-        // A machine may have no IPv6 on its loopback interface, but its nodes do.
-        ordeal_testing::need_program("ip", "iproute2");
         if !std::fs::exists("/proc/net/if_inet6").unwrap() {
             ordeal_testing::skip("the kernel has no IPv6");
         }
+        refutes_on("[::1]:0");
+    }
+
+    /// An ordinary user may not enter the machine's own network namespace, whose loopback interface may also lack IPv6.
+    fn refutes_on(address: &str) {
+        ordeal_testing::need_program("ip", "iproute2");
         ordeal_testing::in_namespaces(|| {
-            assert!(
-                std::process::Command::new("ip")
-                    .args(["link", "set", "lo", "up"])
-                    .status()
-                    .unwrap()
-                    .success()
-            );
-            refutes(&TcpListener::bind("[::1]:0").unwrap());
+            let up = std::process::Command::new("ip").args(["link", "set", "lo", "up"]).status();
+            assert!(up.unwrap().success());
+            refutes(&TcpListener::bind(address).unwrap());
         });
     }
 

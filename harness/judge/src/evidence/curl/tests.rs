@@ -53,6 +53,9 @@ fn decoded(url: &str) -> String {
 
 #[test]
 fn hostile_values_arrive_as_they_are_and_run_nothing() {
+    if ordeal_testing::lacks_program("/usr/bin/curl", "curl") {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
