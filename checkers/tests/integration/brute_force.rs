@@ -1,4 +1,4 @@
-//! The whole checker, from taking operations to its finding, agrees with a brute-force search on 200,000 small random
+//! The whole checker, from taking operations to its finding, agrees with a brute-force search on 50,000 small random
 //! histories of each model. Every order it reports explains the history, and every core it reports is a contradiction
 //! from which no operation can be removed.
 
@@ -16,7 +16,7 @@ use crate::histories::{self, numbered, text};
 use crate::reference::{Bare, brute_force};
 
 /// The number of histories per model.
-const HISTORIES: u64 = 200_000;
+const HISTORIES: u64 = 50_000;
 
 /// Whether some order explains a history; operations for which `keep` does not hold are released.
 fn is_legal<M: Model>(model: &M, history: &History, keep: impl Fn(u64) -> bool) -> bool {

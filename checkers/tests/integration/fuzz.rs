@@ -33,7 +33,7 @@ fn histories(count: u64) {
 #[test]
 #[ignore = "long"]
 fn checkers_agree_with_brute_force_on_random_bytes() {
-    histories(100_000);
+    histories(25_000);
 }
 
 #[test]

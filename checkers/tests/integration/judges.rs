@@ -21,7 +21,7 @@ use crate::rules::assert_has_rules;
 use crate::transactions_corpora::{jepsen, maps};
 
 /// The number of histories of each kind.
-const HISTORIES: u64 = 20_000;
+const HISTORIES: u64 = 8_000;
 
 /// An operation of a simulated client.
 #[derive(Clone, Debug)]

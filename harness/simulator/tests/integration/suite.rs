@@ -103,16 +103,6 @@ fn sum(row: &Row) -> u64 {
     })
 }
 
-fn compare(wanted: impl Fn(&Row) -> bool) {
-    let wrong: Vec<&str> = rows()
-        .iter()
-        .filter(|row| wanted(row))
-        .filter(|row| SUMS.iter().find(|(id, _)| *id == row.id).unwrap().1 != sum(row))
-        .map(|row| row.id)
-        .collect();
-    assert!(wrong.is_empty(), "{wrong:?}");
-}
-
 #[test]
 fn the_suite_has_exactly_the_known_rows() {
     let ids: Vec<&str> = rows().iter().map(|row| row.id).collect();
@@ -122,12 +112,8 @@ fn the_suite_has_exactly_the_known_rows() {
 
 #[test]
 #[ignore = "long"]
-fn small_rows_are_byte_for_byte_the_same() {
-    compare(|row| row.parameters.operations <= 11_000);
-}
-
-#[test]
-#[ignore = "long"]
 fn all_rows_are_byte_for_byte_the_same() {
-    compare(|_| true);
+    let rows = rows();
+    let wrong = rows.iter().filter(|row| !SUMS.contains(&(row.id, sum(row))));
+    assert_eq!(Vec::from_iter(wrong.map(|row| row.id)), [""; 0]);
 }
