@@ -136,6 +136,21 @@ fn crashes_fall_within_actions() {
 
 #[test]
 #[ignore = "a long campaign"]
+fn an_interrupted_action_is_undone_until_a_node_exits() {
+    // If the request fails, the command lasts longer than the test may.
+    let undo = r#"
+actions.compact.timeout-ms = 600000
+actions.compact.undo = ["python3", "-c", '''
+import json, time, urllib.request
+try: urllib.request.urlopen("http://{ip}:8080/op", json.dumps(dict(f="resume")).encode()).read()
+except OSError: time.sleep(600)''']
+"#;
+    let said = first_cause(&store(&format!("{COMPACT}{undo}")), "--crash kill --single-crash", "resume");
+    assert!(said.contains("exit status: 7"), "{said}");
+}
+
+#[test]
+#[ignore = "a long campaign"]
 fn crashes_fall_within_recoveries_and_the_next_write() {
     for flaw in ["recovery", "write-after-recovery"] {
         let dir = store("");
@@ -289,8 +304,11 @@ fn the_next_turn_of_a_search_derives_states_from_the_phases() {
 #[test]
 #[ignore = "a long campaign"]
 fn the_end_of_a_search_cuts_off_a_trial() {
-    let dir = store("before = [['sh', '-c', 'test ! -e {data_dir}/log || sleep 3600']]");
+    let dir =
+        store("before = [['sh', '-c', 'cd {dir}/..; test ! -e slow -o ! -e {data_dir}/log || sleep 3600']]");
     let search = nearly_searched(&dir, 3_600, "--ready-timeout 1h");
+    // Only now, or the interrupted run could wait for a node that it has killed.
+    dir.write("slow", "");
     until(&dir, &search, "s/crash-test/trials/1");
     // The open turn goes on with the recording that it has, and now has far less time than its first trial needs.
     let is_undecided = || dir.read("s/search.json").contains("the crash test (it is undecided");

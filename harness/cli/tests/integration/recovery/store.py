@@ -36,7 +36,10 @@ def perform(op):
     if op["f"] == "read":
         invented = [987654] if flaw == "invention" else []
         return {"type": "ok", "value": invented + [value for key, value in records if key == op["key"]]}
-    if op["f"] == "compact":
+    if op["f"] == "resume":
+        if flaw == "resume" and not is_new:
+            os._exit(7)
+    elif op["f"] == "compact":
         rewrite(in_place=flaw == "compaction")
     elif op["f"] != "backup":
         if flaw == "write-after-recovery" and not is_new:
