@@ -1,4 +1,4 @@
-//! Runs every use case on its reference nodes. `.ci/audits` has longer runs, with faults and planted bugs.
+//! Runs every use case on its reference nodes. `.ci/audits` has longer runs, with faults.
 
 use ordeal_workloads::internal::PATTERNS;
 
