@@ -76,9 +76,15 @@ impl<'g, 'h> StockTakes<'g, 'h> {
             }
         }
         let seen = self.counts.iter().filter(|(dot, _)| contains(&stock.vector, dot));
-        for (dot, (update, done)) in seen {
+        for (dot, (update, done)) in seen.clone() {
             let knows_of = |sibling: &&Sibling| sibling.dot() != *dot && contains(&sibling.vector, dot);
-            if !shown.contains(dot) && !stock.siblings.iter().any(|sibling| knows_of(&sibling)) {
+            // Without causal delivery, a sibling need not have seen all that the stock-takes before it had.
+            let is_replaced =
+                || seen.clone().any(|(other, (_, done))| other != dot && contains(&done.vector, dot));
+            if !shown.contains(dot)
+                && !stock.siblings.iter().any(|sibling| knows_of(&sibling))
+                && !is_replaced()
+            {
                 let message = format!(
                     "{} without the stock-take {}, which no other one had seen and replaced.",
                     answered(op),

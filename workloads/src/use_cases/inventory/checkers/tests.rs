@@ -137,6 +137,18 @@ fn a_retry_belongs_to_the_original_request() {
 }
 
 #[test]
+fn a_stock_take_stays_replaced_if_its_successor_is_replaced_by_one_that_has_not_seen_it() {
+    let last = json!({"n2": 1, "n3": 1});
+    let lines = [
+        update("count", "n1", 10, [7, 1], json!({"n1": 1})),
+        update("count", "n2", 20, [8, 2], json!({"n1": 1, "n2": 1})),
+        update("count", "n3", 30, [9, 3], last.clone()),
+        read("n1", 950, 9, json!({"n1": 1, "n2": 1, "n3": 1}), &[sibling("n3", 3, 9, &last)]),
+    ];
+    assert_eq!(check(&LEVELS, &lines), VALID);
+}
+
+#[test]
 fn states_that_contradict_the_updates_are_found() {
     let lines = counted_on_both_sides();
     let vector = || json!({"n1": 2, "n2": 3});
