@@ -12,6 +12,8 @@ pub struct Properties {
     pub reads: Reads,
     /// If nodes only converge, the function that reads a key without an input. It shows whether a write has spread.
     pub read_of_key: Option<&'static str>,
+    /// Whether the load keeps changing all its keys, so that only a final write can show that.
+    pub reuses_keys: bool,
     /// Whether the runner makes the writes that the generator draws race with each other.
     pub races_drawn_writes: bool,
     /// The lease of a lock whose holder renews it, in milliseconds.

@@ -1,17 +1,18 @@
 //! Waits until a new write at each node has reached the others, in a system that only converges.
 //!
-//! The load soon leaves each key alone. So a write has spread when all nodes give the same answer for its key. The reads
-//! are in the history, where they show for how long the nodes differed.
+//! The load soon leaves each key alone, or else the wait writes fresh keys itself. So a write has spread when all nodes
+//! give the same answer for its key. The reads are in the history, where they show for how long the nodes differed.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ordeal_core::{EventKind, Op};
+use ordeal_core::{EventKind, Key, Op};
 use ordeal_os::mutex::lock;
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::first_writes::FirstWrites;
 use super::{Clients, Source, Worker};
 use crate::RunError;
 use crate::pause::wait_until;
@@ -22,6 +23,8 @@ const WAIT: Duration = Duration::from_secs(40);
 const BRIEF_WAIT: Duration = Duration::from_secs(2);
 /// The shortest pause between two rounds of reads. Later it is a tenth of the time so far.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
+/// The wait's own writes are final writes with numbers from here on, which the end of a run never reaches.
+const FIRST_ATTEMPT: u64 = 1_000_000;
 
 impl Clients {
     /// Returns when the writes have spread, the time is up, or `stop` is set.
@@ -37,12 +40,16 @@ impl Clients {
         let places = (0..self.serving.len()).filter(|&place| self.stand_in(place) == place);
         let mut readers = Vec::from_iter(places.map(|place| Worker::new(self, &source, place)));
         let begun = Instant::now();
-        while let Some(writer) = writers.last() {
-            let key = lock(&firsts.written)[writer].clone();
-            if let Some(key) = key
-                && agree(&mut readers, &Op::new(firsts.read, key, Value::Null)).await?
+        let mut key = None;
+        while let Some(&writer) = writers.last() {
+            if key.is_none() {
+                key = self.key_written_at(writer, firsts, &source).await?;
+            }
+            if let Some(written) = key.clone()
+                && agree(&mut readers, &Op::new(firsts.read, written, Value::Null)).await?
             {
                 writers.pop();
+                key = None;
             } else if begun.elapsed() >= limit {
                 firsts.has_waited_in_vain.store(true, Ordering::Relaxed);
                 break;
@@ -51,6 +58,25 @@ impl Clients {
             }
         }
         Ok(())
+    }
+
+    /// The key of a write that this node has acknowledged since the wait began, if there is one yet.
+    async fn key_written_at(
+        &self,
+        node: usize,
+        firsts: &FirstWrites,
+        source: &Source,
+    ) -> Result<Option<Key>, RunError> {
+        if !self.properties.reuses_keys {
+            return Ok(lock(&firsts.written)[&node].clone());
+        }
+        let attempt = FIRST_ATTEMPT + firsts.own_writes.fetch_add(1, Ordering::Relaxed);
+        let place = self.serving.iter().position(|&serving| serving == node);
+        let (Some(write), Some(place)) = (self.workload.final_write(&self.plan, attempt), place) else {
+            return Ok(None);
+        };
+        let ended = Worker::new(self, source, place).invoke(&write).await?;
+        Ok(if ended.kind == EventKind::Ok { write.key } else { None })
     }
 }
 

@@ -20,6 +20,7 @@ pub use http::client;
 pub use op::{InventoryOp, NAME, PRIORITY_PREFIX, PRIORITY_WAREHOUSE};
 
 use ordeal_checkers::Convergence;
+use ordeal_core::internal::Properties;
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
@@ -49,8 +50,11 @@ pub struct Inventory;
 
 impl Workload for Inventory {
     named_by_constants!();
-    usual_properties!();
     configured_by!(PATTERN, IDEMPOTENCY_KEYS, PROBES; MIX, SKEW);
+
+    fn properties(&self, plan: &Plan) -> Properties {
+        Properties { read_of_key: Some("read"), reuses_keys: true, ..crate::promises::properties(self, plan) }
+    }
 
     fn is_well_formed(&self, op: &Op) -> bool {
         InventoryOp::try_from(op).is_ok()
