@@ -19,7 +19,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
-    script.add_contended("delay", WORDS, DURATION_MS);
+    script.append_long("delay", WORDS, DURATION_MS);
     script.mark_as_extra();
     script.finish(DURATION_MS)
 }

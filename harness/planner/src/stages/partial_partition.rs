@@ -26,7 +26,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     facts.may_be_unavailable()?;
     for _ in 0..TURNS {
         let links = Vec::from_iter(groups.iter().flat_map(|replicas| links_around_the_first(replicas)));
-        script.add_contended("partition", &links.join(", "), TURN_MS);
+        script.append_long("partition", &links.join(", "), TURN_MS);
         groups.iter_mut().for_each(|replicas| replicas.rotate_left(1));
     }
     let duration_ms = script.end_ms() + RECOVERY_MS;

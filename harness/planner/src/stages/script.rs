@@ -48,19 +48,20 @@ impl<'a> Script<'a> {
         None
     }
 
-    /// Adds a fault of [`LONG_MS`] in the same way. It begins when all nodes are ready.
+    /// Adds a fault of [`LONG_MS`] in the same way. It begins when all nodes are ready, and meanwhile the clients contend
+    /// for the same few keys.
     pub(super) fn add_long(&mut self, faults: &[&str], words: &str, at_ms: u64) -> Option<&mut FaultStep> {
         let step = self.add(faults, words, at_ms, LONG_MS)?;
         step.set_after(Condition::Ready);
         mark_as_long(step);
+        Marks::edit(&mut step.args, |marks| marks.few_keys = Some(true));
         Some(step)
     }
 
-    /// Adds a fault during which no system need serve, and the clients contend for the same few keys.
-    pub(super) fn add_contended(&mut self, fault: &str, words: &str, for_ms: u64) {
+    /// Adds such a fault at the end, for another time.
+    pub(super) fn append_long(&mut self, fault: &str, words: &str, for_ms: u64) {
         if let Some(step) = self.add_long(&[fault], words, self.end_ms()) {
             step.for_ms = for_ms;
-            Marks::edit(&mut step.args, |marks| marks.few_keys = Some(true));
         }
     }
 
