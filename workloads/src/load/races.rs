@@ -11,21 +11,21 @@ const FIRST_RACES_MAX: usize = 120;
 pub(crate) fn race(rng: &mut Rng, mut writes: [Op; 2]) -> Race {
     rng.shuffle(&mut writes);
     let [first, second] = writes;
-    Race::new(rng, first, second)
+    Race::new(rng, first, Some(second))
 }
 
 /// The turns of a client that sends the write which it was `given`, prepares a key, races the writes, and reads.
-pub(crate) fn script(
+pub(crate) fn script<O: Into<Op>>(
     rng: &mut Rng,
     given: &Op,
-    prefix: Vec<Op>,
-    writes: [Op; 2],
-    reads: Vec<Op>,
+    prefix: Vec<O>,
+    writes: [O; 2],
+    reads: Vec<O>,
 ) -> Vec<Turn> {
     let mut turns = vec![Turn::Alone(given.clone())];
-    turns.extend(prefix.into_iter().map(Turn::Alone));
-    turns.push(Turn::Race(race(rng, writes)));
-    turns.extend(reads.into_iter().map(Turn::Alone));
+    turns.extend(prefix.into_iter().map(|op| Turn::Alone(op.into())));
+    turns.push(Turn::Race(race(rng, writes.map(O::into))));
+    turns.extend(reads.into_iter().map(|op| Turn::Alone(op.into())));
     turns
 }
 

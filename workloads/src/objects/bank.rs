@@ -4,15 +4,17 @@
 //! isolation is sufficient, so a replica may at first show a snapshot from before `open`.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Rng, Workload};
+use ordeal_core::internal::Turn;
+use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Next, Op, Plan, Rng, Workload};
 use serde_json::{Map, Value, json};
 
 use super::abilities::supports;
 use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer};
-use crate::load::draw::{Drawn, Keys, MIX, Readers, SKEW};
+use crate::load::draw::{Keys, MIX, Readers, SKEW};
 use crate::load::final_reads::on_every_node;
+use crate::load::races::{Pairs, pairs_of, script};
 
 /// The workload's name.
 pub const NAME: &str = "bank";
@@ -54,7 +56,7 @@ pub const CALLS: &[Call] = &[
 const ACCOUNTS_MAX: u64 = 8;
 /// The initial balance of each account.
 const BALANCE: i64 = 100;
-/// The largest transfer.
+/// The largest transfer outside a race.
 const AMOUNT_MAX: u64 = 20;
 /// One in this many operations is a read, for clients that also write.
 const READS_ONE_IN: u64 = 4;
@@ -92,19 +94,14 @@ impl Workload for Accounts {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        let mut rng = Rng::fork(plan.seed, "operations");
-        let accounts = accounts(plan);
-        let payers = Keys::new(plan, accounts);
-        let mut readers = Readers::new(plan, plan.nodes);
-        Box::new(Drawn(move |ask| {
-            if readers.must_read(ask) || rng.below(READS_ONE_IN) == 0 {
-                return op("read", Value::Null);
-            }
-            let from = payers.any(&mut rng);
-            let to = (from + 1 + rng.below(accounts - 1)) % accounts;
-            let amount = 1 + rng.below(AMOUNT_MAX);
-            op("transfer", json!({ "from": from, "to": to, "amount": amount }))
-        }))
+        Box::new(Load {
+            rng: Rng::fork(plan.seed, "operations"),
+            accounts: accounts(plan),
+            payers: Keys::new(plan, accounts(plan)),
+            readers: Readers::new(plan, plan.nodes),
+            pairs: Pairs::new(pairs_of(&["transfer"])),
+            last_read: Value::Null,
+        })
     }
 
     fn final_generator(&self, _plan: &Plan) -> Box<dyn Generator> {
@@ -126,5 +123,51 @@ impl Workload for Accounts {
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(bank), Box::new(Stats)];
         checkers.extend(convergence(plan, Convergence::new(["read"]).of_computed()));
         dumps::checkers(plan, checkers)
+    }
+}
+
+struct Load {
+    rng: Rng,
+    accounts: u64,
+    payers: Keys,
+    readers: Readers,
+    pairs: Pairs<&'static str>,
+    /// The balances that were last read, until a race has used them.
+    last_read: Value,
+}
+
+impl Load {
+    fn transfer(&mut self, from: u64, amount: u64) -> Op {
+        let to = (from + 1 + self.rng.below(self.accounts - 1)) % self.accounts;
+        op("transfer", json!({ "from": from, "to": to, "amount": amount }))
+    }
+}
+
+impl Generator for Load {
+    fn next(&mut self, ask: Ask) -> Next {
+        if self.readers.must_read(ask) || self.rng.below(READS_ONE_IN) == 0 {
+            return Next::Op(op("read", Value::Null));
+        }
+        let from = self.payers.any(&mut self.rng);
+        let amount = 1 + self.rng.below(AMOUNT_MAX);
+        Next::Op(self.transfer(from, amount))
+    }
+
+    /// Two transfers that the richest account can pay singly, but not together.
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        let balances = (0..self.accounts).filter_map(|n| Some((self.last_read[n.to_string()].as_u64()?, n)));
+        let (balance, from) = balances.max()?;
+        self.pairs.next(&mut self.rng)?;
+        self.last_read = Value::Null;
+        // A wrong balance must not lead to an amount that no account can have.
+        let amount = (balance.min(self.accounts * BALANCE.unsigned_abs()) / 3 * 2).max(1);
+        let transfers = [self.transfer(from, amount), self.transfer(from, amount)];
+        Some(script(&mut self.rng, given, Vec::new(), transfers, vec![op("read", Value::Null)]))
+    }
+
+    fn observe(&mut self, event: &Event) {
+        if event.kind == EventKind::Ok && event.f == "read" {
+            self.last_read = event.value.clone();
+        }
     }
 }

@@ -232,11 +232,11 @@ impl Generator for Load {
         let key = self.keys.any(&mut self.rng) as i64;
         let from = self.unique();
         let writes = pair.map(|f| match f {
-            "cas" => RegisterOp::Cas { key, from, to: self.unique() }.into(),
-            _ => RegisterOp::Write { key, value: self.unique() }.into(),
+            "cas" => RegisterOp::Cas { key, from, to: self.unique() },
+            _ => RegisterOp::Write { key, value: self.unique() },
         });
-        let prefix = vec![RegisterOp::Write { key, value: from }.into()];
-        Some(script(&mut self.rng, given, prefix, writes, vec![RegisterOp::Read { key }.into()]))
+        let prefix = vec![RegisterOp::Write { key, value: from }];
+        Some(script(&mut self.rng, given, prefix, writes, vec![RegisterOp::Read { key }]))
     }
 
     fn observe(&mut self, event: &Event) {

@@ -5,6 +5,7 @@ mod final_reads;
 mod loads;
 mod mutations;
 mod operations;
+mod races;
 mod recording;
 mod retries;
 mod rules;

@@ -77,7 +77,7 @@ fn some_requests_are_sent_twice_at_once() {
             let op = next(&mut *load, 0);
             let turns = load.arrange(ask(0), &op)?;
             let [Turn::Race(race)] = &turns[..] else { panic!("{turns:?}") };
-            assert!(race.first == op && race.second == op);
+            assert!(race.first == op && race.second == Some(op));
             Some(race.same_node)
         };
         Vec::from_iter((0..1_000).filter_map(double))

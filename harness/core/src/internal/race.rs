@@ -16,20 +16,20 @@ pub enum Turn {
 
 /// Two writes that are released together. If no other client is free in time, only the first is sent.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Race<Second = Op> {
+pub struct Race {
     /// The write of the client whose turn it is.
     pub first: Op,
-    /// The write of the other client.
-    pub second: Second,
+    /// The write of the other client; `None`: the next one that the generator gives it.
+    pub second: Option<Op>,
     /// Whether both go to one node. Otherwise, the other client may be at any node.
     pub same_node: bool,
     /// How much later the second is sent, as a share of a write's latency, from 0 to 1.
     pub offset: f64,
 }
 
-impl<Second> Race<Second> {
+impl Race {
     /// Half of the races go to one node for certain, and half have no offset.
-    pub fn new(rng: &mut Rng, first: Op, second: Second) -> Self {
+    pub fn new(rng: &mut Rng, first: Op, second: Option<Op>) -> Self {
         let offset = if rng.chance(0.5) { 0.0 } else { rng.below(100) as f64 / 100.0 };
         Race { first, second, same_node: rng.chance(0.5), offset }
     }

@@ -80,7 +80,7 @@ impl Rendezvous {
     }
 
     /// Returns as soon as another worker begins the second write; `None` if none is free in time.
-    pub(super) async fn invite(&self, ask: Ask, race: &Race<Option<Op>>, latency: Duration) -> Option<Rival> {
+    pub(super) async fn invite(&self, ask: Ask, race: &Race, latency: Duration) -> Option<Rival> {
         let is_drawn = race.second.is_none();
         // A drawn write suits any node, so it need not do without a rival.
         let is_local = race.same_node && (!is_drawn || self.has_rival(ask, Some(ask.node)));
@@ -133,7 +133,7 @@ mod tests {
         Ask { process: thread as u64, thread, node: thread % 2 }
     }
 
-    fn race(same_node: bool) -> Race<Option<Op>> {
+    fn race(same_node: bool) -> Race {
         let write = |value| Op::new("write", Key::Int(0), json!(value));
         Race { first: write(1), second: Some(write(2)), same_node, offset: 0.5 }
     }

@@ -100,7 +100,7 @@ impl Source {
     }
 
     /// A race of this write with the next one that the generator gives to another worker, if one is due.
-    pub(super) fn race_with_next(&self, ask: Ask, write: &Op) -> Option<Race<Option<Op>>> {
+    pub(super) fn race_with_next(&self, ask: Ask, write: &Op) -> Option<Race> {
         if !self.rendezvous.has_rival(ask, None) {
             return None;
         }

@@ -192,13 +192,11 @@ impl<'a> Worker<'a> {
         self.source.adopt(self.ask(), op);
         match turn {
             Turn::Alone(op) => self.send(&op).await,
-            Turn::Race(Race { first, second, same_node, offset }) => {
-                self.send_first(Race { first, second: Some(second), same_node, offset }).await
-            }
+            Turn::Race(race) => self.send_first(race).await,
         }
     }
 
-    async fn send_first(&mut self, race: Race<Option<Op>>) -> Result<(), RunError> {
+    async fn send_first(&mut self, race: Race) -> Result<(), RunError> {
         let rival = self.source.rendezvous.invite(self.ask(), &race, self.latency.unwrap_or_default()).await;
         self.send(&race.first).await?;
         if let Some(rival) = rival {

@@ -2,12 +2,14 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Plan, Rng};
+use ordeal_core::internal::Turn;
+use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::funds::Funds;
 use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};
 use super::{Opening, Transfer};
 use crate::load::draw::{Keys, Readers};
+use crate::load::races::{Pairs, pairs_of, script};
 use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent: by clients that also write, and by those that only read. The rest are
@@ -22,8 +24,6 @@ const ACCOUNTS_PER_READ: u64 = 3;
 const OVERDRAFT_PROBABILITY: f64 = 0.04;
 /// Added to the amount of such a transfer.
 const OVERDRAFT_CENTS: i64 = 100_000_000_000_000;
-/// In the business core, how often a new transfer gets a rival for the same funds.
-const RIVAL_PROBABILITY: f64 = 0.25;
 /// How often a transfer is sent again after it succeeded.
 const RESEND_PROBABILITY: f64 = 0.12;
 /// How often an earlier successful transfer is sent again, and how many are remembered.
@@ -50,8 +50,7 @@ pub(super) struct Load {
     transfers: i64,
     /// Set if transfers compete for funds.
     funds: Option<Funds>,
-    /// The second of two such transfers. The next client that writes sends it.
-    rival: Option<AccountOp>,
+    pairs: Pairs<&'static str>,
     /// Transfers to retry. The next clients that write send them, to any node.
     next_up: VecDeque<AccountOp>,
     /// Successful transfers, the newest last.
@@ -77,7 +76,7 @@ impl Load {
             keys: Keys::new(plan, account_count(plan)),
             transfers: 0,
             funds: None,
-            rival: None,
+            pairs: Pairs::new(pairs_of(&["transfer"])),
             next_up: VecDeque::new(),
             made: VecDeque::new(),
             open: HashMap::new(),
@@ -122,9 +121,6 @@ impl Load {
         if self.reads_map && !std::mem::replace(&mut self.has_read_map, true) {
             return AccountOp::Partitions(self.all.clone());
         }
-        if let Some(rival) = self.rival.take_if(|_| !reads) {
-            return rival;
-        }
         let column = usize::from(reads);
         let mut draw = self.rng.below(100);
         let mut within = |share: u64| {
@@ -152,15 +148,6 @@ impl Load {
         }
         if !self.made.is_empty() && self.rng.chance(LATE_RESEND_PROBABILITY) {
             return self.made[self.rng.below(self.made.len() as u64) as usize].clone();
-        }
-        if let Some(funds) = &mut self.funds
-            && self.rng.chance(RIVAL_PROBABILITY)
-            && let Some((from, least)) = funds.contested()
-        {
-            let [first, second] =
-                [self.payee(from), self.payee(from)].map(|to| self.new_transfer(from, to, least));
-            self.rival = Some(second);
-            return first;
         }
         let from = self.keys.next(&mut self.rng);
         let to = self.payee(from);
@@ -211,6 +198,16 @@ impl Generator for Load {
         };
         self.open.insert(ask.process, op.clone());
         Next::Op(op.into())
+    }
+
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        if self.closed > 0 {
+            return None;
+        }
+        self.pairs.next(&mut self.rng)?;
+        let (from, least) = self.funds.as_mut()?.contested()?;
+        let transfers = [self.payee(from), self.payee(from)].map(|to| self.new_transfer(from, to, least));
+        Some(script(&mut self.rng, given, Vec::new(), transfers, vec![AccountOp::Read(account_name(from))]))
     }
 
     fn observe(&mut self, event: &Event) {

@@ -4,17 +4,19 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use ordeal_checkers::models::claim::DEPARTMENTS;
+use ordeal_core::internal::Turn;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::op::{
     Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim, claim_name, policy_name,
 };
 use crate::load::draw::{Keys, Readers, SIMULTANEOUS};
+use crate::load::races::{Pairs, pairs_of, script};
 use crate::promises::has_idempotency_keys;
 
 /// The number of operations on a claim before its policy gets the next one.
 const CLAIM_OPS: u32 = 14;
-/// The same in the business core, where [`ALL_CONFIRM_PROBABILITY`] adds confirmations.
+/// The same in the business core, where only the outcome of a claim shows a lost verdict.
 const CLAIM_OPS_OF_BUSINESS: u32 = 4;
 /// How often a read of a claim chooses an earlier one.
 const EARLIER_CLAIM_PROBABILITY: f64 = 0.25;
@@ -40,15 +42,10 @@ const AMOUNT_MAX: u64 = 1_000_000_000;
 const REDUCTION_SHARE: f64 = 0.2;
 const REDUCTION_MAX: u64 = 100;
 
-/// In the business core, how often all departments answer a new claim at once. No version reveals a lost verdict there.
-const ALL_CONFIRM_PROBABILITY: f64 = 0.5;
-
 /// An operation to draw. The weights are for clients that also write.
 #[derive(Clone, Copy)]
 enum Draw {
     Claim,
-    /// One of the confirmations that are sent at once.
-    Queued,
     Put,
     Adjust,
     AddDocument,
@@ -105,7 +102,7 @@ pub(super) struct Load {
     /// Whether it leaves out what belongs to the pattern.
     is_business: bool,
     may_resend: bool,
-    confirmations: VecDeque<ClaimOp>,
+    pairs: Pairs<&'static str>,
 }
 
 impl Load {
@@ -127,7 +124,7 @@ impl Load {
             adjusting: HashMap::new(),
             is_business: false,
             may_resend: has_idempotency_keys(plan),
-            confirmations: VecDeque::new(),
+            pairs: Pairs::new(pairs_of(&["confirm"])),
         }
     }
 
@@ -143,9 +140,6 @@ impl Load {
 
     fn draw(&mut self, ask: Ask) -> Draw {
         let writes = if self.readers.must_read(ask) { &[][..] } else { &WRITES };
-        if !writes.is_empty() && !self.confirmations.is_empty() {
-            return Draw::Queued;
-        }
         let adjustments = if ask.thread < self.nodes { &ADJUSTMENTS[..] } else { &[] };
         let all = || writes.iter().chain(adjustments).chain(&READS);
         let mut at = self.rng.below(all().map(|(weight, _)| weight).sum());
@@ -163,7 +157,6 @@ impl Load {
         let policy = policy_name(n);
         match draw {
             Draw::Claim | Draw::AddDocument if !self.open.contains(&policy) => self.put(policy),
-            Draw::Queued => self.confirmations.pop_front().unwrap_or(ClaimOp::ReadPolicy(policy)),
             Draw::Put => self.put(policy),
             Draw::Claim => self.on_claim(n, policy),
             Draw::Adjust => self.adjust(policy_name(n - n % ADJUSTED_ONE_IN)),
@@ -203,14 +196,18 @@ impl Load {
         self.claims[n as usize] = current;
         let claim = claim_name(n, current.number);
         if current.asked == 1 {
-            let amount = self.rng.between(1, 100_000);
-            return ClaimOp::Submit(claim, NewClaim { request_id: self.request('r'), policy, amount });
+            return self.submit(claim, policy);
         }
         if !self.rng.chance(CONFIRM_PROBABILITY) {
             return ClaimOp::ReadClaim(claim);
         }
         let department = *self.rng.pick(&DEPARTMENTS);
         self.confirm(claim, department, APPROVAL_PROBABILITIES[current.mood])
+    }
+
+    fn submit(&mut self, claim: String, policy: String) -> ClaimOp {
+        let amount = self.rng.between(1, 100_000);
+        ClaimOp::Submit(claim, NewClaim { request_id: self.request('r'), policy, amount })
     }
 
     /// A verdict, which is an approval with this probability.
@@ -273,6 +270,23 @@ impl Generator for Load {
         if self.is_business { SIMULTANEOUS } else { 0.0 }
     }
 
+    /// All departments answer a new claim, the last two at once.
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        let n = self.keys.any(&mut self.rng);
+        let policy = self.open.get(&policy_name(n))?.clone();
+        self.pairs.next(&mut self.rng)?;
+        let current = &mut self.claims[n as usize];
+        *current = Current { number: current.number + 1, asked: CLAIM_OPS, mood: 0 };
+        let claim = claim_name(n, current.number);
+        let submit = self.submit(claim.clone(), policy);
+        let agrees = *self.rng.pick(&APPROVAL_PROBABILITIES);
+        let mut verdicts = DEPARTMENTS.map(|department| self.confirm(claim.clone(), department, agrees));
+        self.rng.shuffle(&mut verdicts);
+        let [early @ .., first, second] = verdicts;
+        let prefix = [submit].into_iter().chain(early).collect();
+        Some(script(&mut self.rng, given, prefix, [first, second], vec![ClaimOp::ReadClaim(claim)]))
+    }
+
     fn observe(&mut self, event: &Event) {
         if let Some(adjust) = event.process.client().and_then(|process| self.adjusting.remove(&process))
             && event.kind == EventKind::Ok
@@ -297,11 +311,6 @@ impl Generator for Load {
                     self.documents.truncate(DOCUMENTS);
                     self.read_back = Some(ClaimOp::ReadDocument(name.clone(), document.to_owned()));
                 }
-            }
-            "submit" if self.is_business && self.rng.chance(ALL_CONFIRM_PROBABILITY) => {
-                let agrees = *self.rng.pick(&APPROVAL_PROBABILITIES);
-                self.confirmations =
-                    DEPARTMENTS.map(|department| self.confirm(name.clone(), department, agrees)).into();
             }
             _ => {}
         }

@@ -2,11 +2,13 @@
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::Threshold;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Plan, Rng};
+use ordeal_core::internal::Turn;
+use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 use serde_json::Value;
 
 use super::op::{self, IotOp};
 use crate::load::draw::{Keys, Readers};
+use crate::load::races::{Pairs, pairs_of, script};
 use crate::promises::{has_idempotency_keys, has_pattern};
 
 /// The weights of the operations, for clients that also write.
@@ -31,6 +33,20 @@ const RESEND_PROBABILITY: f64 = 0.1;
 /// How often a reading is the lowest or the highest of its band.
 const EDGE_PROBABILITY: f64 = 0.2;
 
+/// Where a reading lies: below both thresholds, between them, or above the second.
+#[derive(Clone, Copy)]
+enum Band {
+    Calm,
+    Alert,
+    Halt,
+}
+
+#[derive(Clone, Copy)]
+enum Change {
+    Reset,
+    Reading(Band),
+}
+
 fn machine(n: u64) -> String {
     format!("m{n}")
 }
@@ -54,6 +70,7 @@ pub(super) struct Load {
     /// The next position of each consumer.
     events_from: [u64; CONSUMERS],
     log_from: [u64; CONSUMERS],
+    pairs: Pairs<Change>,
 }
 
 impl Load {
@@ -68,6 +85,7 @@ impl Load {
             requests: 0,
             events_from: [1; CONSUMERS],
             log_from: [0; CONSUMERS],
+            pairs: Pairs::new(pairs_of(&[Change::Reset, Change::Reading(Band::Halt)])),
         }
     }
 
@@ -84,28 +102,36 @@ impl Load {
         }
     }
 
-    fn change(&mut self, draw: u64) -> IotOp {
+    fn draw_change(&mut self, draw: u64) -> IotOp {
+        let change = match self.rng.below(10) {
+            _ if draw < RESETS => Change::Reset,
+            band if band < CALM_OF_TEN => Change::Reading(Band::Calm),
+            band if band < CALM_OF_TEN + HALT_OF_TEN => Change::Reading(Band::Halt),
+            _ => Change::Reading(Band::Alert),
+        };
         let machine = machine(self.machines.next(&mut self.rng));
+        self.change(machine, change)
+    }
+
+    fn change(&mut self, machine: String, change: Change) -> IotOp {
         self.requests += 1;
         let request = format!("r{}", self.requests);
         let again = self.may_resend && self.rng.chance(RESEND_PROBABILITY);
-        if draw < RESETS {
-            return IotOp::Reset { machine, request, again };
-        }
-        let (kind, value) = self.reading();
+        let Change::Reading(band) = change else { return IotOp::Reset { machine, request, again } };
+        let (kind, value) = self.reading(band);
         let sensor = format!("s{}", self.rng.below(SENSORS));
         IotOp::Reading { machine, request, sensor, kind, value, again }
     }
 
-    /// A reading in one of the three bands, in tenths of its unit.
-    fn reading(&mut self) -> (String, f64) {
+    /// A reading in this band, in tenths of its unit.
+    fn reading(&mut self, band: Band) -> (String, f64) {
         let Threshold { kind, alert, shutdown } =
             &self.thresholds[self.rng.below(self.thresholds.len() as u64) as usize];
         let tenths = |value: f64| (value * 10.0) as u64;
-        let band = match self.rng.below(10) {
-            band if band < CALM_OF_TEN => (0, tenths(*alert)),
-            band if band < CALM_OF_TEN + HALT_OF_TEN => (tenths(*shutdown), 2 * tenths(*shutdown)),
-            _ => (tenths(*alert), tenths(*shutdown)),
+        let band = match band {
+            Band::Calm => (0, tenths(*alert)),
+            Band::Alert => (tenths(*alert), tenths(*shutdown)),
+            Band::Halt => (tenths(*shutdown), 2 * tenths(*shutdown)),
         };
         let value = if self.rng.chance(EDGE_PROBABILITY) {
             [band.0, band.1 - 1][self.rng.below(2) as usize]
@@ -122,9 +148,21 @@ impl Generator for Load {
         let draw = self.rng.below(self.reads + changes);
         let op = match draw.checked_sub(self.reads) {
             None => self.ask(draw),
-            Some(draw) => self.change(draw),
+            Some(draw) => self.draw_change(draw),
         };
         Next::Op(op.into())
+    }
+
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        let pair = self.pairs.next(&mut self.rng)?;
+        let machine = machine(self.machines.any(&mut self.rng));
+        let prefix: &[Change] = match pair {
+            [Change::Reset, Change::Reset] => &[Change::Reading(Band::Halt)],
+            _ => &[Change::Reset, Change::Reading(Band::Alert)],
+        };
+        let prefix = prefix.iter().map(|&change| self.change(machine.clone(), change)).collect();
+        let writes = pair.map(|change| self.change(machine.clone(), change));
+        Some(script(&mut self.rng, given, prefix, writes, vec![IotOp::Read { machine }]))
     }
 
     fn observe(&mut self, event: &Event) {

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
+use ordeal_core::internal::Focus;
 use ordeal_core::{Ask, Event as Happened, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::op::{OrderOp, sku_name, window_ms};
@@ -67,6 +68,7 @@ struct Promotion {
 pub(super) struct Load {
     rng: Rng,
     skus: u64,
+    last_sku: u64,
     window_ms: u64,
     /// The time of the last completion, in milliseconds since the start of the run.
     real_ms: u64,
@@ -95,6 +97,7 @@ impl Load {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
             skus: plan.keys.max(1),
+            last_sku: 0,
             window_ms: window_ms(plan),
             real_ms: 0,
             now_ms: 0,
@@ -150,7 +153,10 @@ impl Load {
     }
 
     fn sku(&mut self) -> String {
-        sku_name(self.rng.below(self.skus))
+        if Focus::current() != Focus::SameKey {
+            self.last_sku = self.rng.below(self.skus);
+        }
+        sku_name(self.last_sku)
     }
 
     /// The delay of the next event.

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_core::internal::HttpStatus;
+use ordeal_core::internal::{HttpStatus, Turn};
 use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 
 use super::coordinators::{Undeclared, declared};
 use super::op::{StockOp, nth_price, symbol_name, two_numbers};
 use crate::load::draw::{Keys, Readers};
+use crate::load::races::script;
 
 /// How often a client of a coordinator runs an operation instead of pausing. This is rare, because most of the load is
 /// for the price nodes.
@@ -123,6 +124,13 @@ impl Generator for Load {
             self.trade(&symbol, ask.node)
         };
         Next::Op(asked.on(symbol))
+    }
+
+    /// Two nodes ask for each lease that is released.
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        let ("release", Some(Key::Text(symbol))) = (&*given.f, &given.key) else { return None };
+        let [acquire, lookup] = [StockOp::Acquire, StockOp::Lookup].map(|op| op.on(symbol.clone()));
+        Some(script(&mut self.rng, given, Vec::new(), [acquire.clone(), acquire], vec![lookup]))
     }
 
     fn observe(&mut self, event: &Event) {

@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use ordeal_core::internal::Focus;
 use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
 
 use super::customers::Customers;
@@ -28,6 +29,7 @@ const RESEND_PROBABILITY: f64 = 0.1;
 pub(super) struct Load {
     rng: Rng,
     customers: Customers,
+    last_caller: Option<String>,
     nodes: usize,
     has_shards: bool,
     may_resend: bool,
@@ -44,6 +46,7 @@ impl Load {
         Load {
             rng: Rng::fork(plan.seed, "operations"),
             customers: Customers::of(plan),
+            last_caller: None,
             nodes: plan.all_nodes(),
             has_shards: true,
             may_resend: has_idempotency_keys(plan),
@@ -74,7 +77,12 @@ impl Load {
     fn put(&mut self) -> TelecomOp {
         self.requests += 1;
         let cost = self.rng.below(COST_MAX + 1);
-        TelecomOp::Put { customer: self.customers.draw(&mut self.rng), request: self.requests, cost }
+        let customer = match self.last_caller.take() {
+            Some(last) if Focus::current() == Focus::SameKey => last,
+            _ => self.customers.draw(&mut self.rng),
+        };
+        self.last_caller = Some(customer.clone());
+        TelecomOp::Put { customer, request: self.requests, cost }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
+use ordeal_core::internal::Turn;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde::Deserialize;
 
@@ -9,6 +10,7 @@ use super::Details;
 use super::op::{TradeOp, trade_name};
 use crate::load::draw::SIMULTANEOUS;
 use crate::load::final_reads::ByThread;
+use crate::load::races::{Pairs, pairs_of, script};
 use crate::promises::has_idempotency_keys;
 
 /// How often each operation is drawn, in percent; the rest are reads.
@@ -60,6 +62,7 @@ pub(super) struct Load {
     may_resend: bool,
     /// If not, the trades whose settlement was requested.
     settling: HashSet<String>,
+    pairs: Pairs<&'static str>,
 }
 
 impl Load {
@@ -76,6 +79,7 @@ impl Load {
             is_business: false,
             may_resend: has_idempotency_keys(plan),
             settling: HashSet::new(),
+            pairs: Pairs::new(pairs_of(&["submit", "settle"])),
         }
     }
 
@@ -159,6 +163,23 @@ impl Generator for Load {
 
     fn simultaneous(&self) -> f64 {
         if self.is_business { SIMULTANEOUS } else { 0.0 }
+    }
+
+    fn arrange(&mut self, _ask: Ask, given: &Op) -> Option<Vec<Turn>> {
+        if !self.may_resend {
+            return None;
+        }
+        let pair = self.pairs.next(&mut self.rng)?;
+        self.trades += 1;
+        let trade = trade_name(self.trades);
+        let submit = self.submission(trade.clone());
+        let settle = TradeOp::Settle(trade.clone());
+        let (prefix, writes) = match pair {
+            ["submit", "submit"] => (Vec::new(), [submit, self.submission(trade.clone())]),
+            ["settle", "settle"] => (vec![submit], [settle.clone(), settle]),
+            _ => (vec![submit.clone()], [submit, settle]),
+        };
+        Some(script(&mut self.rng, given, prefix, writes, vec![TradeOp::Read(trade)]))
     }
 
     fn observe(&mut self, event: &Event) {

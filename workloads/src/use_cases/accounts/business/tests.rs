@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use ordeal_core::internal::Turn;
 use ordeal_core::{Ask, EventKind, Next};
 use serde_json::json;
 
@@ -98,8 +99,18 @@ fn transfers_keep_competing_for_funds() {
     let mut balances = HashMap::from(["a0", "a1"].map(|id| (id.to_owned(), OPENING)));
     let mut earlier = balances.clone();
     let mut late_contests = 0;
+    let ask = Ask { process: 0, thread: 0, node: 0 };
+    let mut racing = Vec::new();
     for turn in 0..2_000 {
-        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!() };
+        let op = racing.pop().unwrap_or_else(|| {
+            let Next::Op(op) = load.next(ask) else { panic!() };
+            if op.f == "transfer"
+                && let Some([_, Turn::Race(race), _]) = load.arrange(ask, &op).as_deref()
+            {
+                racing = vec![race.first.clone(), race.second.clone().unwrap()];
+            }
+            op
+        });
         let before_previous = std::mem::replace(&mut earlier, balances.clone());
         if let Ok(AccountOp::Transfer(Transfer { from, to, amount, .. })) = AccountOp::try_from(&op) {
             if amount <= balances[&from] {
