@@ -62,8 +62,8 @@ pub use crate::compat::nemesis_of;
 pub use crate::container::{ComposeService, ContainerDetails, Lack, folder_in_image};
 pub use crate::fault_words::{Hit, fault_in_words_with, name_and_hit};
 pub use crate::link::switch::{
-    ConnectionRule, Handling, HitSocket, Hits, Mishap, PROBE_PORTS, Party, RuleId, StreamTap, SwitchControl,
-    Wiretap,
+    ConnectionRule, Handling, HitSocket, Hits, Mishap, Openers, PROBE_PORTS, Party, RuleId, StreamTap,
+    SwitchControl, Wiretap,
 };
 pub use crate::nodes::DATA_MOUNT;
 pub use crate::obligations::{LEFT_OUT, Obligation};

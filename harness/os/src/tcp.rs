@@ -4,6 +4,7 @@
 
 use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
 use std::{fs, io};
 
 // From `net/tcp_states.h`.
@@ -19,6 +20,7 @@ pub struct Socket {
     /// Its peer's.
     pub remote: SocketAddr,
     state: u8,
+    inode: Option<u64>,
 }
 
 impl Socket {
@@ -41,6 +43,15 @@ pub fn sockets(process: impl Display) -> io::Result<Vec<Socket>> {
     let table = |name| fs::read_to_string(format!("/proc/{process}/net/{name}"));
     // The kernel may lack IPv6.
     Ok(rows(&table("tcp")?).chain(rows(&table("tcp6").unwrap_or_default())).collect())
+}
+
+/// Whether one of these processes, which share a network namespace, has a socket with this local port.
+pub fn uses_port(pids: &[i32], port: u16) -> bool {
+    let all = pids.iter().find_map(|pid| sockets(pid).ok()).unwrap_or_default();
+    let inodes = all.iter().filter(|socket| socket.local.port() == port).filter_map(|socket| socket.inode);
+    let names = Vec::from_iter(inodes.map(|inode| PathBuf::from(format!("socket:[{inode}]"))));
+    let folders = pids.iter().filter_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")).ok());
+    folders.flatten().flatten().any(|file| file.path().read_link().is_ok_and(|name| names.contains(&name)))
 }
 
 /// The addresses at which that namespace takes datagrams from anyone. Their tables have the same form.
@@ -70,6 +81,7 @@ fn rows(table: &str) -> impl Iterator<Item = Socket> {
             local: address(fields.next()?)?,
             remote: address(fields.next()?)?,
             state: u8::from_str_radix(fields.next()?, 16).ok()?,
+            inode: fields.nth(5).and_then(|inode| inode.parse().ok()),
         })
     })
 }
@@ -92,6 +104,14 @@ fn address(text: &str) -> Option<SocketAddr> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_is_only_used_by_the_process_that_has_its_socket() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        assert!(uses_port(&[std::process::id().cast_signed()], port));
+        assert!(!uses_port(&[std::os::unix::process::parent_id().cast_signed()], port));
+    }
 
     #[test]
     fn listening_sockets_are_told_from_connections() {

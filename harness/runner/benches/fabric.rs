@@ -94,12 +94,8 @@ fn set_rules(network: &Network, fabric: &str) {
         "connection rule" => {
             switch.follow_connections();
             switch.add(ConnectionRule {
-                mishap: Mishap::LoseResponse { is_silent: false },
-                links: links.into(),
-                port: None,
                 request: Some("COMMIT".to_owned()),
-                share: 1.0,
-                times: None,
+                ..ConnectionRule::new(Mishap::LoseResponse { is_silent: false }, links.into())
             });
         }
         _ => {}

@@ -7,6 +7,7 @@
 //! Behind a partition neither is possible, and the connections that the switch has ended are the proof.
 
 mod args;
+mod cut_off_clients;
 mod injection;
 mod table;
 mod witness;
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 
 use self::args::Args;
 pub(crate) use self::args::ConnectionFault;
+pub(crate) use self::cut_off_clients::CutOffClients;
 use self::injection::HitConnections;
 use crate::fault::args::ArgsError;
 use crate::fault::context::FaultContext;

@@ -62,6 +62,7 @@ static ENTRIES: &[Entry] = &[
     entry!(connections::ConnectionFault::Silence),
     entry!(connections::ConnectionFault::LoseResponse),
     entry!(connections::ConnectionFault::Hold),
+    entry!(connections::CutOffClients),
     entry!(clock::ClockFault::Step),
     entry!(clock::ClockFault::Strobe),
     entry!(clock::ClockFault::Drift),

@@ -20,7 +20,7 @@ use ordeal_core::{Topology, Trigger, Words, names};
 use super::meaning::{group, is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
 use crate::fault::in_force::PARTITION;
-use crate::fault::kinds::{Feature, Group, Kind};
+use crate::fault::kinds::{Feature, Group, Kind, Targets};
 use crate::fault::trigger_words;
 use crate::network::link::which::EVERYWHERE;
 use crate::network::partition;
@@ -55,10 +55,14 @@ impl Clause {
     /// down, and a partition does not come and go. Otherwise, a schedule draws that.
     #[must_use]
     pub fn on_request(&self) -> Clause {
+        let spec = self.kind.spec();
         let words = match self.kind.name {
             kill::NAME => kill::with_defaults(&self.words),
             PARTITION if self.words.is_empty() => Words::parse(partition::STEADY),
-            _ if self.words.is_empty() && self.kind.spec().is(Feature::OnConnections) => {
+            _ if self.words.is_empty()
+                && spec.is(Feature::OnConnections)
+                && spec.targets == Targets::Links =>
+            {
                 Words::parse(EVERYWHERE)
             }
             _ => self.words.clone(),

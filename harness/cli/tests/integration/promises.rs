@@ -51,6 +51,10 @@ fn a_lock_without_a_lease_must_last_for_seconds() {
 #[test]
 #[ignore = "long"]
 fn a_paused_client_may_lose_its_lock_but_must_report_that() {
+    holders_must_report_a_loss("pause-clients");
+}
+
+fn holders_must_report_a_loss(fault: &str) {
     need_sandbox();
     // The shell stays, so the program that renews is a descendant.
     let client = r#"client = ["sh", "-c", "python3 -S {dir}/renewing.py {ip} {client-flaw}; exit"]"#;
@@ -60,10 +64,18 @@ fn a_paused_client_may_lose_its_lock_but_must_report_that() {
         ("promises.py", include_str!("promises.py")),
         ("renewing.py", include_str!("renewing.py")),
     ]);
-    let run = "run lock --target . --seed 1 -o flaw=lapses --promise lease-ms=1000 --promise renews=true \
-               --promise reports-loss=true --faults 'pause-clients every 3s for 2s from 1s' --for 16s";
-    dir.call(run).exits(0).says("✓ A client that has lost its lock cannot release it");
+    let run = format!(
+        "run lock --target . --seed 1 -o flaw=lapses --promise lease-ms=1000 --promise renews=true \
+         --promise reports-loss=true --faults '{fault} every 3s for 2s from 1s' --for 16s"
+    );
+    dir.call(&run).exits(0).says("✓ A client that has lost its lock cannot release it");
     dir.call(&format!("{run} -o client-flaw=hides-loss")).exits(1).says("unreported-loss");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_client_that_is_cut_off_alone_may_lose_its_lock_but_must_report_that() {
+    holders_must_report_a_loss("cut-off-clients");
 }
 
 #[test]

@@ -30,8 +30,14 @@ pub enum Mishap {
     Hold,
 }
 
+/// Some of the processes at an end that opens connections.
+pub trait Openers: Debug + Send + Sync {
+    /// Whether one of them has a socket with this local port. The switch waits for the answer, once for each connection.
+    fn have_port(&self, port: u16) -> bool;
+}
+
 /// A mishap, and the connections that it is for.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct ConnectionRule {
     /// What happens.
     pub mishap: Mishap,
@@ -45,6 +51,15 @@ pub struct ConnectionRule {
     pub share: f64,
     /// The most connections that it hits.
     pub times: Option<u32>,
+    /// Who must have opened the connection.
+    pub openers: Option<Arc<dyn Openers>>,
+}
+
+impl ConnectionRule {
+    /// A rule for all connections over these links.
+    pub fn new(mishap: Mishap, links: BTreeSet<(End, End)>) -> Self {
+        ConnectionRule { mishap, links, port: None, request: None, share: 1.0, times: None, openers: None }
+    }
 }
 
 /// The number of a [`ConnectionRule`] in its switch.

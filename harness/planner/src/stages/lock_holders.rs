@@ -5,8 +5,8 @@ use super::stage::{Facts, LeftOut, Stage, Steps};
 
 pub(super) const STAGE: Stage = Stage {
     name: "lock-holders",
-    about: "If locks renew themselves, they are held without faults. Then client programs are paused, and all clients are \
-            cut off, each time for longer than a lease.",
+    about: "If locks renew themselves, they are held without faults. Then client programs are paused and cut off, and at last all \
+            clients are cut off, each time for longer than a lease.",
     plan,
 };
 
@@ -19,8 +19,10 @@ const QUIET_LEASES: u64 = 6;
 const BEYOND_LEASE_MS: u64 = 1_000;
 /// The time after each fault, in which the holders go on.
 const GAP_MS: u64 = 1_000;
-/// Not each pause hits a holder whose lock another client then takes.
-const PAUSES: usize = 6;
+/// Not each fault hits a holder whose lock another client then takes.
+const ROUNDS: usize = 3;
+const ON_PROGRAMS: [(&str, &str); 3] =
+    [("pause-clients", ""), ("pause-clients", ""), ("cut-off-clients", "")];
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let lease_ms = facts.properties.renewed_lease_ms.ok_or(LeftOut::Unsuited)?;
@@ -29,12 +31,10 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     }
     facts.may_be_unavailable()?;
     let mut script = Script::new(facts, "lock holders");
-    let pauses = if facts.has_client_programs { PAUSES } else { 0 };
+    let rounds = if facts.has_client_programs { ROUNDS } else { 0 };
     let mut at_ms = EXCUSED_MS + QUIET_LEASES * lease_ms;
     let for_ms = lease_ms + BEYOND_LEASE_MS;
-    for (fault, words) in
-        std::iter::repeat_n(("pause-clients", ""), pauses).chain([("loss", "100%, clients")])
-    {
+    for (fault, words) in ON_PROGRAMS.repeat(rounds).into_iter().chain([("loss", "100%, clients")]) {
         if script.add(&[fault], words, at_ms, for_ms).is_some() {
             at_ms += for_ms + GAP_MS;
         }

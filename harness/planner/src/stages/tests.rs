@@ -447,7 +447,7 @@ fn holders_of_a_renewed_lock_are_cut_off_and_their_programs_paused_for_over_a_le
     };
     let renewing = "lease-ms = 2000\nrenews = true";
     let with_programs = lock("client = ['true']", renewing);
-    assert_eq!(kinds(&with_programs, "lock-holders")[5..], ["pause-clients", "loss"]);
+    assert_eq!(kinds(&with_programs, "lock-holders")[7..], ["pause-clients", "cut-off-clients", "loss"]);
     assert!(steps(&with_programs, "lock-holders").iter().all(|step| step.for_ms > 2_000));
     assert!(with_programs.faults[0].at_ms > 16_000, "a lock is first held without faults");
     assert_eq!(kinds(&lock("", renewing), "lock-holders"), ["loss"]);

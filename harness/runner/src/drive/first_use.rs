@@ -22,14 +22,8 @@ pub(super) async fn wait(first_use: &FirstUse, cluster: &dyn Cluster, stop: &mut
         return;
     }
     // Only rules count connections, so the first data is held back until the next look.
-    let rule = ConnectionRule {
-        mishap: Mishap::Hold,
-        links: to.iter().map(|&store| (End::Node(node), End::Node(store))).collect(),
-        port: None,
-        request: None,
-        share: 1.0,
-        times: Some(1),
-    };
+    let links = to.iter().map(|&store| (End::Node(node), End::Node(store))).collect();
+    let rule = ConnectionRule { times: Some(1), ..ConnectionRule::new(Mishap::Hold, links) };
     let watch = cluster.fabric().switch().map(|switch| {
         switch.follow_connections();
         (switch.add(rule), switch)

@@ -210,6 +210,7 @@ impl Args {
             request: self.request.clone(),
             share: self.share.unwrap_or(1.0),
             times: self.times.or((mishap == Mishap::Hold).then_some(1)),
+            openers: None,
         }
     }
 }

@@ -68,7 +68,7 @@ pub(super) fn copy_of(rule: &ConnectionRule, sockets: &Sockets) -> ConnectionRul
         other => other,
     };
     let times = (mishap == Mishap::Hold).then_some(1);
-    ConnectionRule { mishap, port: Some(sockets.port()), share: 1.0, times, ..rule.clone() }
+    ConnectionRule { mishap, port: Some(sockets.port()), share: 1.0, times, openers: None, ..rule.clone() }
 }
 
 pub(super) struct Witness {

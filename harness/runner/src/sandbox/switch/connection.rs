@@ -56,6 +56,8 @@ pub(super) struct Connection {
     pub(super) awaits_response: bool,
     /// By rule: the bytes that it has counted, or 0 if it has seen its request.
     pub(super) marks: BTreeMap<RuleId, u32>,
+    /// For each rule with openers, whether one of them has opened it.
+    pub(super) is_of_openers: BTreeMap<RuleId, bool>,
     pub(super) tapped: Option<Tapped>,
 }
 
@@ -70,6 +72,7 @@ impl Connection {
             is_established: false,
             awaits_response: false,
             marks: BTreeMap::new(),
+            is_of_openers: BTreeMap::new(),
             tapped: None,
         }
     }

@@ -47,8 +47,15 @@ struct ActiveRule {
 }
 
 impl ActiveRule {
-    fn can_hit(&self, connection: &Connection) -> bool {
-        self.rule.times.is_none_or(|times| self.hits.count < times) && connection.is_selected_by(&self.rule)
+    fn can_hit(&self, connection: &mut Connection) -> bool {
+        if self.rule.times.is_some_and(|times| self.hits.count >= times)
+            || !connection.is_selected_by(&self.rule)
+        {
+            return false;
+        }
+        let Some(openers) = &self.rule.openers else { return true };
+        let port = connection.sockets()[OPENER].address.port();
+        *connection.is_of_openers.entry(self.id).or_insert_with(|| openers.have_port(port))
     }
 
     /// Whether it hits a connection at this segment with new data, and if so, how many of the new bytes still pass.
@@ -150,6 +157,7 @@ impl Connections {
         let mut released = Vec::new();
         for connection in self.known.values_mut() {
             connection.marks.remove(&id);
+            connection.is_of_openers.remove(&id);
             match &mut connection.state {
                 State::Silent(by) if *by == id => {
                     connection.state = State::Lost;

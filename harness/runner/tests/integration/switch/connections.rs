@@ -21,14 +21,7 @@ fn followed() -> (Net, Arc<dyn SwitchControl>) {
 
 /// A rule for the connections that A or the clients open to B.
 fn rule(mishap: Mishap) -> ConnectionRule {
-    ConnectionRule {
-        mishap,
-        links: [(A, B), (CLIENTS, B)].into(),
-        port: None,
-        request: None,
-        share: 1.0,
-        times: None,
-    }
+    ConnectionRule::new(mishap, [(A, B), (CLIENTS, B)].into())
 }
 
 fn deliver(mut from: &TcpStream, mut to: &TcpStream, text: &str) {
