@@ -52,9 +52,11 @@ pub(crate) fn note(dir: &RunDir, workload: &dyn Workload, plan: &Plan, findings:
         for checker in &mut checkers {
             checker.limit(&Limits { time_ms: Some(CHECK_MS_MAX), ..Limits::default() });
         }
-        let Some(events) = events_of(dir, finding) else { continue };
+        let keys: Option<BTreeSet<&Key>> =
+            finding.anomalies.iter().map(|anomaly| anomaly.key.as_ref()).collect();
+        let Some(events) = events_of(dir, keys.as_ref()) else { continue };
         for suspects in
-            failures(&events, workload, finding).into_iter().chain(conflicts(&events, workload, finding))
+            failures(&events, workload, finding).into_iter().chain(conflicts(dir, workload, finding))
         {
             let again = check_all(&checkers, &revised(&events, &suspects));
             // A search that ran out of time shows nothing, unless the violation is known to involve this error.
@@ -87,12 +89,11 @@ fn question(suspects: &Suspects) -> String {
     )
 }
 
-/// The history without the operations on keys that have no violation; `None` if it is too long or cannot be read.
-fn events_of(dir: &RunDir, finding: &Finding) -> Option<Vec<Event>> {
-    let keys: Option<BTreeSet<&Key>> = finding.anomalies.iter().map(|anomaly| anomaly.key.as_ref()).collect();
+/// The history with the operations on these keys, or on all; `None` if it is too long or cannot be read.
+fn events_of(dir: &RunDir, keys: Option<&BTreeSet<&Key>>) -> Option<Vec<Event>> {
     let mut related = 0;
     let events = read_where(&dir.history(), &OPTIONS, |event| {
-        let is_related = keys.as_ref().zip(event.key.as_ref()).is_none_or(|(keys, key)| keys.contains(key));
+        let is_related = keys.zip(event.key.as_ref()).is_none_or(|(keys, key)| keys.contains(key));
         related += usize::from(is_related);
         is_related && related <= EVENTS_MAX
     });
@@ -135,13 +136,13 @@ fn failures(events: &[Event], workload: &dyn Workload, finding: &Finding) -> Vec
     kinds
 }
 
-/// The cited answers to own operations that a conflict may have caused.
-fn conflicts(events: &[Event], workload: &dyn Workload, finding: &Finding) -> Vec<Suspects> {
+/// The cited answers to own operations that a conflict may have caused. Any key can show that an answer also comes alone.
+fn conflicts(dir: &RunDir, workload: &dyn Workload, finding: &Finding) -> Vec<Suspects> {
     if workload.declaration().is_none() {
         return Vec::new();
     }
     let cited = cited([finding]);
-    let mut answers = contended_answers(events, workload);
+    let mut answers = contended_answers(&events_of(dir, None).unwrap_or_default(), workload);
     answers.retain(|_, completions| completions.iter().any(|index| cited.contains(index)));
     // They count as not cited, so that a search that runs out of time suggests nothing.
     let conflict =
