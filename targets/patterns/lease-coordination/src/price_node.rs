@@ -81,6 +81,8 @@ impl PriceNode {
         if let Some(grant) = self.grant(symbol) {
             return Ok(grant);
         }
+        // A late answer to a renewal must not revive the lease that this one replaces.
+        locked(&self.held).remove(symbol);
         let requested_at = self.clock.now();
         let command = Command::Acquire { symbol: symbol.clone(), holder: self.id.clone() };
         let token = match self.coordinators.propose(command).await.into_result()? {
