@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use ordeal_core::{Plan, Workload};
 
-pub use crate::checking::probes::NAME as PROBES;
+pub use crate::checking::probes::{NAME as PROBES, requests_of as probe_requests};
 pub use crate::checking::unraced::of_drawn_writes as unraced_writes;
 pub use crate::custom::saved::is_decided;
 pub use crate::http::reply::breaks_contract;
+pub use crate::http::service::{BadHeader, Service};
 pub use crate::load::read_back::{FinalRead, ReadBack};
 use crate::objects::eventual::Variant;
 pub use crate::objects::eventual::is_eventual;

@@ -24,7 +24,7 @@ pub(crate) const IDEMPOTENCY_KEYS: Promise = Promise {
 /// Which probes a use case sends.
 pub(crate) const PROBES: Promise = Promise {
     name: "probes",
-    about: "which forbidden requests and edge cases are sent: `all`, `in-range` or `none`; `auto`: none to a client program, and limits count only if half are enforced",
+    about: "which forbidden requests and edge cases are sent: `all`, `in-range` or `none`; `auto`: none to a client program, and a service may accept more than a technical limit",
     default: "auto",
     check: |text| one_of(text, &["auto", "all", "in-range", "none"]),
 };

@@ -192,8 +192,16 @@ pub const PROBE_EVENT: &str = "probe";
 /// Short scripts of requests that run beside the load, on records of their own. Their requests are not operations of
 /// the history, so no checker, trigger or statistic sees them. Each probe records one event instead.
 pub trait Probes: Send {
-    /// Runs the first round, for which the faults wait. Returns the later rounds, which are dropped when the load ends.
-    fn begin(self: Box<Self>, host: Arc<dyn ProbeHost>) -> BoxFuture<'static, BoxFuture<'static, ()>>;
+    /// Runs the first round, for which the faults wait.
+    fn begin(self: Box<Self>, host: Arc<dyn ProbeHost>) -> BoxFuture<'static, LaterProbes>;
+}
+
+/// What probes do after their first round.
+pub struct LaterProbes {
+    /// They run beside the faults, and are dropped when the load ends.
+    pub rounds: BoxFuture<'static, ()>,
+    /// They run after the healing, and end within a bound.
+    pub rereads: BoxFuture<'static, ()>,
 }
 
 /// What probes need from a run. A *place* is a position among the initial nodes that serve clients.

@@ -47,6 +47,16 @@ impl Attempts {
     }
 }
 
+/// What to do if all operations fail for this cause, in parentheses.
+fn remedy(cause: Option<Cause>, has_program: bool) -> &'static str {
+    match (cause, has_program) {
+        (Some(Cause::Timeout), true) => " (does the client flush its output after every line?)",
+        (Some(Cause::Unauthorized), false) => " (to send credentials, set `headers` in the manifest)",
+        (Some(Cause::Closed), false) => " (if the port has TLS, serve plain HTTP, or write a `client`)",
+        _ => "",
+    }
+}
+
 impl Clients {
     /// Runs these operations in order, each on one node after another until it succeeds.
     pub(crate) async fn open(
@@ -60,15 +70,17 @@ impl Clients {
         for op in ops {
             let mut backoff = Backoff::default();
             for place in (0..self.serving_founders).cycle() {
-                let Ended { kind, error, cause } = Worker::new(self, &source, place).invoke(&op).await?;
+                let mut worker = Worker::new(self, &source, place);
+                let Ended { kind, error, cause } = worker.invoke(&op).await?;
                 if kind == EventKind::Ok || self.unimplemented.contains(&op.f) || *stop.borrow() {
                     break;
                 }
                 let why = error.unwrap_or_default();
                 if Instant::now() >= deadline || cause == Some(Cause::Client) {
                     return Err(RunError::NoContact(format!(
-                        "{} did not succeed: {why}",
-                        self.name(&op, place)
+                        "{} did not succeed: {why}{}",
+                        self.name(&op, place),
+                        remedy(cause, worker.asks_a_program())
                     )));
                 }
                 backoff.wait().await;
@@ -103,7 +115,10 @@ impl Clients {
             let Ended { kind, error, cause } = workers[at].invoke(&op).await?;
             let of = tried.entry(op.f.to_string()).or_default();
             if let Some(why) = error {
-                of.hopeless += usize::from(matches!(cause, Some(Cause::Client | Cause::NotServed)));
+                of.hopeless += usize::from(matches!(
+                    cause,
+                    Some(Cause::Client | Cause::NotServed | Cause::Unauthorized)
+                ));
                 of.last_cause = cause;
                 of.last_error = format!("{}: {why}", self.name(&op, at % self.serving.len()));
             }
@@ -127,9 +142,8 @@ impl Clients {
             let deserted = !succeeded && all_exited();
             if !succeeded && (deserted || begun.elapsed() >= EXPLAIN_AFTER) {
                 let all: Vec<&str> = tried.values().map(|of| &*of.last_error).collect();
-                let silent = workers[at].asks_a_program()
-                    && tried.values().all(|of| of.last_cause == Some(Cause::Timeout));
-                let hint = if silent { " (does the client flush its output after every line?)" } else { "" };
+                let common = cause.filter(|cause| tried.values().all(|of| of.last_cause == Some(*cause)));
+                let hint = remedy(common, workers[at].asks_a_program());
                 let why = format!("no operation succeeded: {}{hint}", all.join("; "));
                 if over || deserted || (turn >= OPERATIONS_MAX && nobody_serves) {
                     return Err(RunError::NoContact(why));

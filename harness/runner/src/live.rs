@@ -70,6 +70,8 @@ pub struct LiveCluster {
     is_ending: watch::Sender<bool>,
     /// Further environment variables of the load command.
     command_env: OnceLock<Vec<(String, String)>>,
+    /// The reads of the probes' records after the healing.
+    pub(crate) rereads: Mutex<Option<BoxFuture<'static, ()>>>,
 }
 
 #[derive(Default)]
@@ -175,6 +177,7 @@ impl LiveCluster {
                 is_open: RwLock::new(true),
                 is_ending: watch::Sender::new(false),
                 command_env: OnceLock::new(),
+                rereads: Mutex::default(),
             })
         })
     }

@@ -16,12 +16,15 @@ mod unimplemented;
 mod worker;
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::net::Ipv4Addr;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
 use std::time::Duration;
 
-use ordeal_core::internal::{HttpStatus, NO_ANSWER, Properties};
+use ordeal_core::internal::{HttpStatus, NO_ANSWER, Properties, watch_pages};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     CLIENT_ERROR, Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Plan, Target, TargetError,
@@ -249,14 +252,15 @@ pub(crate) fn shortened(error: String) -> String {
     }
 }
 
-/// Runs an operation; `None` if it times out. The time that the client itself needs to start does not count.
+/// Runs an operation; `None` if it times out. The time that the client itself needs to start does not count, and
+/// each page of a read begins the time anew.
 pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Option<Outcome> {
     let starting = client.starting();
     let start_deadline = Instant::now() + in_real_time(CLIENT_START_TIMEOUT);
     let is_starting = || {
         starting.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed)) && Instant::now() < start_deadline
     };
-    let timed_out = async {
+    let time_limit = async || {
         loop {
             while is_starting() {
                 tokio::time::sleep(CLIENT_START_POLL).await;
@@ -267,10 +271,43 @@ pub async fn answer(client: &mut dyn Client, op: &Op, timeout: Duration) -> Opti
             }
         }
     };
+    let mut timed_out = pin!(time_limit());
+    let mut invoked = client.invoke(op);
     // A client only begins to start when its operation is first polled.
-    tokio::select! {
-        biased;
-        outcome = client.invoke(op) => Some(outcome),
-        () = timed_out => None,
+    poll_fn(|cx| match watch_pages(|| invoked.as_mut().poll(cx)) {
+        (Poll::Ready(outcome), _) => Poll::Ready(Some(outcome)),
+        (Poll::Pending, has_new_page) => {
+            if has_new_page {
+                timed_out.set(time_limit());
+            }
+            timed_out.as_mut().poll(cx).map(|()| None)
+        }
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_page_of_a_read_has_the_whole_timeout() {
+        struct Paging(Duration);
+        impl Client for Paging {
+            fn invoke<'a>(&'a mut self, _: &'a Op) -> ordeal_core::BoxFuture<'a, Outcome> {
+                Box::pin(async {
+                    for _ in 0..60 {
+                        ordeal_core::internal::begin_page();
+                        tokio::time::sleep(self.0).await;
+                    }
+                    Outcome::Ok(Value::Null)
+                })
+            }
+        }
+        let read = Op { f: "read".into(), key: None, value: Value::Null };
+        for (page_ms, is_answered) in [(20, true), (3_600_000, false)] {
+            let mut client = Paging(Duration::from_millis(page_ms));
+            assert_eq!(answer(&mut client, &read, Duration::from_secs(1)).await.is_some(), is_answered);
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ordeal_core::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -75,5 +76,16 @@ pub(crate) async fn wait_until(deadline: Instant, stop: &mut watch::Receiver<boo
         biased;
         () = tokio::time::sleep_until(deadline) => false,
         Ok(_) = stop.wait_for(|stopped| *stopped) => true,
+    }
+}
+
+/// `None` if there is no future, or `stop` becomes true before it ends.
+pub(crate) async fn until_stopped<T>(
+    future: Option<BoxFuture<'static, T>>,
+    mut stop: watch::Receiver<bool>,
+) -> Option<T> {
+    tokio::select! {
+        output = future? => Some(output),
+        _ = stop.wait_for(|stopped| *stopped) => None,
     }
 }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::load::Clients;
-use crate::pause::wait_until;
+use crate::pause::{until_stopped, wait_until};
 use crate::{LiveCluster, RunConfig, RunError, Summary};
 
 /// Runs the plan. Must be called inside the sandbox if the target has processes.
@@ -70,17 +70,6 @@ enum Probing {
     Off,
 }
 
-/// `None` if there is no future, or `stop` becomes true before it ends.
-async fn until_stopped<T>(
-    future: Option<BoxFuture<'static, T>>,
-    mut stop: watch::Receiver<bool>,
-) -> Option<T> {
-    tokio::select! {
-        output = future? => Some(output),
-        _ = stop.wait_for(|stopped| *stopped) => None,
-    }
-}
-
 /// Runs what no fault may disturb: the first round of the probes, and then the burst. Returns the later rounds, and what
 /// is left of the warm-up.
 async fn prepare(
@@ -93,7 +82,11 @@ async fn prepare(
     }
     let mut interrupt = cluster.config.interrupt.clone();
     let first_round = probes.map(|probes| probes.begin(Arc::<Clients>::clone(&cluster.clients)));
-    let first_round = until_stopped(first_round, interrupt.clone());
+    let first_round = async {
+        let later = until_stopped(first_round, cluster.config.interrupt.clone()).await?;
+        *ordeal_os::mutex::lock(&cluster.rereads) = Some(later.rereads);
+        Some(later.rounds)
+    };
     if warmup.is_zero() {
         return Ok((first_round.await, warmup));
     }

@@ -15,6 +15,7 @@ use ordeal_core::{
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
 use ordeal_workloads::forward::Contract;
+use ordeal_workloads::internal::Service;
 use ordeal_workloads::{Entry, objects};
 
 use super::client::{CommandClient, Survivors};
@@ -203,7 +204,7 @@ impl ManifestTarget {
             (None, Some(client)) => client(address),
             (None, None) => objects::client(address, entry.calls),
         };
-        let Some(command) = &self.of(node).client else { return Ok(http()) };
+        let Some(command) = &self.of(node).client else { return Ok(self.service(node)?.around(http())) };
         let (mut program, home) =
             (self.harness_command(command, node, &self.cluster(node))?, ready::home(node));
         program.env.push(("ORDEAL_WORKLOAD".to_owned(), workload.to_owned()));
@@ -217,6 +218,18 @@ impl ManifestTarget {
             Some(contract) => contract.forward(http(), address, client),
             None => client,
         })
+    }
+
+    /// The headers and the redirects of the built-in clients of a node.
+    fn service(&self, node: &NodeSpec) -> Result<Service, TargetError> {
+        let mut hosts = BTreeMap::new();
+        for node in self.cluster(node).nodes {
+            let names = self.layout.topology.host_names(node.index, true);
+            for name in names.into_iter().chain([node.id, node.ip.to_string()]) {
+                hosts.entry(name).or_insert(node.ip.into());
+            }
+        }
+        Service::new(&self.manifest.headers, hosts).map_err(|why| self.manifest.refuse(&why.to_string()))
     }
 
     /// Where the clients of a node leave processes for their successors; `None` if each needs its own.
@@ -241,7 +254,8 @@ impl ManifestTarget {
                 // A server of Ordeal's own protocol may be unfinished. To other systems, 501 can mean "not initialised".
                 let serves = self.layout.topology.role_of(node.index).is_none_or(|role| role.clients);
                 let has_contract = self.manifest.workload != Plan::COMMAND && role.client.is_none();
-                ready::path(address, path, serves && has_contract).await
+                let service = Arc::new(self.service(node).map_err(|why| why.to_string())?);
+                service.during(ready::path(address, path, serves && has_contract)).await
             }
             Some(Ready::Condition(Condition::Port(port))) => ready::any_port(node, &[*port]).await,
             Some(Ready::Condition(Condition::Log(text))) => {

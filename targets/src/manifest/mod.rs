@@ -28,6 +28,7 @@ pub(crate) mod defaults;
 mod described;
 mod entrypoint;
 mod find;
+mod headers;
 pub(crate) mod images;
 pub(crate) mod inputs;
 pub(crate) mod promises;
@@ -137,6 +138,9 @@ with_shared_keys! {
         /// Whether the program is a job. Only a role can say so.
         #[serde(skip)]
         once: bool,
+        /// The headers of each request of the built-in HTTP clients.
+        #[serde(default)]
+        headers: BTreeMap<String, String>,
         /// Whether the client chooses the node for each request itself.
         #[serde(default)]
         client_routes: bool,

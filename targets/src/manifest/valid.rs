@@ -76,6 +76,7 @@ impl Manifest {
                 "`client-survives-info` needs a `client`: built-in clients are not processes".to_owned()
             );
         }
+        self.take_headers()?;
         self.make_image_an_option();
         self.check_checks()?;
         self.check_options()?;

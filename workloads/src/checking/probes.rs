@@ -4,18 +4,19 @@
 
 mod never_done;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::internal::at_time;
 use ordeal_core::internal::rules::{Evidence, Rule};
-use ordeal_core::internal::{Alternatives, LEFT_OUT, PROBE_EVENT};
+use ordeal_core::internal::{Alternatives, PROBE_EVENT};
 use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use self::never_done::NeverDone;
 use crate::checking::report::Report;
+use crate::use_cases::http_exchange::HttpExchange;
 
 /// The name of the checker.
 pub const NAME: &str = "probes";
@@ -65,6 +66,20 @@ pub(crate) struct Record {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) about: String,
     pub(crate) result: Conclusion,
+    /// How many probes with different reasons are planned.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) reasons: usize,
+}
+
+impl Record {
+    pub(crate) fn new(demand: Demand, about: &str, result: Conclusion) -> Self {
+        Record { demand, about: about.to_owned(), result, reasons: 0 }
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(number: &usize) -> bool {
+    *number == 0
 }
 
 /// How a probe has ended. The first four concern all probes of a demand.
@@ -73,7 +88,7 @@ pub(crate) struct Record {
 pub(crate) enum Conclusion {
     /// They are about to start.
     Planned,
-    /// The same, but they only count if the service validates its input, which is so if it passes half of them.
+    /// The same in a run of 0.4.0, whose violations do not say whether a limit is technical.
     IfValidating,
     /// The promise `probes` leaves them out.
     TurnedOff,
@@ -82,6 +97,8 @@ pub(crate) enum Conclusion {
     /// A request failed, or its outcome is unknown.
     Inconclusive,
     Held,
+    /// The service has accepted more than a technical limit.
+    Lenient,
     Broken(Violation),
 }
 
@@ -97,6 +114,9 @@ pub(crate) struct Violation {
     pub(crate) setup: Vec<Exchange>,
     /// The anomaly of another rule of the use case that this breaks too.
     pub(crate) also: Option<String>,
+    /// Whether only a read after the healing has shown it.
+    #[serde(default)]
+    pub(crate) is_after_healing: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -106,8 +126,10 @@ pub(crate) enum Wrong {
     Accepted,
     /// A valid request was refused.
     Refused,
-    /// A valid request got status 500.
+    /// A valid request got an error of the server, or its connection was closed.
     Failed,
+    /// The same happened to a read of the probe.
+    ReadFailed,
     /// The response lacks what was due. For a reused request id, that is the first response.
     Answered { due: String },
     /// A later read lacks what was due.
@@ -122,6 +144,34 @@ pub(crate) struct Exchange {
     pub(crate) request: String,
     /// Status and body; `None` if none came.
     pub(crate) response: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) whole: Option<WholeRequest>,
+}
+
+/// All that is needed to send a request again.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct WholeRequest {
+    pub(crate) method: String,
+    pub(crate) url: String,
+    pub(crate) body: Value,
+    /// The size to which the body is padded with spaces.
+    pub(crate) body_bytes: usize,
+}
+
+/// The requests that show the violation in a probe's event, each with its node and the size of its padded body.
+pub fn requests_of(event: &Event) -> Vec<(String, HttpExchange, usize)> {
+    let record = Record::deserialize(&event.value).ok().filter(|_| event.f == PROBE_EVENT);
+    let Some(Record { result: Conclusion::Broken(violation), .. }) = record else { return Vec::new() };
+    let read = if let Wrong::Read { read, .. } = violation.wrong { Some(read) } else { None };
+    let request = |exchange: Exchange| {
+        let WholeRequest { method, url, body, body_bytes } = exchange.whole?;
+        Some((
+            exchange.node,
+            HttpExchange { operation: "", method, url, body, response: Value::Null },
+            body_bytes,
+        ))
+    };
+    violation.setup.into_iter().chain(violation.requests).chain(read).filter_map(request).collect()
 }
 
 impl Exchange {
@@ -158,8 +208,6 @@ struct Observed {
     report: Report,
     never_done: NeverDone,
     tallies: BTreeMap<Demand, Tally>,
-    /// Whether any attempt has decided it, for each reason of a probe.
-    reasons: BTreeMap<String, bool>,
 }
 
 #[derive(Default)]
@@ -169,8 +217,39 @@ struct Tally {
     reason: &'static str,
     are_sent: bool,
     is_conditional: bool,
-    held: usize,
+    planned: usize,
+    /// Whether any attempt has decided it, for each reason of a probe.
+    reasons: BTreeMap<String, bool>,
+    /// The reasons of those that the service has accepted, although they are beyond a technical limit.
+    lenient: BTreeSet<String>,
     anomalies: Vec<Anomaly>,
+}
+
+impl Tally {
+    /// Why its rule is not held, although no probe has broken it.
+    fn doubt(&self) -> Option<String> {
+        if self.decided == 0 {
+            return Some(self.reason.to_owned());
+        }
+        if let Some(about) = self.lenient.first() {
+            let values = count(self.lenient.len(), "value");
+            return Some(format!(
+                "the service accepts {values} beyond a technical limit (such as: {about}). To make that a violation, \
+                 promise `probes=all`"
+            ));
+        }
+        let decided = self.reasons.values().filter(|is_decided| **is_decided).count();
+        let probes = count(
+            self.planned.max(self.reasons.len()).checked_sub(decided).filter(|left| *left > 0)?,
+            "probe",
+        );
+        Some(match self.reasons.iter().find(|(_, is_decided)| !**is_decided) {
+            Some((about, _)) => {
+                format!("{probes} got no clear answer (such as: {about}). See the nodes' logs")
+            }
+            None => format!("the load ended before {probes} had run. Run longer"),
+        })
+    }
 }
 
 impl Intake for Observed {
@@ -183,17 +262,20 @@ impl Intake for Observed {
         if event.f != PROBE_EVENT {
             return;
         }
-        let Ok(Record { demand, about, result }) = Record::deserialize(&event.value) else {
+        let Ok(Record { demand, about, result, reasons }) = Record::deserialize(&event.value) else {
             return self.report.undecided(format!("the probe in event {} cannot be parsed", event.index));
         };
-        if !about.is_empty() {
-            *self.reasons.entry(about.clone()).or_default() |= result != Conclusion::Inconclusive;
-        }
         let tally = self.tallies.entry(demand).or_default();
+        if !about.is_empty() {
+            *tally.reasons.entry(about.clone()).or_default() |= result != Conclusion::Inconclusive;
+        }
+        let is_tolerated = tally.is_conditional && matches!(result, Conclusion::Broken(_));
+        let result = if is_tolerated { Conclusion::Lenient } else { result };
         match result {
             Conclusion::Planned | Conclusion::IfValidating => {
                 tally.reason = "the load ended before a probe was complete";
                 tally.are_sent = true;
+                tally.planned = reasons;
                 tally.is_conditional = result == Conclusion::IfValidating;
             }
             Conclusion::TurnedOff => tally.reason = "the promise `probes` leaves these requests out",
@@ -201,9 +283,10 @@ impl Intake for Observed {
                 tally.reason = "a client program only gets these requests with the promise `probes=all`";
             }
             Conclusion::Inconclusive => tally.reason = "no probe got all the answers that it needs",
-            Conclusion::Held => {
+            Conclusion::Held => tally.decided += 1,
+            Conclusion::Lenient => {
                 tally.decided += 1;
-                tally.held += 1;
+                tally.lenient.insert(about);
             }
             Conclusion::Broken(violation) => {
                 tally.decided += 1;
@@ -227,27 +310,17 @@ impl Intake for Observed {
             valid.decided += found.len();
             valid.anomalies.extend(found);
         }
-        for tally in self.tallies.values_mut() {
-            if tally.is_conditional && 2 * tally.held < tally.decided {
-                let reason = "the service does not validate its input; to demand that, promise `probes=all`";
-                *tally = Tally { reason, ..Tally::default() };
-            }
-            self.report.add_all(std::mem::take(&mut tally.anomalies));
-        }
+        self.report.add_all(self.tallies.values().flat_map(|tally| tally.anomalies.clone()));
         let decided = self.tallies.values().map(|tally| tally.decided).sum();
         let mut finding = self.report.finding(NAME, count(decided, "probe"), false);
-        let undecided = Vec::from_iter(self.reasons.iter().filter(|(_, is_decided)| !**is_decided));
-        if let Some((about, _)) = undecided.first() {
-            let probes = count(undecided.len(), "probe");
-            finding = finding.with(LEFT_OUT, [format!("{probes} without a clear answer (such as: {about})")]);
-        }
         // Each probe has its own records, so no violation hides another.
         let found = Vec::from_iter(finding.anomalies.iter().map(|anomaly| anomaly.name.clone()));
         let found = Vec::from_iter(found.iter().map(String::as_str));
         for (demand, tally) in self.tallies {
-            finding = match tally.decided {
-                0 => finding.not_tested(&demand.rule(), tally.reason),
-                decided => finding.tested(&demand.rule(), decided).independent_of(&demand.rule(), &found),
+            let rule = demand.rule();
+            finding = match tally.doubt() {
+                Some(reason) if tally.anomalies.is_empty() => finding.not_tested(&rule, &reason),
+                _ => finding.tested(&rule, tally.decided).independent_of(&rule, &found),
             };
         }
         finding
@@ -269,19 +342,25 @@ fn anomaly(demand: Demand, about: &str, violation: &Violation, event: &Event) ->
     };
     let mut message = format!("{node} {did}{} ({about}). {sent}", at_time(event.time));
     match &violation.wrong {
-        Wrong::Accepted | Wrong::Refused | Wrong::Failed => message += ".",
+        Wrong::Accepted | Wrong::Refused | Wrong::Failed | Wrong::ReadFailed => message += ".",
         Wrong::Answered { due } => message += &format!(" instead of {}.", code(due)),
         Wrong::Read { read, due } => {
-            message += &format!(". Then {} instead of {}.", read.clause(), code(due));
+            let when = if violation.is_after_healing {
+                "Reads showed no effect, but after the healing"
+            } else {
+                "Then"
+            };
+            message += &format!(". {when} {} instead of {}.", read.clause(), code(due));
         }
     }
     let is_mishandled = demand == Demand::Valid && violation.wrong != Wrong::Refused;
     let name = demand.rule().anomalies[usize::from(is_mishandled)].to_owned();
-    let details: Value = json!({ "setup": violation.setup });
+    let abridged = |exchange: &Exchange| Exchange { whole: None, ..exchange.clone() };
+    let details = json!({ "setup": Vec::from_iter(violation.setup.iter().map(abridged)) });
     let mut anomaly = Anomaly { name, message, key: None, events: vec![event.index], details };
-    if demand == Demand::Range {
-        anomaly
-            .add_alternative("If the service need not validate, set `--promise probes=in-range`.".to_owned());
-    }
+    anomaly.add_alternative(match demand {
+        Demand::Range => "If the service need not validate, set `--promise probes=in-range`.".to_owned(),
+        Demand::State | Demand::Valid => "To turn such requests off, set `--promise probes=none`.".to_owned(),
+    });
     anomaly
 }

@@ -3,16 +3,18 @@
 //! It uses hyper's low-level HTTP/1.1 client. An [`HttpClient`] is one keep-alive connection to one node. The task that
 //! waits for the response also drives the connection, so a request does not wake another task. Invariants:
 //!
-//! * A request is sent at most once: nothing here retries.
+//! * A request is sent at most once: nothing here retries. Only a redirect, which had no effect, is followed.
 //! * [`HttpError::NotSent`] is only returned if no byte of the request can have left this process.
 //! * A connection is reused only after a complete response was read from it. An invocation that is dropped half-way, by
 //!   a timeout, closes its connection.
 
 pub(crate) mod body;
+pub(crate) mod by_contract;
 pub(crate) mod forward;
 #[cfg(test)]
 pub(crate) mod mock;
 pub(crate) mod reply;
+pub(crate) mod service;
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -25,10 +27,10 @@ pub use hyper::Method;
 use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{CONTENT_TYPE, HOST, HeaderValue};
+use hyper::header::{CONTENT_TYPE, HOST, HeaderValue, LOCATION};
 use hyper_util::rt::TokioIo;
 use ordeal_core::Outcome;
-use ordeal_core::internal::HttpStatus;
+use ordeal_core::internal::{HttpStatus, begin_page};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
@@ -36,6 +38,7 @@ use tokio::time::{sleep, timeout};
 
 pub use self::reply::{Effect, Failure, HttpError, Reply, judge, outcome, result};
 pub(crate) use self::reply::{ended_with_status, endless, found, kept};
+use self::service::Service;
 use crate::http::body::parse;
 
 /// The timeout for connecting. It is far below the kernel's first SYN retransmission (1 s): a SYN lost while a link
@@ -51,6 +54,9 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The largest response body, in bytes; a longer one counts as no response.
 const BODY_BYTES_MAX: usize = 64 << 20;
+
+/// The most redirects that one request follows.
+const REDIRECTS_MAX: usize = 5;
 
 /// One connection to one node. Connects on first use, and again after an error.
 pub struct HttpClient {
@@ -101,7 +107,13 @@ impl HttpClient {
 
     /// Reads one page of a list. The error is the outcome of the whole read.
     pub(crate) async fn page<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, Outcome> {
-        result(Effect::Read, judge(self.get(path).await), parse)
+        result(Effect::Read, judge(self.get_page(path).await), parse)
+    }
+
+    /// Requests one page of a list, which has a timeout of its own.
+    pub(crate) async fn get_page(&mut self, path: &str) -> Result<Reply, HttpError> {
+        begin_page();
+        self.get(path).await
     }
 
     /// Sends `body`, which is JSON, or empty for none.
@@ -113,18 +125,50 @@ impl HttpClient {
             return Box::pin(async { program.lock().await.send(self.base, &method, path, &body).await })
                 .await;
         }
-        let response = self.transmit(method, path, body);
+        let response = self.follow(method, path, body.into());
         #[cfg(test)]
         let response = crate::tests::tape::intercept(path, response);
         response.await
     }
 
-    async fn transmit(&mut self, method: Method, path: &str, body: Vec<u8>) -> Result<Reply, HttpError> {
+    /// Sends a request, and follows 307 and 308 to the nodes of the current service. Any other redirect is quoted.
+    async fn follow(&mut self, method: Method, path: &str, body: Bytes) -> Result<Reply, HttpError> {
+        let service = Service::current();
+        let mut from = self.base;
+        let (mut reply, mut location) = self.transmit(&method, path, &body, service.as_deref()).await?;
+        let Some(service) = service else { return Ok(reply) };
+        for hop in 0.. {
+            let Some(goal) = location else { break };
+            let may_follow = matches!(reply.status, 307 | 308) && hop < REDIRECTS_MAX;
+            let Some((to, path)) = service.resolve(from, &goal).filter(|_| may_follow) else {
+                reply.body = format!("redirected to {goal}, which Ordeal does not follow").into();
+                break;
+            };
+            let mut other = HttpClient::new(to);
+            let client = if to == self.base { &mut *self } else { &mut other };
+            (reply, location) = client.transmit(&method, &path, &body, Some(&service)).await?;
+            from = to;
+        }
+        Ok(reply)
+    }
+
+    /// Returns the response, and the `Location` of a redirect.
+    async fn transmit(
+        &mut self,
+        method: &Method,
+        path: &str,
+        body: &Bytes,
+        service: Option<&Service>,
+    ) -> Result<(Reply, Option<String>), HttpError> {
         let mut request = Request::builder().method(method).uri(path).header(HOST, self.host.clone());
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, self.json.clone());
         }
-        let request = request.body(Full::from(body)).map_err(|e| HttpError::NotSent(e.to_string()))?;
+        let mut request =
+            request.body(Full::new(body.clone())).map_err(|e| HttpError::NotSent(e.to_string()))?;
+        if let Some(service) = service {
+            request.headers_mut().extend(service.headers.clone());
+        }
         let mut connection = self.ready().await?;
         let reply = connection.exchange(request).await?;
         self.connection = Some(connection);
@@ -188,7 +232,10 @@ impl Connection {
     }
 
     /// Sends a request and reads the complete response.
-    async fn exchange(&mut self, request: Request<Full<Bytes>>) -> Result<Reply, HttpError> {
+    async fn exchange(
+        &mut self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<(Reply, Option<String>), HttpError> {
         let answer = self.sender.try_send_request(request);
         let response = match drive(&mut self.driver, answer).await {
             Ok(response) => response,
@@ -201,9 +248,11 @@ impl Connection {
             }
         };
         let status = response.status().as_u16();
+        let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection());
+        let location = location.map(|goal| String::from_utf8_lossy(goal.as_bytes()).into_owned());
         let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect();
         match drive(&mut self.driver, body).await {
-            Ok(body) => Ok(Reply { status, body: body.to_bytes() }),
+            Ok(body) => Ok((Reply { status, body: body.to_bytes() }, location)),
             Err(e) => Err(HttpError::NoAnswer(format!("{}, body cut off: {e}", HttpStatus(status)))),
         }
     }

@@ -1,7 +1,7 @@
 //! Responses, and the table that classifies them.
 
 use hyper::body::Bytes;
-use ordeal_core::internal::{HttpStatus, NOT_SENT};
+use ordeal_core::internal::{CLOSED, HttpStatus, NOT_SENT};
 use ordeal_core::{CLIENT_ERROR, Event, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub enum HttpError {
     #[error("{NOT_SENT}{0}")]
     NotSent(String),
     /// The request may have been sent, but no complete response arrived.
-    #[error("no answer: {0}")]
+    #[error("{CLOSED}{0}")]
     NoAnswer(String),
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn ended_with_status(completion: &Event, status: u16) -> bool {
 
 impl Reply {
     /// The field `definite` of an error body: true if the request had no effect.
-    fn definite(&self) -> Option<bool> {
+    pub(super) fn definite(&self) -> Option<bool> {
         #[derive(Deserialize)]
         struct Error {
             definite: bool,

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod demands;
+mod frameworks;
 mod iot;
 mod orders;
 mod patients;

@@ -5,6 +5,8 @@ use std::fmt;
 const PREFIX: &str = "HTTP ";
 /// How the error of a request begins of which no byte was sent.
 pub const NOT_SENT: &str = "not sent: ";
+/// How the error of a request begins whose connection ended without a whole response.
+pub const CLOSED: &str = "no answer: ";
 /// How the error of an operation that timed out begins.
 pub const NO_ANSWER: &str = "no answer within";
 

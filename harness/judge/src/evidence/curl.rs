@@ -14,7 +14,7 @@ use ordeal_core::{Event, History, Judgement, RunEvent, Topology, names};
 use ordeal_os::secrets;
 use ordeal_report::internal::note_commands;
 use ordeal_report::{plain_json, shell_word};
-use ordeal_workloads::internal::{HttpExchange, http_request};
+use ordeal_workloads::internal::{HttpExchange, http_request, probe_requests};
 use serde_json::Value;
 
 /// What a path and its query may have besides letters and digits.
@@ -24,10 +24,21 @@ const IN_URL: &[u8] = b"/?&=,-._~*%:@+";
 pub(super) fn note(workload: &str, judgement: &mut Judgement, history: &History) {
     let Some(ports) = history.events.iter().find_map(ports) else { return };
     let topology = Topology::of(&history.events);
-    note_commands(judgement, history, &|invoke| {
-        let node = invoke.node.as_deref()?;
-        Some(command(&http_request(workload, invoke)?, &host(&topology, node)?, *ports.get(node)?))
-    });
+    let at = |node: &str, request: &HttpExchange| {
+        Some(command(request, &host(&topology, node)?, *ports.get(node)?))
+    };
+    let of_probe = |event: &Event| {
+        let requests = probe_requests(event).into_iter();
+        requests
+            .filter_map(|(node, request, bytes)| Some(padded(at(&node, &request)?, &request, bytes)))
+            .collect()
+    };
+    note_commands(
+        judgement,
+        history,
+        &|invoke| at(invoke.node.as_deref()?, &http_request(workload, invoke)?),
+        &of_probe,
+    );
 }
 
 fn ports(event: &Event) -> Option<BTreeMap<String, u16>> {
@@ -68,6 +79,14 @@ fn command(request: &HttpExchange, host: &str, port: u16) -> String {
         words.extend(["-H", "Content-Type: application/json", "--data-raw", &body].map(str::to_owned));
     }
     Vec::from_iter(words.iter().map(|word| shell_word(word))).join(" ")
+}
+
+/// Lets the shell append spaces to the body, which is the last word, until it has this size.
+fn padded(command: String, request: &HttpExchange, body_bytes: usize) -> String {
+    match body_bytes.saturating_sub(request.body.to_string().len()) {
+        0 => command,
+        spaces => format!("{command}\"$(printf %{spaces}s '')\""),
+    }
 }
 
 /// Any field may hold a secret, and so may its name.

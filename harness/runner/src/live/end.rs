@@ -92,6 +92,8 @@ async fn execute_steps(cluster: &LiveCluster, has_noted_violation: &mut bool) ->
         return checkpoint(cluster);
     };
     writes::repeat_unanswered(cluster).await?;
+    let rereads = ordeal_os::mutex::lock(&cluster.rereads).take();
+    crate::pause::until_stopped(rereads, cluster.config.interrupt.clone()).await;
     Ok(consumers::ask_silent(cluster, attempts).await?)
 }
 

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::{HttpStatus, Race, Turn, upset_nodes};
+use ordeal_core::internal::{CLOSED, HttpStatus, Race, Turn, upset_nodes};
 use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Next, Op, Outcome, Process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -38,6 +38,10 @@ pub(crate) enum Cause {
     Client,
     /// The server has no such path or method.
     NotServed,
+    /// The server wants credentials.
+    Unauthorized,
+    /// The connection ended without an HTTP response.
+    Closed,
     /// The client gave no answer in time.
     Timeout,
 }
@@ -47,6 +51,8 @@ impl Cause {
     fn of_error(error: &str) -> Option<Self> {
         match HttpStatus::of_error(error) {
             Some(HttpStatus(404 | 405 | 501)) => Some(Cause::NotServed),
+            Some(HttpStatus(401 | 403)) => Some(Cause::Unauthorized),
+            _ if error.starts_with(CLOSED) => Some(Cause::Closed),
             _ => error.starts_with(CLIENT_ERROR).then_some(Cause::Client),
         }
     }

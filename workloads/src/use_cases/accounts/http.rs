@@ -10,7 +10,8 @@ use super::answers::{Account, Balances, Partitions, Receipt};
 use super::op::{AccountOp, WITHOUT_PARTITIONS};
 use crate::checking::mismatch::Fields;
 use crate::http::body::parse;
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, found, kept, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, found, kept};
 use crate::load::typed_op::{client_with, perform};
 
 /// A client of the node at `base`.

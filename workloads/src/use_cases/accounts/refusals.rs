@@ -12,10 +12,9 @@ use serde::Deserialize;
 
 use super::answers::Transfer;
 use super::op::{ACCOUNTS_MAX, OPENING};
-use crate::checking::report::Report;
 use crate::checking::whole_history::Batch;
 use crate::use_cases::parts::absences;
-use crate::use_cases::parts::refusals::{NAME, Span, Unfounded, conclude, is_conflict, unfounded};
+use crate::use_cases::parts::refusals::{NAME, Span, Unfounded, WithoutReason, is_conflict};
 
 pub(super) const REFUSALS: Batch = Batch::new(NAME, check);
 
@@ -86,11 +85,11 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
             debits.entry(request_id).or_insert(Debit { amount, attempts: Vec::new() }).attempts.push(*op);
         }
     }
-    let mut report = Report::default();
-    accounts.iter_mut().for_each(|(id, account)| account.check(id, &mut report));
+    let mut without_reason = WithoutReason::default();
+    accounts.iter_mut().for_each(|(id, account)| account.check(id, &mut without_reason));
     let transfers = || operations.iter().filter(|op| op.f() == "transfer");
     let refused = transfers().filter(|op| is_conflict(op)).count();
-    conclude(report, transfers().filter(|op| op.kind() == EventKind::Ok).count() + refused, refused)
+    without_reason.conclude(transfers().filter(|op| op.kind() == EventKind::Ok).count() + refused, refused)
 }
 
 /// The balances that a read has returned, by account.
@@ -109,7 +108,7 @@ fn balances<'h>(op: &Operation<'h>) -> HashMap<&'h str, i64> {
 }
 
 impl Account<'_> {
-    fn check(&mut self, id: &str, report: &mut Report) {
+    fn check(&mut self, id: &str, without_reason: &mut WithoutReason) {
         sort_by_number(&mut self.reads, |(read, _)| read.ret);
         let first_call = |debit: &Debit<'_>| debit.attempts.iter().map(|op| op.call).min().unwrap_or(0);
         let begun = Sums::of(self.debits.values().map(|debit| (first_call(debit), debit.amount)));
@@ -128,7 +127,7 @@ impl Account<'_> {
             let least = balance.saturating_sub(others);
             if least >= debit.amount {
                 let why = format!("{id} had at least {least}, enough for {}", debit.amount);
-                report.add(unfounded(refusal, Unfounded { why, shown_by: Some(read) }));
+                without_reason.add(refusal, Unfounded { why, shown_by: Some(read) });
             }
         }
     }

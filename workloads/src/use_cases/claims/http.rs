@@ -11,7 +11,8 @@ use super::op::{ClaimOp, Document};
 use super::requests;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, Method, found, kept};
 use crate::load::typed_op::{client_with, perform};
 
 /// The length of a document, in bytes.

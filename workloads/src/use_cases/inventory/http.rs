@@ -11,7 +11,8 @@ use super::answers::{Done, Stock, number_of, request_id};
 use super::op::InventoryOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless};
 use crate::load::typed_op::{client_with, perform};
 
 /// The most pages of conflicts that are read.

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::IotOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse, parse_untyped, without_byte_order_mark};
-use crate::http::{Effect, HttpClient, Method, endless, judge, outcome, result};
+use crate::http::by_contract::{judge, outcome};
+use crate::http::{Effect, HttpClient, Method, endless, result};
 use crate::load::typed_op::{client_with, perform};
 
 /// The function that asks for a node's status. Histories do not have it.
@@ -156,7 +157,7 @@ async fn whole(http: &mut HttpClient, path: &str) -> Result<Value, Outcome> {
     let mut whole: Option<Page> = None;
     for _ in 0..PAGES_MAX {
         let from = whole.as_ref().map_or_else(String::new, |page| format!("&from={}", page.next));
-        let answer = http.get(&format!("{path}?consistency=strong&limit={PAGE}{from}")).await;
+        let answer = http.get_page(&format!("{path}?consistency=strong&limit={PAGE}{from}")).await;
         let page: Page = result(Effect::Read, judge(answer), parse_untyped)?;
         page.check(path, whole.as_ref().map(|before| before.next), &mut fields);
         let is_last = page.items.len() < PAGE;

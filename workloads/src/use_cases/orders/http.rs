@@ -9,7 +9,8 @@ use super::event::{Answer, NodeStatus, Order, Step, Steps, Stock};
 use super::op::OrderOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, Method, endless, kept, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, Method, endless, kept};
 use crate::load::typed_op::{client_with, perform};
 
 /// The page size of polls.

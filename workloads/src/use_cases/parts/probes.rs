@@ -2,6 +2,7 @@
 //! other client uses, so it knows the state without a model. Each use case describes its probes in `probes.txt`.
 //!
 //! All probes run before the first fault. The small ones run again later, one at a time, so that they meet faults.
+//! After the healing, the records of refused requests are read once more.
 
 mod script;
 mod table;
@@ -10,17 +11,19 @@ mod tests;
 mod values;
 mod wire;
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::{ProbeHost, Probes};
+use ordeal_core::internal::{LaterProbes, ProbeHost, Probes};
 use ordeal_core::{BoxFuture, Plan};
+use ordeal_os::mutex::lock;
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use self::script::Script;
+use self::script::{Refused, Script};
 use self::table::Probe;
 pub(crate) use self::table::{Mode, Table};
 use self::wire::Wire;
@@ -39,8 +42,11 @@ const TRIES_MAX: usize = 3;
 const RACES: usize = 4;
 /// The rounds after the first. Their number is fixed, because contracts let a service limit its records.
 const LATER_ROUNDS: usize = 2;
-/// How often status 500 must recur, each time after the success of an ordinary request. A fault may cause it at random.
-const FAILURE_REPETITIONS: usize = 10;
+/// How often a failure must recur, each time after the success of an ordinary request. The pauses before these attempts
+/// double from 2 ms, so that neither a rate limit nor a lagging read explains all.
+const FAILURE_REPETITIONS: u32 = 10;
+/// The longest time for the reads after the healing.
+const REREADS_MAX: Duration = Duration::from_secs(10);
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 
 /// Whether a record belongs to a probe. The checkers of lists of all records need to know.
@@ -51,12 +57,8 @@ pub(crate) fn is_of_probe(name: &str) -> bool {
 /// The probes of a workload; `None` unless it is a use case.
 pub(crate) fn of(workload: &str, plan: &Plan) -> Option<Box<dyn Probes>> {
     let mode = Mode { has_pattern: has_pattern(plan), has_keys: has_idempotency_keys(plan) };
-    Some(Box::new(Schedule {
-        table: Table::of(workload, mode)?.ok()?,
-        promise: promised(plan, &PROBES).to_owned(),
-        duration: Duration::from_millis(plan.duration_ms),
-        scripts: AtomicUsize::new(0),
-    }))
+    let table = Table::of(workload, mode)?.ok()?;
+    Some(Box::new(Schedule::new(table, promised(plan, &PROBES), Duration::from_millis(plan.duration_ms))))
 }
 
 struct Schedule {
@@ -66,23 +68,27 @@ struct Schedule {
     duration: Duration,
     /// How many have begun.
     scripts: AtomicUsize,
+    may_have_faults: AtomicBool,
+    refused: Mutex<Vec<Refused>>,
 }
 
 impl Probes for Schedule {
-    #[expect(clippy::async_yields_async, reason = "the caller runs the later rounds")]
-    fn begin(mut self: Box<Self>, host: Arc<dyn ProbeHost>) -> BoxFuture<'static, BoxFuture<'static, ()>> {
+    fn begin(mut self: Box<Self>, host: Arc<dyn ProbeHost>) -> BoxFuture<'static, LaterProbes> {
         Box::pin(async move {
             let mut wire = Wire::new(&host, self.table.contract);
+            let has_program = wire.has_program();
+            // A program gets the fields, but not the spaces between them.
+            self.table.probes.retain(|probe| !has_program || probe.body_bytes == 0);
             for demand in self.table.demands() {
                 let result = match (self.promise.as_str(), demand) {
                     ("none", _) | ("in-range", Demand::Range) => Conclusion::TurnedOff,
-                    ("auto", _) if wire.has_program() => Conclusion::NotAgreed,
-                    ("auto", Demand::Range) => Conclusion::IfValidating,
+                    ("auto", _) if has_program => Conclusion::NotAgreed,
                     _ => Conclusion::Planned,
                 };
-                let are_sent = matches!(result, Conclusion::Planned | Conclusion::IfValidating);
-                self.table.probes.retain(|probe| probe.demand != demand || are_sent);
-                host.record(json!(Record { demand, about: String::new(), result })).await;
+                self.table.probes.retain(|probe| probe.demand != demand || result == Conclusion::Planned);
+                let planned = self.table.probes.iter().filter(|probe| probe.demand == demand);
+                let reasons = BTreeSet::from_iter(planned.map(|probe| &probe.about)).len();
+                host.record(json!(Record { reasons, ..Record::new(demand, "", result) })).await;
             }
             let races = Vec::from_iter(self.table.probes.iter().filter(|probe| probe.is_race()).cloned());
             self.table.probes.extend(std::iter::repeat_n(races, RACES - 1).flatten());
@@ -96,20 +102,38 @@ impl Probes for Schedule {
                 lanes.spawn(Arc::clone(&schedule).first_round(wire, Arc::clone(&next)));
             }
             _ = timeout(FIRST_ROUND_MAX, async { while lanes.join_next().await.is_some() {} }).await;
-            Box::pin(async move {
-                lanes.join_all().await;
-                schedule.later_rounds(&mut wire).await;
-            }) as BoxFuture<'static, ()>
+            schedule.may_have_faults.store(true, Ordering::Relaxed);
+            let rereads = Arc::clone(&schedule).reread(Wire::new(&host, schedule.table.contract));
+            LaterProbes {
+                rounds: Box::pin(async move {
+                    lanes.join_all().await;
+                    schedule.later_rounds(&mut wire).await;
+                }),
+                rereads: Box::pin(async { _ = timeout(REREADS_MAX, rereads).await }),
+            }
         })
     }
 }
 
 impl Schedule {
+    fn new(table: Table, promise: &str, duration: Duration) -> Self {
+        Schedule {
+            table,
+            promise: promise.to_owned(),
+            duration,
+            scripts: AtomicUsize::new(0),
+            may_have_faults: AtomicBool::new(false),
+            refused: Mutex::default(),
+        }
+    }
+
     async fn first_round(self: Arc<Self>, mut wire: Wire, next: Arc<AtomicUsize>) {
         loop {
             let index = next.fetch_add(1, Ordering::Relaxed);
             let Some(probe) = self.table.probes.get(index) else { return };
-            for place in index..index + TRIES_MAX {
+            // Neighbours often have the same role.
+            let stride = wire.host.nodes().len().div_ceil(TRIES_MAX);
+            for place in (index..).step_by(stride).take(TRIES_MAX) {
                 if self.record(probe, &mut wire, place).await != Conclusion::Inconclusive {
                     break;
                 }
@@ -129,41 +153,66 @@ impl Schedule {
     }
 
     async fn record(&self, probe: &Probe, wire: &mut Wire, place: usize) -> Conclusion {
-        let result = self.decide(probe, wire, place).await;
-        let record = Record { demand: probe.demand, about: probe.about.clone(), result };
+        let record = match self.decide(probe, wire, place).await {
+            Conclusion::Broken(violation) if violation.wrong == Wrong::ReadFailed => {
+                Record::new(Demand::Valid, "it is an ordinary read", Conclusion::Broken(violation))
+            }
+            result => Record::new(probe.demand, &probe.about, result),
+        };
         wire.host.record(json!(record)).await;
         record.result
+    }
+
+    async fn reread(self: Arc<Self>, mut wire: Wire) {
+        let all = std::mem::take(&mut *lock(&self.refused));
+        for refused in all {
+            if let Some(violation) = refused.reread(&self.table, &mut wire).await {
+                let Probe { demand, about, .. } = &refused.probe;
+                wire.host.record(json!(Record::new(*demand, about, Conclusion::Broken(violation)))).await;
+            }
+        }
     }
 
     /// A missing check shows every time. So a violation must repeat, unless it is a race: what happens only once is a
     /// lost write or a stale read, which other rules name better.
     async fn decide(&self, probe: &Probe, wire: &mut Wire, place: usize) -> Conclusion {
-        let first = self.attempt(probe, wire, place).await;
+        let first = self.attempt(probe, wire, place, Duration::ZERO).await;
         let Conclusion::Broken(violation) = &first else { return first };
         if probe.is_race() {
             return first;
         }
+        let is_failure = matches!(violation.wrong, Wrong::Failed | Wrong::ReadFailed);
         // A service that is full or down, or lacks the operation, does not carry out an ordinary request either.
-        let needs_control = matches!(violation.wrong, Wrong::Refused | Wrong::Failed);
-        // The size of a large probe alone may overload a slow service.
-        let repetitions = match violation.wrong {
-            Wrong::Failed if probe.is_large() => return Conclusion::Inconclusive,
-            Wrong::Failed => FAILURE_REPETITIONS,
-            _ => 1,
-        };
-        for _ in 0..repetitions {
-            if needs_control && self.attempt(&probe.ordinary(), wire, place).await != Conclusion::Held {
+        let needs_control = is_failure || violation.wrong == Wrong::Refused;
+        let control = probe.ordinary();
+        for repetition in 1..=if is_failure { FAILURE_REPETITIONS } else { 1 } {
+            // A fault may hit only large requests, and the size of a large probe alone may overload a slow service.
+            if is_failure && (probe.is_large() || self.may_have_faults.load(Ordering::Relaxed)) {
                 return Conclusion::Inconclusive;
             }
-            if !matches!(self.attempt(probe, wire, place).await, Conclusion::Broken(_)) {
+            if needs_control && self.attempt(&control, wire, place, Duration::ZERO).await != Conclusion::Held
+            {
+                return Conclusion::Inconclusive;
+            }
+            let again = self.attempt(probe, wire, place, Duration::from_millis(1 << repetition)).await;
+            if !matches!(again, Conclusion::Broken(_)) {
                 return Conclusion::Inconclusive;
             }
         }
         first
     }
 
-    async fn attempt(&self, probe: &Probe, wire: &mut Wire, place: usize) -> Conclusion {
+    async fn attempt(&self, probe: &Probe, wire: &mut Wire, place: usize, pause: Duration) -> Conclusion {
         let prefix = format!("{PREFIX}{}-", self.scripts.fetch_add(1, Ordering::Relaxed));
-        Script::new(&self.table, probe, prefix, wire, place).run().await
+        let mut script = Script::new(&self.table, probe, prefix, wire, place, pause);
+        let conclusion = script.run().await;
+        match conclusion {
+            Conclusion::Held => lock(&self.refused).extend(script.into_refused()),
+            Conclusion::Broken(_) if self.promise == "auto" && script.has_only_passed_a_technical_limit() => {
+                return Conclusion::Lenient;
+            }
+            _ => {}
+        }
+        conclusion
     }
 }

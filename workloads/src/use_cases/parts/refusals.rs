@@ -8,10 +8,11 @@ use std::collections::HashMap;
 use ordeal_checkers::format::count;
 use ordeal_core::internal::HttpStatus;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation};
+use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, which};
+use crate::http::by_contract::is_plain_conflict;
 
 pub(crate) const NAME: &str = "refusals";
 
@@ -67,17 +68,40 @@ pub(crate) fn is_conflict(op: &Operation<'_>) -> bool {
     is_refused_with(op, HttpStatus(409))
 }
 
-/// The anomaly of a refusal.
-pub(crate) fn unfounded(refusal: &Operation<'_>, Unfounded { why, shown_by }: Unfounded<'_>) -> Anomaly {
-    let message = format!("{} was refused with 409, but {why}.", which(refusal));
-    let cited = Vec::from_iter(shown_by.iter().chain([refusal]));
-    anomaly(FOUNDED.anomalies[0], refusal.key(), &cited, message).blaming(refusal.index()).marking(why)
+/// The refusals to which none of the contract's reasons applies.
+#[derive(Default)]
+pub(crate) struct WithoutReason {
+    report: Report,
+    /// Those in a framework's own format. They claim none of the contract's reasons, so they accuse nobody.
+    plain: usize,
 }
 
-/// The finding about this many changes that succeeded or got 409. `refused` of them got 409.
-pub(crate) fn conclude(report: Report, changes: usize, refused: usize) -> Finding {
-    let checked = format!("{} in {}", count(refused, "refusal"), count(changes, "change"));
-    report.finding(NAME, checked, false).tested(&FOUNDED, changes)
+impl WithoutReason {
+    pub(crate) fn add(&mut self, refusal: &Operation<'_>, Unfounded { why, shown_by }: Unfounded<'_>) {
+        if refusal.complete.and_then(|end| end.error.as_deref()).is_some_and(is_plain_conflict) {
+            self.plain += 1;
+            return;
+        }
+        let message = format!("{} was refused with 409, but {why}.", which(refusal));
+        let cited = Vec::from_iter(shown_by.iter().chain([refusal]));
+        let found = anomaly(FOUNDED.anomalies[0], refusal.key(), &cited, message);
+        self.report.add(found.blaming(refusal.index()).marking(why));
+    }
+
+    /// The finding about this many changes that succeeded or got 409. `refused` of them got 409.
+    pub(crate) fn conclude(self, changes: usize, refused: usize) -> Finding {
+        let checked = format!("{} in {}", count(refused, "refusal"), count(changes, "change"));
+        let finding = self.report.finding(NAME, checked, false);
+        if self.plain == 0 || !finding.anomalies.is_empty() {
+            return finding.tested(&FOUNDED, changes);
+        }
+        let reason = format!(
+            "{} with 409 had no reason that Ordeal can see. Answer contention with 429 or 503, and add \
+             `\"definite\": true` to the other refusals",
+            count(self.plain, "refusal")
+        );
+        finding.not_tested(&FOUNDED, &reason)
+    }
 }
 
 impl Checker for Refusals {
@@ -154,25 +178,27 @@ impl Intake for Observed {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let mut report = Report::default();
+        let mut without_reason = WithoutReason::default();
         let is_excused =
             |op: &Operation<'_>| self.attempts[&request(op)].iter().any(|other| other.excuses(op));
         for refusal in self.refused.iter().map(Kept::op).filter(|op| !is_excused(op)) {
             let related = self.related.get(&refusal.key().cloned()).into_iter().flatten();
             if let Some(found) = (self.checker.judge)(&refusal, &Vec::from_iter(related.map(Kept::op))) {
-                report.add(unfounded(&refusal, found));
+                without_reason.add(&refusal, found);
             }
         }
-        conclude(report, self.changes, self.refused.len())
+        without_reason.conclude(self.changes, self.refused.len())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::Outcome;
     use serde_json::json;
 
     use super::*;
     use crate::checking::by_hand::{Line, VALID, check, checked, found, history, outcomes};
+    use crate::http::{Effect, Reply, by_contract};
 
     #[test]
     fn a_request_with_a_new_id_has_no_conflict() {
@@ -184,6 +210,22 @@ mod tests {
         assert_eq!(check(&*checker, &[attempt(0).ended("info"), attempt(10).refused(409)]), VALID);
         assert_eq!(check(&*checker, &[attempt(0), attempt(1).refused(409)]), VALID);
         assert_eq!(check(&*checker, &[attempt(0).refused(409), attempt(1).refused(503)]), VALID);
+    }
+
+    #[test]
+    fn a_plain_409_is_a_refusal_whose_unknown_reason_accuses_nobody() {
+        let outcome = |body: &'static str| {
+            let reply = Reply { status: 409, body: body.into() };
+            by_contract::outcome(Effect::Mutation, Ok(reply), |_| Ok(json!(null)))
+        };
+        assert!(matches!(outcome(r#"{"definite":false}"#), Outcome::Info(_)));
+        let Outcome::Fail(error) = outcome(r#"{"detail":"conflict"}"#) else { panic!("it is no refusal") };
+        let refused = Line::new(0, "move", json!([5, 1]), json!(5)).on("m0").refused(409);
+        let mut history = history(&[refused], Vec::new());
+        history.events.iter_mut().for_each(|event| event.error = event.error.take().and(Some(error.clone())));
+        let finding = checked(&*Refusals::of_reused_ids(&["move"]), &history);
+        assert!(finding.anomalies.is_empty());
+        assert_eq!(outcomes(&finding, &RULES), ["not tested"]);
     }
 
     #[test]

@@ -12,7 +12,8 @@ use super::versions::{Version, versioned};
 use super::{PatientOp, READ_COPY};
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse, parse_nullable};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply};
 use crate::load::typed_op::{client_with, perform};
 
 /// All kinds of entries in the contract.

@@ -22,7 +22,8 @@ use super::op::{Score, ScoreOp, match_name};
 use super::{ABOUT, NAME, RETRIES, Scores};
 use crate::checking::responses::with_shared_checkers;
 use crate::http::body::{parse, parse_nullable};
-use crate::http::{Effect, HttpClient, endless, judge, outcome, result};
+use crate::http::by_contract::{judge, outcome};
+use crate::http::{Effect, HttpClient, endless, result};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::typed_op::{client_with, perform};
@@ -117,7 +118,7 @@ async fn events(http: &mut HttpClient, of: &str) -> Result<Value, Outcome> {
     let mut events = Vec::new();
     let mut from = 0;
     for _ in 0..PAGES_MAX {
-        let page: Page<ScoreBody> = match http.get(&format!("/matches/{of}/events?from={from}")).await {
+        let page: Page<ScoreBody> = match http.get_page(&format!("/matches/{of}/events?from={from}")).await {
             Ok(reply) if reply.status == 404 => return Ok(Value::Array(events)),
             answer => result(Effect::Read, judge(answer), parse)?,
         };

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::op::{Score, ScoreOp};
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless};
 use crate::load::typed_op::{client_with, perform};
 
 /// The most pages of one stream that are read.

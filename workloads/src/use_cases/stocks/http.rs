@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::op::{StockOp, request_id};
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse, parse_nullable};
-use crate::http::{Effect, HttpClient, Method, endless, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, Method, endless};
 use crate::load::typed_op::{client_with, perform};
 
 /// The most pages of an audit feed that are read.

@@ -20,7 +20,8 @@ use super::load::VISIT_EVERY_MS;
 use super::op::TelecomOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, judge, kept, outcome, result};
+use crate::http::by_contract::{judge, outcome};
+use crate::http::{Effect, Failure, HttpClient, HttpError, Method, Reply, kept, result};
 use crate::load::typed_op::{client_with, perform};
 
 /// The most requests for one operation, including redirects and retries after temporary errors.

@@ -13,7 +13,8 @@ use super::answers::{
 use super::op::TradeOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, HttpError, Method, Reply, endless};
 use crate::load::typed_op::{client_with, perform};
 use crate::use_cases::parts::probes::is_of_probe;
 

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
-use crate::http::{Effect, HttpClient, found, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, found};
 use crate::load::typed_op::{client_with, perform};
 use crate::use_cases::accounts::http::send;
 use crate::use_cases::accounts::op::AccountOp;

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse, parse_nullable};
-use crate::http::{Effect, HttpClient, Method, found, kept, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, Method, found, kept};
 use crate::load::typed_op::{client_with, perform};
 use crate::use_cases::claims::http::{ClaimState, claim_state, seen, text_of};
 use crate::use_cases::claims::op::{ClaimOp, Document};

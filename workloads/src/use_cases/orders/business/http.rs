@@ -6,7 +6,8 @@ use ordeal_core::{Client, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::http::{Effect, HttpClient, Method, kept, outcome};
+use crate::http::by_contract::outcome;
+use crate::http::{Effect, HttpClient, Method, kept};
 use crate::load::typed_op::{client_with, perform};
 use crate::use_cases::orders::event::{Status, Taken};
 use crate::use_cases::orders::op::OrderOp;

@@ -1,9 +1,12 @@
-//! Runs one probe, and judges it. It sends no request again, and all go to one node but the second of a race.
+//! Runs one probe, and judges it. All its requests go to one node but the second of a race.
 //!
 //! A forbidden request has had an effect if a read shows one, whatever its status was. A 2xx is evidence too, because
 //! it means "done" in every contract. The exception is a reused request id, which may get the first response again.
 
+use std::time::Duration;
+
 use serde_json::Value;
+use tokio::time::sleep;
 
 use super::table::{Probe, Step, Table};
 use super::values::{Fit, Scope, abridged, fit};
@@ -17,6 +20,8 @@ const REQUEST_ID: &str = "$r";
 enum Stop {
     Inconclusive,
     Broken(Wrong),
+    /// A valid read, with this `operationId`, has failed.
+    ReadFailed(&'static str, Exchange),
 }
 
 /// What a read has shown.
@@ -36,6 +41,37 @@ pub(super) struct Script<'a> {
     scope: Scope,
     setup: Vec<Exchange>,
     requests: Vec<Exchange>,
+    /// The pause before each request after the setup.
+    pause: Duration,
+    /// Whether the forbidden request was refused, once it was sent.
+    is_refused: Option<bool>,
+}
+
+/// A forbidden request that has had no effect so far.
+pub(super) struct Refused {
+    pub(super) probe: Probe,
+    place: usize,
+    scope: Scope,
+    setup: Vec<Exchange>,
+    requests: Vec<Exchange>,
+}
+
+impl Refused {
+    /// Reads its records again, and returns the violation if they have changed.
+    pub(super) async fn reread(&self, table: &Table, wire: &mut Wire) -> Option<Violation> {
+        let mut script = Script {
+            scope: self.scope.clone(),
+            setup: self.setup.clone(),
+            requests: self.requests.clone(),
+            ..Script::new(table, &self.probe, String::new(), wire, self.place, Duration::ZERO)
+        };
+        for read in &self.probe.block.watched {
+            if let Ok((Shown::Other, wrong)) = script.read(read, &read.patterns).await {
+                return Some(Violation { is_after_healing: true, ..script.violation(wrong) });
+            }
+        }
+        None
+    }
 }
 
 impl<'a> Script<'a> {
@@ -46,28 +82,66 @@ impl<'a> Script<'a> {
         prefix: String,
         wire: &'a mut Wire,
         place: usize,
+        pause: Duration,
     ) -> Self {
         let now_ms = wire.host.now_ns() / 1_000_000;
         let scope = Scope { prefix, long_name: probe.long_name.clone(), now_ms, ..Scope::default() };
-        Script { table, probe, wire, place, scope, setup: Vec::new(), requests: Vec::new() }
+        Script {
+            table,
+            probe,
+            wire,
+            place,
+            scope,
+            setup: Vec::new(),
+            requests: Vec::new(),
+            pause,
+            is_refused: None,
+        }
     }
 
-    pub(super) async fn run(mut self) -> Conclusion {
+    pub(super) async fn run(&mut self) -> Conclusion {
         match self.steps().await {
             Ok(()) => Conclusion::Held,
             Err(Stop::Inconclusive) => Conclusion::Inconclusive,
-            Err(Stop::Broken(wrong)) => {
-                let is_change = self.probe.demand == Demand::State && matches!(wrong, Wrong::Read { .. });
-                let also = if is_change { self.probe.block.breaks.map(str::to_owned) } else { None };
-                let operation = self.probe.requests[0].operation.to_owned();
+            Err(Stop::Broken(wrong)) => Conclusion::Broken(self.violation(wrong)),
+            // Its confirmation would have to repeat the race.
+            Err(Stop::ReadFailed(..)) if self.probe.is_race() => Conclusion::Inconclusive,
+            Err(Stop::ReadFailed(operation, read)) => {
+                self.setup.append(&mut self.requests);
+                self.requests.push(read);
                 Conclusion::Broken(Violation {
-                    wrong,
-                    operation,
-                    requests: self.requests,
-                    setup: self.setup,
-                    also,
+                    operation: operation.to_owned(),
+                    ..self.violation(Wrong::ReadFailed)
                 })
             }
+        }
+    }
+
+    /// Whether its request is beyond a technical limit, and was sent but not refused.
+    pub(super) fn has_only_passed_a_technical_limit(&self) -> bool {
+        self.probe.demand == Demand::Range && !self.probe.is_of_business && self.is_refused == Some(false)
+    }
+
+    pub(super) fn into_refused(self) -> Option<Refused> {
+        let Script { probe, place, scope, setup, requests, .. } = self;
+        (self.is_refused == Some(true)).then(|| Refused {
+            probe: probe.clone(),
+            place,
+            scope,
+            setup,
+            requests,
+        })
+    }
+
+    fn violation(&self, wrong: Wrong) -> Violation {
+        let is_change = self.probe.demand == Demand::State && matches!(wrong, Wrong::Read { .. });
+        Violation {
+            wrong,
+            operation: self.probe.requests[0].operation.to_owned(),
+            requests: self.requests.clone(),
+            setup: self.setup.clone(),
+            also: if is_change { self.probe.block.breaks.map(str::to_owned) } else { None },
+            is_after_healing: false,
         }
     }
 
@@ -118,6 +192,7 @@ impl<'a> Script<'a> {
         }
         let response = self.send(step).await;
         let is_done = self.is_done(&response);
+        self.is_refused = Some(response.is_refusal());
         let mut is_decided = is_done || response.is_refusal();
         for read in watched {
             match self.read(read, &read.patterns).await {
@@ -141,7 +216,7 @@ impl<'a> Script<'a> {
         if response.is_refusal() && response.is_definite && !self.is_pending(&response) {
             return Err(Stop::Broken(Wrong::Refused));
         }
-        if response.status == 500 {
+        if self.has_failed(&response) {
             return Err(Stop::Broken(Wrong::Failed));
         }
         if !self.is_done(&response) {
@@ -198,6 +273,7 @@ impl<'a> Script<'a> {
     /// Sends the request under test.
     async fn send(&mut self, step: &Step) -> Response {
         let request = self.request(step, self.probe.body_bytes);
+        sleep(self.pause).await;
         let (response, exchange) = self.wire.send(self.place, &request).await;
         self.scope.request = request.fields;
         self.requests.push(exchange);
@@ -206,7 +282,12 @@ impl<'a> Script<'a> {
 
     /// What a read shows, and the evidence in case that is wrong. Without patterns, no record is due.
     async fn read(&mut self, step: &Step, patterns: &[Value]) -> Result<(Shown, Wrong), Stop> {
+        sleep(self.pause).await;
         let (response, read) = self.wire.read(self.place, self.request(step, 0)).await;
+        let has_valid_id = self.probe.demand != Demand::Range || self.probe.long_name.is_none();
+        if has_valid_id && self.has_failed(&response) {
+            return Err(Stop::ReadFailed(step.operation, read));
+        }
         let empty = &self.table.templates[step.operation].patterns;
         // An id that is too long names no record.
         let is_malformed = response.is_refusal() && self.probe.demand == Demand::Range;
@@ -241,6 +322,10 @@ impl<'a> Script<'a> {
     fn is_pending(&self, response: &Response) -> bool {
         let pending = &self.table.pending;
         pending.contains(&response.status.into()) || self.fit(pending, response) == Fit::Same
+    }
+
+    fn has_failed(&self, response: &Response) -> bool {
+        response.is_failure() && !self.is_pending(response)
     }
 
     fn is_done(&self, response: &Response) -> bool {

@@ -48,6 +48,8 @@ pub(super) struct Probe {
     pub(super) about: String,
     /// Whether it reuses a request id. A service may then repeat its first response.
     pub(super) is_reuse: bool,
+    /// Whether the business forbids its value. Other limits are technical, and a service may accept more.
+    pub(super) is_of_business: bool,
     pub(super) block: Block,
     pub(super) requests: Vec<Step>,
     /// A name, and the length to which it is padded.
@@ -82,6 +84,7 @@ impl Probe {
     pub(super) fn ordinary(&self) -> Probe {
         let block = Block { expected: Vec::new(), ..self.block.clone() };
         Probe {
+            demand: Demand::Valid,
             requests: vec![block.ordinary.clone()],
             block,
             long_name: None,
@@ -150,6 +153,7 @@ impl Table {
             "breaks" => block.breaks = Some(rest),
             "accept" => _ = self.add(Demand::Valid, block, rest, about)?,
             "exceed" => _ = self.add(Demand::Range, block, rest, about)?,
+            "forbid" => self.add(Demand::Range, block, rest, about)?.is_of_business = true,
             "refuse" => _ = self.add(Demand::State, block, rest, about)?,
             "reuse" => self.add(Demand::State, block, rest, about)?.is_reuse = true,
             "range" | "length" => self.add_limits(block, rest, keyword == "length")?,
@@ -186,6 +190,7 @@ impl Table {
             demand,
             about: about.to_owned(),
             is_reuse: false,
+            is_of_business: false,
             block: block.clone(),
             requests: changed(&block.ordinary, text)?,
             long_name: None,

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use ordeal_core::internal::rules::{RuleOutcome, rule_results};
-use ordeal_core::internal::{LEFT_OUT, PROBE_EVENT, ProbeHost, Probes};
+use ordeal_core::internal::{PROBE_EVENT, ProbeHost, Probes};
 use ordeal_core::{
     BoxFuture, Checker, Client, Event, EventKind, Finding, History, Op, Outcome, Process, Verdict, Workload,
 };
@@ -195,6 +195,16 @@ enum Service {
     Overflows,
     /// It answers the first such texts with 500, as if a fault had met them.
     FailsForAWhile,
+    /// It answers the longest valid text with 503.
+    CannotEncode,
+    /// It answers the read of a missing document with 500.
+    FailsOnMissing,
+    /// It overwrites, and answers two of three requests with 429.
+    ThrottlesAndOverwrites,
+    /// It stores a text that is too long, and then refuses it.
+    ChecksLate,
+    /// A restart applies the requests that it has refused.
+    JournalsFirst,
     Full,
     NotImplemented,
 }
@@ -202,13 +212,32 @@ enum Service {
 fn router(service: Service) -> Router {
     let documents = Arc::new(Mutex::new((HashMap::<String, String>::new(), 0)));
     let written = Arc::clone(&documents);
+    let journal = Arc::new(Mutex::new(Vec::new()));
+    let (journaled, restarted) = (Arc::clone(&journal), Arc::clone(&documents));
+    let restart = move || async move {
+        if service == Service::JournalsFirst {
+            restarted.lock().unwrap().0.extend(journaled.lock().unwrap().clone());
+        }
+    };
     let add = move |Json(body): Json<Value>| async move {
         let (documents, conflicts) = &mut *written.lock().unwrap();
         let name = body["request_id"].as_str().unwrap().to_owned();
         let mut text = body["text"].as_str().unwrap().to_owned();
         let is_taken = documents.contains_key(&name);
         *conflicts += usize::from(is_taken || service == Service::FailsForAWhile && text.len() == 8);
+        let mut journal = journal.lock().unwrap();
+        journal.push((name.clone(), text.clone()));
         match service {
+            Service::ThrottlesAndOverwrites if journal.len() % 3 != 0 => {
+                return refused(StatusCode::TOO_MANY_REQUESTS, true);
+            }
+            Service::CannotEncode if text.len() == 8 => {
+                return refused(StatusCode::SERVICE_UNAVAILABLE, true);
+            }
+            Service::ChecksLate if text.len() > 8 => {
+                documents.insert(name, text);
+                return refused(StatusCode::BAD_REQUEST, true);
+            }
             Service::NotImplemented => return refused(StatusCode::NOT_IMPLEMENTED, true),
             Service::Full => return refused(StatusCode::PAYLOAD_TOO_LARGE, true),
             Service::Crashes if is_taken || text.len() > 8 => {
@@ -227,7 +256,7 @@ fn router(service: Service) -> Router {
             _ if !is_taken => {}
             Service::Replays => return ok(json!({})),
             Service::Pretends => return ok(json!({ "text": text })),
-            Service::Overwrites => {}
+            Service::Overwrites | Service::ThrottlesAndOverwrites => {}
             Service::OverwritesOnce if *conflicts == 1 => {}
             Service::OverwritesAndFails => {
                 documents.insert(name, text);
@@ -245,10 +274,12 @@ fn router(service: Service) -> Router {
     let read = move |Path((_, name)): Path<(String, String)>| async move {
         match documents.lock().unwrap().0.get(&name) {
             Some(text) => ok(json!({ "text": text })),
+            None if service == Service::FailsOnMissing => refused(StatusCode::INTERNAL_SERVER_ERROR, false),
             None => refused(StatusCode::NOT_FOUND, true),
         }
     };
     Router::new()
+        .route("/restart", get(restart))
         .route("/policies/{id}/documents", post(add))
         .route("/policies/{id}/documents/{name}", get(read))
 }
@@ -310,13 +341,12 @@ impl ProbeHost for Host {
 async fn run(text: &'static str, service: Service, promise: &str, has_program: bool) -> Finding {
     let host =
         Arc::new(Host { address: spawn(router(service)).await, has_program, events: Mutex::default() });
-    let schedule = Schedule {
-        table: Table::parse(Contract::of("claims").unwrap(), text, CORE).unwrap(),
-        promise: promise.to_owned(),
-        duration: Default::default(),
-        scripts: Default::default(),
-    };
-    Box::new(schedule).begin(Arc::<Host>::clone(&host)).await.await;
+    let table = Table::parse(Contract::of("claims").unwrap(), text, CORE).unwrap();
+    let later =
+        Box::new(Schedule::new(table, promise, Default::default())).begin(Arc::<Host>::clone(&host)).await;
+    later.rounds.await;
+    _ = crate::http::HttpClient::new(host.address).get("/restart").await;
+    later.rereads.await;
     let events = host.events.lock().unwrap().clone();
     let finding = ProbeResults.check(&History { events, truncated: None });
     says_what_is_wrong(&finding);
@@ -350,6 +380,10 @@ async fn probes_demand_the_lack_of_an_effect_and_not_a_status() {
         (Service::Truncates, &["held", "held", "valid-mishandled"]),
         (Service::Overflows, &["held", "held", "valid-mishandled"]),
         (Service::FailsForAWhile, &["held", "held", "held"]),
+        (Service::CannotEncode, &["held", "held", "valid-mishandled"]),
+        (Service::FailsOnMissing, &["held", "untested", "valid-mishandled"]),
+        (Service::ThrottlesAndOverwrites, overwritten),
+        (Service::JournalsFirst, &["forbidden-effect", "limit-ignored", "held", "changed-document"]),
         (Service::Forgets, &["untested", "held", "held"]),
         (Service::Crashes, &["untested", "untested", "held"]),
         (Service::Full, &["untested", "held", "untested"]),
@@ -364,28 +398,36 @@ async fn probes_demand_the_lack_of_an_effect_and_not_a_status() {
 }
 
 #[tokio::test]
-async fn by_default_only_a_service_that_enforces_most_limits_must_enforce_all() {
-    const LIMITS: &str = r#"
+async fn by_default_a_service_may_accept_more_than_a_technical_limit() {
+    const FORBIDDEN: &str = r#"
 request addDocument {"id":"$p","request_id":"$r","text":"first"}
 probe addDocument
-  exceed {"text":"long enough"} : it has 11 characters
-  exceed {"text":"much too long"} : it has 13 characters
-  exceed {"text":"eight..."} : it has 8 characters
+  forbid {"text":"long enough"} : the business forbids it
 "#;
-    let [most, none] = [Service::Correct, Service::HasNoLimit].map(|it| run(LIMITS, it, "auto", false));
-    let (most, none) = tokio::join!(most, none);
-    assert_eq!(outcomes(&most), ["limit-ignored"]);
-    assert_eq!((none.verdict, outcomes(&none)), (Verdict::Valid, vec!["untested".to_owned()]));
+    let (lenient, late, forbidden) = tokio::join!(
+        run(DOCUMENTS, Service::HasNoLimit, "auto", false),
+        run(DOCUMENTS, Service::ChecksLate, "auto", false),
+        run(FORBIDDEN, Service::HasNoLimit, "auto", false)
+    );
+    assert_eq!(lenient.verdict, Verdict::Valid);
+    assert_eq!(outcomes(&lenient), ["held", "untested", "held"]);
+    assert_eq!(outcomes(&late), ["held", "limit-ignored", "held"]);
+    assert_eq!(outcomes(&forbidden), ["limit-ignored"]);
 }
 
 #[tokio::test]
-async fn a_probe_that_no_attempt_has_decided_is_named() {
-    let left_out = async |service| run(DOCUMENTS, service, "auto", false).await.measurements.remove(LEFT_OUT);
-    let named = "1 probe without a clear answer (such as: another document has this name)";
-    assert_eq!(
-        tokio::join!(left_out(Service::Forgets), left_out(Service::Correct)),
-        (Some(json!([named])), None)
-    );
+async fn a_rule_is_not_held_while_one_of_its_probes_is_undecided() {
+    const TWO: &str = r#"
+request addDocument {"id":"$p","request_id":"$r","text":"first"}
+probe addDocument
+  exceed {"text":"long enough"} : it is long
+probe addDocument
+  given addDocument {"text":"long enough"}
+  exceed {"text":"much too long"} : its setup fails
+"#;
+    let finding = run(TWO, Service::Correct, "auto", false).await;
+    assert_eq!(outcomes(&finding), ["untested"]);
+    assert!(json!(finding).to_string().contains("1 probe got no clear answer (such as: its setup fails)"));
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ordeal_checkers::format::cut;
 use ordeal_core::internal::ProbeHost;
@@ -12,15 +13,19 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::values::abridged;
-use crate::checking::probes::Exchange;
+use crate::checking::probes::{Exchange, WholeRequest};
 use crate::http::body::{parse, parse_untyped, quote};
+use crate::http::by_contract::judge;
 use crate::http::forward::Contract;
-use crate::http::{Failure, HttpClient, Method, Reply, judge};
+use crate::http::{Failure, HttpClient, HttpError, Method, Reply};
 use crate::load::typed_op::{client_with, input, perform};
 
 const REDIRECTS_MAX: usize = 3;
 const PAGES_MAX: usize = 300;
 const URL_CHARS_MAX: usize = 80;
+/// How often a request is sent again after status 429. Each pause is longer by this much.
+const BACKOFFS_MAX: u32 = 16;
+const BACKOFF: Duration = Duration::from_millis(15);
 /// The statuses that refuse a request for what it says, and not for where or when it arrives.
 const REFUSALS: [u16; 5] = [400, 404, 409, 413, 422];
 
@@ -39,6 +44,8 @@ pub(super) struct Response {
     pub(super) body: Value,
     /// Whether it says that the request had no effect.
     pub(super) is_definite: bool,
+    /// Whether the connection ended instead.
+    is_closed: bool,
 }
 
 impl Response {
@@ -49,6 +56,10 @@ impl Response {
 
     pub(super) fn is_refusal(&self) -> bool {
         REFUSALS.contains(&self.status)
+    }
+
+    pub(super) fn is_failure(&self) -> bool {
+        self.is_closed || matches!(self.status, 500 | 502..)
     }
 }
 
@@ -75,7 +86,14 @@ impl Wire {
 
     pub(super) async fn send(&mut self, place: usize, request: &Request) -> (Response, Exchange) {
         let mut client = self.take(place);
-        let response = ask(&*self.host, &mut client, request).await;
+        let mut response = ask(&*self.host, &mut client, request).await;
+        for backoffs in 1..=BACKOFFS_MAX {
+            if response.as_ref().is_none_or(|it| it.status != 429 || !it.is_definite) {
+                break;
+            }
+            tokio::time::sleep(BACKOFF * backoffs).await;
+            response = ask(&*self.host, &mut client, request).await;
+        }
         self.conclude(place, client, request, response)
     }
 
@@ -139,11 +157,14 @@ impl Wire {
         }
         let mut body = request.fields.clone();
         let (method, url) = self.contract.request_line(&request.operation, &mut body).unwrap_or_default();
-        let body = if body.is_empty() { String::new() } else { format!(" {}", abridged(&body.into())) };
+        let body = if body.is_empty() { Value::Null } else { body.into() };
+        let quoted = if body.is_null() { String::new() } else { format!(" {}", abridged(&body)) };
+        let answered = response.as_ref().filter(|it| !it.is_closed);
         let exchange = Exchange {
             node: self.nodes[place].clone(),
-            request: format!("{method} {}{body}", cut(&url, URL_CHARS_MAX)),
-            response: response.as_ref().map(|it| format!("{} {}", it.status, abridged(&it.body))),
+            request: format!("{method} {}{quoted}", cut(&url, URL_CHARS_MAX)),
+            response: answered.map(|it| format!("{} {}", it.status, abridged(&it.body))),
+            whole: Some(WholeRequest { method, url, body, body_bytes: request.body_bytes }),
         };
         (response.unwrap_or_default(), exchange)
     }
@@ -156,10 +177,6 @@ async fn ask(
 ) -> Option<Response> {
     let client = client.as_mut()?;
     let is_program = client.starting().is_some();
-    // A program gets the fields, but not the spaces between them.
-    if is_program && request.body_bytes > 0 {
-        return None;
-    }
     let op = Op { f: request.operation.clone().into(), key: None, value: json!(request) };
     let Outcome::Ok(response) = host.answer(&mut **client, &op).await? else { return None };
     let mut response: Response = serde_json::from_value(response).ok()?;
@@ -200,15 +217,22 @@ impl Workload for Raw {
         Some(client_with((self.0, HttpClient::new(base)), |(contract, http), op| {
             perform(input(contract.name, op), |request| async {
                 match transmit(contract, http, request).await {
-                    Some(reply) => Outcome::Ok(json!(response(reply))),
-                    None => Outcome::Info("no response".to_owned()),
+                    Some(Ok(reply)) => Outcome::Ok(json!(response(reply))),
+                    Some(Err(HttpError::NoAnswer(_))) => {
+                        Outcome::Ok(json!(Response { is_closed: true, ..Response::default() }))
+                    }
+                    Some(Err(HttpError::NotSent(_))) | None => Outcome::Info("no response".to_owned()),
                 }
             })
         }))
     }
 }
 
-async fn transmit(contract: &Contract, http: &mut HttpClient, mut request: Request) -> Option<Reply> {
+async fn transmit(
+    contract: &Contract,
+    http: &mut HttpClient,
+    mut request: Request,
+) -> Option<Result<Reply, HttpError>> {
     let (method, url) = contract.request_line(&request.operation, &mut request.fields)?;
     let method: Method = method.parse().ok()?;
     let mut body = Vec::new();
@@ -217,10 +241,10 @@ async fn transmit(contract: &Contract, http: &mut HttpClient, mut request: Reque
         let spaces = request.body_bytes.saturating_sub(body.len());
         body.splice(1..1, std::iter::repeat_n(b' ', spaces));
     }
-    let mut reply = http.send(method.clone(), &url, body.clone()).await.ok()?;
+    let mut reply = http.send(method.clone(), &url, body.clone()).await;
     for _ in 0..REDIRECTS_MAX {
-        let Some((address, url)) = redirect(&reply) else { break };
-        reply = HttpClient::new(address).send(method.clone(), &url, body.clone()).await.ok()?;
+        let Some((address, url)) = reply.as_ref().ok().and_then(redirect) else { break };
+        reply = HttpClient::new(address).send(method.clone(), &url, body.clone()).await;
     }
     Some(reply)
 }
@@ -239,5 +263,6 @@ fn response(reply: Reply) -> Response {
         status: reply.status,
         body: parse_untyped(&reply.body).unwrap_or_else(|_| quote(&reply.body).into()),
         is_definite: matches!(judge(Ok(reply)), Err(Failure::NotDone(_))),
+        is_closed: false,
     }
 }
