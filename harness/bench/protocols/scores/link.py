@@ -51,7 +51,8 @@ class Link:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
                     reader, writer = await asyncio.open_connection(*self.address, limit=MAX_LINE_BYTES)
-                await self.run_session(reader, writer)
+                # In Python 3.11, a task group that has failed leaves its task cancelled, which breaks later timeouts.
+                await asyncio.create_task(self.run_session(reader, writer))
             except* (OSError, ValueError, RequestError) as errors:
                 print(f"no session: {errors.exceptions[0]!r}", flush=True)
             await asyncio.sleep(RECONNECT_AFTER_S)
