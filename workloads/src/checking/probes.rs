@@ -45,7 +45,7 @@ impl Demand {
             Demand::Range => Rule {
                 sentence: "A request beyond a limit of the contract has no effect",
                 anomalies: &["limit-ignored"],
-                cause: "a field is not validated",
+                cause: "a field is not validated, or only after the write",
                 evidence: "request(s) beyond a limit",
             },
             Demand::Valid => Rule {
@@ -117,6 +117,9 @@ pub(crate) struct Violation {
     /// Whether only a read after the healing has shown it.
     #[serde(default)]
     pub(crate) is_after_healing: bool,
+    /// Whether a forbidden request was refused, and yet had an effect.
+    #[serde(default)]
+    pub(crate) is_refused: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -359,8 +362,10 @@ fn anomaly(demand: Demand, about: &str, violation: &Violation, event: &Event) ->
     let details = json!({ "setup": Vec::from_iter(violation.setup.iter().map(abridged)) });
     let mut anomaly = Anomaly { name, message, key: None, events: vec![event.index], details };
     anomaly.add_alternative(match demand {
-        Demand::Range => "If the service need not validate, set `--promise probes=in-range`.".to_owned(),
-        Demand::State | Demand::Valid => "To turn such requests off, set `--promise probes=none`.".to_owned(),
+        Demand::Range if !violation.is_refused => {
+            "If the service need not validate, set `--promise probes=in-range`.".to_owned()
+        }
+        _ => "To turn such requests off, set `--promise probes=none`.".to_owned(),
     });
     anomaly
 }

@@ -63,6 +63,7 @@ impl Refused {
             scope: self.scope.clone(),
             setup: self.setup.clone(),
             requests: self.requests.clone(),
+            is_refused: Some(true),
             ..Script::new(table, &self.probe, String::new(), wire, self.place, Duration::ZERO)
         };
         for read in &self.probe.block.watched {
@@ -142,6 +143,7 @@ impl<'a> Script<'a> {
             setup: self.setup.clone(),
             also: if is_change { self.probe.block.breaks.map(str::to_owned) } else { None },
             is_after_healing: false,
+            is_refused: self.is_refused == Some(true),
         }
     }
 
