@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::ApiError;
 
@@ -21,9 +22,24 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Json<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let body = Bytes::from_request(request, state).await.map_err(refuse_body)?;
         serde_json::from_slice(&body)
+            .or_else(|why| parse_with_whole_floats(&body).ok_or(why))
             .map(Json)
             .map_err(|why| ApiError::malformed(format!("invalid body: {why}")))
     }
+}
+
+/// JSON Schema counts `497.0` as an integer, and serde does not. The contracts only have numbers at the top level.
+fn parse_with_whole_floats<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
+    /// From here on, a float may be a rounded integer.
+    const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+    let original: Value = serde_json::from_slice(body).ok()?;
+    let mut converted = original.clone();
+    for field in converted.as_object_mut()?.values_mut() {
+        if let Some(number) = field.as_f64().filter(|it| it.fract() == 0.0 && it.abs() < EXACT_MAX) {
+            *field = Value::from(number as i64);
+        }
+    }
+    if converted == original { None } else { serde_json::from_value(converted).ok() }
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "the signature that map_err requires")]
@@ -71,4 +87,24 @@ pub struct PageQuery {
     /// The position of the page's first item.
     #[serde(default)]
     pub from: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_whole_float_is_an_integer() {
+        let from = async |body: &'static str| {
+            let parsed = Json::<PageQuery>::from_request(Request::new(body.into()), &()).await;
+            parsed.ok().map(|Json(page)| page.from)
+        };
+        assert_eq!(from(r#"{"from": 497.0}"#).await, Some(497));
+        assert_eq!(from(r#"{"from": 1e3}"#).await, Some(1_000));
+        for body in
+            [r#"{"from": 497.5}"#, r#"{"from": -1.0}"#, r#"{"from": 1e17}"#, r#"{"from": 1, "from": 2}"#]
+        {
+            assert_eq!(from(body).await, None, "{body}");
+        }
+    }
 }
