@@ -128,7 +128,8 @@ impl PriceNode {
             return Ok((None, recent));
         };
         recent.keep_confirmed(&found.request_id);
-        let cell = Cell { version: Version { token, seq: 0 }, ..found };
+        let origin = if found.version.seq == 0 { found.origin } else { Some(found.version) };
+        let cell = Cell { version: Version { token, seq: 0 }, origin, ..found };
         match self.replicate(symbol, &cell, false).await {
             Ok(true) => Ok((Some(cell), recent)),
             Ok(false) => Err("no majority of the price nodes accepted the newest price".to_owned()),
@@ -218,7 +219,7 @@ impl PriceNode {
             held.seq += 1;
             Version { token, seq: held.seq }
         };
-        let cell = Cell { version, price, request_id };
+        let cell = Cell { version, price, request_id, origin: None };
         match self.replicate(symbol, &cell, true).await {
             Ok(true) => {
                 self.commit(symbol, cell);

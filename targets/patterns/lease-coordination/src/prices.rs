@@ -30,6 +30,9 @@ pub(crate) struct Cell {
     pub(crate) price: u64,
     /// The request that wrote it.
     pub(crate) request_id: Id,
+    /// If a later holder has taken the price over, the version that its request wrote.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<Version>,
 }
 
 /// Recent requests and the versions that they wrote.
@@ -39,6 +42,11 @@ pub(crate) struct Recent(VecDeque<(Id, Version)>);
 impl Recent {
     pub(crate) fn get(&self, request_id: &Id) -> Option<Version> {
         self.0.iter().find(|(id, _)| id == request_id).map(|(_, version)| *version)
+    }
+
+    /// Whether all of these are other requests with older versions.
+    pub(crate) fn precede(&self, cell: &Cell) -> bool {
+        self.0.iter().all(|(id, version)| *id != cell.request_id && *version < cell.version)
     }
 
     pub(crate) fn push(&mut self, request_id: Id, version: Version) {
@@ -117,6 +125,13 @@ impl Symbol {
         self.holding.cell = Some(cell.clone());
         Ok(true)
     }
+
+    /// The entry that the audit feed lacks for a price that was taken over. Its holder acknowledges retries, so a
+    /// majority of the feeds needs it. If this feed has a later price, a majority has had this one before.
+    pub(crate) fn missed_entry(&self, cell: &Cell) -> Option<Cell> {
+        let entry = Cell { version: cell.origin?, origin: None, ..cell.clone() };
+        self.holding.recent.precede(&entry).then_some(entry)
+    }
 }
 
 #[cfg(test)]
@@ -127,7 +142,7 @@ mod tests {
 
     fn cell(token: u64, seq: u64) -> Cell {
         let request_id = format!("r-{token}-{seq}").parse().unwrap();
-        Cell { version: Version { token, seq }, price: token * 100 + seq, request_id }
+        Cell { version: Version { token, seq }, price: token * 100 + seq, request_id, origin: None }
     }
 
     #[test]

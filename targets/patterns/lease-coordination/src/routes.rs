@@ -188,7 +188,7 @@ async fn audit(
     let read = tokio::task::spawn_blocking(move || node.price_node.store.audit(&symbol, from, AUDITED_MAX));
     let entries = read.await.map_err(|why| ApiError::internal(why.to_string()))??;
     let entry = |Audited { position, cell }: Audited| {
-        let Cell { version, price, request_id } = cell;
+        let Cell { version, price, request_id, .. } = cell;
         json!({ "position": position, "token": version.token, "price": price, "request_id": request_id })
     };
     let entries: Vec<Value> = entries.into_iter().map(entry).collect();

@@ -92,7 +92,8 @@ impl Store {
         self.change(symbol, Change::Fence { token }).await
     }
 
-    /// See [`Symbol::accept`]; durable when it returns. `audit` adds the price to the audit feed.
+    /// See [`Symbol::accept`]; durable when it returns. `audit` adds the price to the audit feed; without it, see
+    /// [`Symbol::missed_entry`].
     pub(crate) async fn accept(&self, symbol: &Id, cell: Cell, audit: bool) -> Result<(), Rejected> {
         self.change(symbol, Change::Accept { cell, audit }).await.map(drop)
     }
@@ -168,7 +169,8 @@ impl Writer {
             Change::Fence { token } => symbol.fence(*token).map(|holding| (holding, None)),
             Change::Accept { cell, audit } => {
                 let accepted = symbol.accept(cell, self.unchecked);
-                accepted.map(|new| (Holding::default(), (new && *audit).then(|| cell.clone())))
+                let entry = if *audit { Some(cell.clone()) } else { symbol.missed_entry(cell) };
+                accepted.map(|new| (Holding::default(), if new { entry } else { None }))
             }
         };
         let (holding, audited) = match answer {
@@ -197,7 +199,29 @@ mod tests {
     use crate::prices::Version;
 
     fn cell(token: u64, seq: u64) -> Cell {
-        Cell { version: Version { token, seq }, price: seq, request_id: id(&format!("r{token}-{seq}")) }
+        let request_id = id(&format!("r{token}-{seq}"));
+        Cell { version: Version { token, seq }, price: seq, request_id, origin: None }
+    }
+
+    #[tokio::test]
+    async fn a_price_that_is_taken_over_is_audited_once_and_in_order() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = Store::open(dir.path(), "n4", false).unwrap();
+        let price = cell(4, 2);
+        let taken_over =
+            |token| Cell { version: Version { token, seq: 0 }, origin: Some(price.version), ..price.clone() };
+        for (symbol, before, due) in [
+            ("missed", cell(4, 1), vec![cell(4, 1), cell(4, 2)]),
+            ("known", cell(4, 2), vec![cell(4, 2)]),
+            ("overtaken", cell(5, 1), vec![cell(5, 1)]),
+        ] {
+            let symbol = id(symbol);
+            store.accept(&symbol, before, true).await.unwrap();
+            store.accept(&symbol, taken_over(6), false).await.unwrap();
+            store.accept(&symbol, taken_over(7), false).await.unwrap();
+            let feed = store.audit(&symbol, 0, 10).unwrap();
+            assert_eq!(Vec::from_iter(feed.into_iter().map(|entry| entry.cell)), due, "{symbol}");
+        }
     }
 
     #[tokio::test]
