@@ -1,14 +1,14 @@
 //! The final audit feeds contain every acknowledged price and nothing else, and their tokens never decrease.
 //!
-//! A price is acknowledged once a majority of the price nodes has accepted it, so any set of nodes that omits less than
-//! a majority has it in at least one feed. Only the last feed of each node counts.
+//! A price is acknowledged once a majority of the price nodes has accepted it. A feed that was not read, or whose node
+//! has lost its files, may be one of that majority. Only the last feed of each node counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
 use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Checker, EventKind, Finding, History, Key, Operation};
+use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, Operation, Timeline};
 use serde_json::Value;
 
 use crate::checking::report::{Report, anomaly, answered, node, which};
@@ -19,8 +19,8 @@ use crate::use_cases::stocks::op::two_numbers;
 const NAME: &str = "audit-feeds";
 
 const KEPT: Rule = Rule {
-    sentence: "In the end, an acknowledged price is in at least one audit feed",
-    anomalies: &["lost-price"],
+    sentence: "In the end, an acknowledged price is in a majority of the audit feeds",
+    anomalies: &["lost-price", "price-in-minority"],
     cause: "a price is acknowledged before a majority of price nodes has it on disk",
     evidence: "acknowledged price(s)",
 };
@@ -89,9 +89,13 @@ fn check(history: &History, operations: &[Operation<'_>], price_nodes: usize) ->
     }
     let undeclared = Undeclared::in_events(&history.events);
     let price_nodes = price_nodes.saturating_sub(undeclared.len());
+    let injections = Timeline::of(&history.events).injections;
+    let has_fixed_members = !injections.iter().any(|it| it.effects.has_any(&[Effect::Joins, Effect::Leaves]));
+    let is_damaged = |node| injections.iter().any(|it| it.effects.may_affect(Effect::DataDamaged, node));
     let mut total = Total::default();
     for (key, symbol) in &symbols {
-        check_symbol(price_nodes, *key, symbol, &mut total);
+        let intact = symbol.feeds.keys().copied().filter(|&node| has_fixed_members && !is_damaged(node));
+        check_symbol(price_nodes, &intact.collect(), *key, symbol, &mut total);
     }
     if undeclared.is_empty() {
         return total.conclude();
@@ -105,20 +109,32 @@ fn entries(feed: &Value) -> Option<Vec<(u64, u64)>> {
     feed.as_array()?.iter().map(two_numbers).collect()
 }
 
-fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, total: &mut Total) {
+/// `intact` has the nodes that have kept their files. It is empty if the members changed, and with them the majority.
+fn check_symbol(
+    price_nodes: usize,
+    intact: &BTreeSet<&str>,
+    key: Option<&Key>,
+    symbol: &Symbol<'_>,
+    total: &mut Total,
+) {
     let asked: BTreeMap<(u64, u64), &Operation<'_>> =
         symbol.updates.iter().filter_map(|op| Some((two_numbers(op.input())?, op))).collect();
-    let mut audited: BTreeSet<(u64, u64)> = BTreeSet::new();
-    for feed in symbol.feeds.values() {
+    let mut audited: BTreeMap<(u64, u64), BTreeSet<&str>> = BTreeMap::new();
+    // The nodes whose feeds prove that they have not accepted a price.
+    let mut witnesses: BTreeSet<&str> = BTreeSet::new();
+    for (&node, feed) in &symbol.feeds {
         let Some(entries) = feed.output().and_then(entries) else {
             total.unread += 1;
             continue;
         };
+        witnesses.extend(intact.get(node));
         total.feeds += 1;
         total.entries += entries.len();
         total.token_changes += entries.windows(2).filter(|pair| pair[0].0 != pair[1].0).count();
         check_feed(key, feed, &entries, &asked, &mut total.report);
-        audited.extend(entries);
+        for entry in entries {
+            audited.entry(entry).or_default().insert(node);
+        }
     }
     let majority = price_nodes / 2 + 1;
     if symbol.feeds.len() + majority <= price_nodes {
@@ -132,18 +148,24 @@ fn check_symbol(price_nodes: usize, key: Option<&Key>, symbol: &Symbol<'_>, tota
             continue;
         }
         total.acknowledged += 1;
-        if !audited.contains(what) {
-            let (token, price) = what;
-            let message = format!(
-                "{} was acknowledged, but its price {price} under token {token} is missing from the {} read in \
-                 the end.",
-                which(update),
-                count(symbol.feeds.len(), "audit feed")
-            );
-            let shown_by = Vec::from_iter([*update].into_iter().chain(symbol.feeds.values()));
-            let found = anomaly("lost-price", key, &shown_by, message).blaming(update.index());
-            total.report.add(found.marking(format!("no final feed has price {price}")));
-        }
+        let (token, price) = what;
+        let (name, feeds, mark) = match audited.get(what).map(|nodes| witnesses.difference(nodes).count()) {
+            None => {
+                let feeds = format!("the {}", count(symbol.feeds.len(), "audit feed"));
+                ("lost-price", feeds, format!("no final feed has price {price}"))
+            }
+            Some(missing) if missing + majority > price_nodes => {
+                let feeds = format!("{missing} of the {}", count(symbol.feeds.len(), "audit feed"));
+                ("price-in-minority", feeds, format!("only a minority of the feeds has price {price}"))
+            }
+            Some(_) => continue,
+        };
+        let message = format!(
+            "{} was acknowledged, but its price {price} under token {token} is missing from {feeds} read in the end.",
+            which(update)
+        );
+        let shown_by = Vec::from_iter([*update].into_iter().chain(symbol.feeds.values()));
+        total.report.add(anomaly(name, key, &shown_by, message).blaming(update.index()).marking(mark));
     }
 }
 

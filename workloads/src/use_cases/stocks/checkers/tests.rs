@@ -65,7 +65,7 @@ fn feed(node: &str, entries: Value) -> Line {
 }
 
 #[test]
-fn incomplete_feeds_are_valid_if_together_they_are_complete() {
+fn incomplete_feeds_are_valid_if_a_majority_has_each_price() {
     let lines = [
         update("n4", 10, 7, 1, "ok"),
         update("n4", 20, 7, 2, "info"),
@@ -75,12 +75,28 @@ fn incomplete_feeds_are_valid_if_together_they_are_complete() {
         update("n5", 899, 9, 5, "ok"),
         feed("n4", json!([[7, 1], [7, 2]])),
         feed("n5", json!([[7, 1], [9, 3]])),
-        feed("n6", json!([])),
+        feed("n6", json!([[9, 3]])),
     ];
     assert_eq!(check(&audit_checker(3), &lines), VALID);
     assert_eq!(check(&audit_checker(3), &lines[..6]).0, Verdict::Unknown, "one feed is too few");
     assert_eq!(check(&audit_checker(3), &lines[..7]).0, Verdict::Valid, "two are enough");
     assert_eq!(check(&audit_checker(3), &[]).0, Verdict::Vacuous);
+}
+
+#[test]
+fn a_price_in_a_minority_is_found_unless_an_unknown_feed_may_have_it() {
+    let with = |last: Line, faults| {
+        let known = [update("n4", 10, 7, 1, "ok"), feed("n4", json!([[7, 1]])), feed("n5", json!([]))];
+        verdict_of(&audit_checker(3), &history(&[&known[..], &[last]].concat(), faults))
+    };
+    let empty = || feed("n6", json!([]));
+    assert_eq!(with(empty(), Vec::new()), found("price-in-minority"));
+    assert_eq!(with(empty().ended("fail"), Vec::new()), VALID);
+    assert_eq!(with(feed("n6", json!("no feed")), Vec::new()).0, Verdict::Unknown);
+    let on = |name, node: usize| fault(name, &json!({"nodes": [node]}), 100, 200);
+    assert_eq!(with(empty(), on("rollback", 5)), VALID);
+    assert_eq!(with(empty(), on("rollback", 3)), found("price-in-minority"));
+    assert_eq!(with(empty(), on("kill", 5)), found("price-in-minority"));
 }
 
 #[test]
