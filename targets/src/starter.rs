@@ -1,4 +1,6 @@
-//! The starting point for auditing a use case: its contract, and its part of `postgresql-app`.
+//! The starting point for auditing a use case: its contracts, and its part of `postgresql-app`.
+
+mod core_contract;
 
 use std::path::Path;
 use std::{fs, io};
@@ -13,7 +15,8 @@ use crate::shipped;
 /// If the workload is not a use case, or a file cannot be written.
 pub fn write_use_case(workload: &str, folder: &Path) -> io::Result<()> {
     let contract = contract_document(workload).ok_or(io::ErrorKind::NotFound)?;
-    fs::write(folder.join("openapi.yaml"), contract)?;
+    fs::write(folder.join("openapi.yaml"), core_contract::business_core(contract))?;
+    fs::write(folder.join("openapi-with-pattern.yaml"), contract)?;
     shipped::find("postgresql-app").ok_or(io::ErrorKind::NotFound)?.write_to(folder)?;
     let module = |name: &str| folder.join(format!("{name}.py"));
     for other in PATTERNS.iter().filter(|pattern| pattern.workload != workload) {

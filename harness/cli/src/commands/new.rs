@@ -69,8 +69,9 @@ fn from_use_case(folder: &Path, workload: &str) -> anyhow::Result<Exit> {
     let at = create(folder, || write_use_case(workload, folder))?;
     adapt(folder)?;
     print_wrapped(&format!(
-        "{at}/openapi.yaml is the contract of `{workload}`.\n{at}/{workload}.py implements its business core; it needs \
-         PostgreSQL and Python's psycopg2.\n"
+        "{at}/openapi.yaml is the contract of the business core of `{workload}`.\n\
+         {at}/openapi-with-pattern.yaml is the whole contract, for the promise `pattern = true`.\n\
+         {at}/{workload}.py implements the business core; it needs PostgreSQL and Python's psycopg2.\n"
     ));
     print_next_steps(&at);
     Ok(Exit::Valid)

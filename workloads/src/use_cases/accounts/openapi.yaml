@@ -24,7 +24,6 @@ info:
     acknowledged and the account is still missing, a new one follows; it must not change an account that exists.
 
     **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The 3 s count from when all clocks are right again.
 
     **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
     `--promise pattern=false`, none of it is sent, required or checked.
@@ -48,7 +47,7 @@ info:
 
     While the owner of an account is down or partitioned, the account is unavailable, and so are transfers from or to
     it. When all nodes have been able to reach each other for 3 s, no transfer is undecided, and the partition counts of
-    all members differ by at most one.
+    all members differ by at most one. The 3 s count from when all clocks are right again.
 
     **Availability.** While partitions move and no fault is active, the accounts of all other partitions go unserved for
     at most 10 s. A system that needs longer states that with `--promise serve-ms=N`.
@@ -115,11 +114,11 @@ paths:
               properties:
                 request_id: {$ref: "#/components/schemas/Id"}
                 id: {$ref: "#/components/schemas/Id"}
-                balance: {type: integer, minimum: 0, maximum: 1000000000000000}
+                balance: {type: integer, format: int64, minimum: 0, maximum: 1000000000000000}
             example: {request_id: open-a1, id: a1, balance: 1000000000}
       responses:
         "200":
-          description: The account is open. Its version is 1.
+          description: The account is open. With the pattern, its version is 1.
           content: {application/json: {schema: {$ref: "#/components/schemas/Account"}}}
         "400": {$ref: "#/components/responses/Malformed"}
         "409":
@@ -167,7 +166,7 @@ paths:
                 request_id: {$ref: "#/components/schemas/Id"}
                 from: {$ref: "#/components/schemas/Id"}
                 to: {$ref: "#/components/schemas/Id"}
-                amount: {type: integer, minimum: 1, maximum: 1000000000000000}
+                amount: {type: integer, format: int64, minimum: 1, maximum: 1000000000000000}
             example: {request_id: t17, from: a1, to: a4, amount: 17}
       responses:
         "200":
@@ -197,7 +196,8 @@ paths:
           in: query
           required: true
           description: Account names, separated by commas; 1 to 1000.
-          schema: {type: string}
+          allowReserved: true
+          schema: {type: string, pattern: "^[A-Za-z0-9._-]{1,128}(,[A-Za-z0-9._-]{1,128})*$"}
       responses:
         "200":
           description: All accounts at the same moment between request and response.
@@ -212,7 +212,7 @@ paths:
                     description: Exactly the requested accounts, by name; null for an account that does not exist.
                     additionalProperties:
                       oneOf: [{$ref: "#/components/schemas/Account"}, {type: "null"}]
-              example: {balances: {a1: {id: a1, balance: 999999983, version: 2}, a9: null}}
+              example: {balances: {a1: {id: a1, balance: 999999983, version: 2}, a9: null}}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Busy"}
@@ -228,6 +228,7 @@ paths:
         - name: ids
           in: query
           description: Account names, separated by commas; at most 1000. The accounts need not exist.
+          allowReserved: true
           schema: {type: string}
       responses:
         "200":
@@ -247,11 +248,11 @@ paths:
                       type: object
                       required: [partition, node, epoch]
                       properties:
-                        partition: {type: integer, minimum: 0}
+                        partition: {type: integer, format: int64, minimum: 0}
                         node: {type: string}
-                        epoch: {type: integer, minimum: 1}
+                        epoch: {type: integer, format: int64, minimum: 1}
                   nodes: {type: array, items: {type: string}}
-                  accounts: {type: object, additionalProperties: {type: integer, minimum: 0}}
+                  accounts: {type: object, additionalProperties: {type: integer, format: int64, minimum: 0}}
               example:
                 partitions: [{partition: 0, node: n1, epoch: 1}, {partition: 1, node: n2, epoch: 1}]
                 nodes: [n1, n2, n3]
@@ -343,7 +344,7 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string}
+                  id: {type: string, x-pattern: true}
                   ready: {type: boolean}
 components:
   schemas:
@@ -355,15 +356,15 @@ components:
       required: [id, balance, version]
       properties:
         id: {$ref: "#/components/schemas/Id"}
-        balance: {type: integer, minimum: 0}
-        version: {type: integer, minimum: 1, x-pattern: true}
-      example: {id: a1, balance: 999999983, version: 2}
+        balance: {type: integer, format: int64, minimum: 0}
+        version: {type: integer, format: int64, minimum: 1, x-pattern: true}
+      example: {id: a1, balance: 999999983, version: 2}  # x-pattern: true
     Receipt:
       type: object
       required: [request_id, amount, from, to]
       properties:
         request_id: {$ref: "#/components/schemas/Id"}
-        amount: {type: integer, minimum: 1}
+        amount: {type: integer, format: int64, minimum: 1}
         from: {$ref: "#/components/schemas/Account"}
         to: {$ref: "#/components/schemas/Account"}
     DefiniteError:

@@ -117,8 +117,9 @@ paths:
                   index:
                     x-pattern: true
                     type: integer
+                    format: int64
                     description: The index of this machine's last transition; 0 if there is none.
-              example: {machine: m1, state: alert, index: 17}
+              example: {machine: m1, state: alert, index: 17}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -153,9 +154,9 @@ paths:
                 properties:
                   machine: {$ref: "#/components/schemas/Id", x-pattern: true}
                   state: {$ref: "#/components/schemas/State"}
-                  index: {type: integer, x-pattern: true, description: The index of the transition in the log.}
-                  term: {type: integer, x-pattern: true, description: The term in which it was proposed; constant without elections.}
-              example: {machine: m1, state: alert, index: 17, term: 2}
+                  index: {type: integer, format: int64, x-pattern: true, description: The index of the transition in the log.}
+                  term: {type: integer, format: int64, x-pattern: true, description: The term in which it was proposed; constant without elections.}
+              example: {machine: m1, state: alert, index: 17, term: 2}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -189,7 +190,7 @@ paths:
         - name: from
           in: query
           description: The first index (log) or number (events) to return. Default, the oldest that is kept.
-          schema: {type: integer, minimum: 0}
+          schema: {type: integer, format: int64, minimum: 0}
         - name: limit
           in: query
           schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}
@@ -210,9 +211,9 @@ paths:
                 type: object
                 required: [from, next, applied, entries]
                 properties:
-                  from: {type: integer, description: "As in the request, if that has it."}
-                  next: {type: integer}
-                  applied: {type: integer, description: The index of the last transition that this node had applied.}
+                  from: {type: integer, format: int64, description: "As in the request, if that has it."}
+                  next: {type: integer, format: int64}
+                  applied: {type: integer, format: int64, description: The index of the last transition that this node had applied.}
                   entries:
                     type: array
                     items: {$ref: "#/components/schemas/Transition"}
@@ -235,9 +236,9 @@ paths:
                 type: object
                 required: [from, next, applied, events]
                 properties:
-                  from: {type: integer, description: "As in the request, if that has it."}
-                  next: {type: integer}
-                  applied: {type: integer, description: The index of the last transition that this node had applied.}
+                  from: {type: integer, format: int64, description: "As in the request, if that has it."}
+                  next: {type: integer, format: int64}
+                  applied: {type: integer, format: int64, description: The index of the last transition that this node had applied.}
                   events:
                     type: array
                     items: {$ref: "#/components/schemas/Event"}
@@ -257,15 +258,15 @@ paths:
       parameters:
         - name: from
           in: query
-          schema: {type: integer, minimum: 0}
+          schema: {type: integer, format: int64, minimum: 0}
         - name: limit
           in: query
           description: The stream ends after this many events.
-          schema: {type: integer}
+          schema: {type: integer, format: int64}
         - name: for_ms
           in: query
           description: The stream ends after this time. The default and the maximum are ten minutes.
-          schema: {type: integer}
+          schema: {type: integer, format: int64}
       responses:
         "200":
           description: The stream.
@@ -290,9 +291,9 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string, description: The node's name.}
+                  id: {type: string, x-pattern: true, description: The node's name.}
                   ready: {type: boolean}
-              example: {id: n1, ready: true}
+              example: {id: n1, ready: true}  # x-pattern: true
   /operator/status:
     get:
       operationId: status
@@ -312,7 +313,7 @@ paths:
                 required: [state, reason]
                 properties:
                   state: {enum: [catching-up, serving, damaged]}
-                  reason: {type: [string, "null"], description: What is damaged, and where.}
+                  reason: {type: [string, "null"], description: "What is damaged, and where."}
                   raft: {description: The state of the Raft node; informational.}
               example: {state: damaged, reason: "the log is damaged at 17: its checksum is wrong", raft: null}
 components:
@@ -341,11 +342,12 @@ components:
       type: string
       enum: [running, alert, slowed, shutdown]
     Transition:
+      x-pattern: true
       type: object
       required: [index, term, request_id, machine, action, before, after]
       properties:
-        index: {type: integer}
-        term: {type: integer}
+        index: {type: integer, format: int64}
+        term: {type: integer, format: int64}
         request_id: {$ref: "#/components/schemas/Id"}
         machine: {$ref: "#/components/schemas/Id"}
         action: {enum: [reading, reset]}
@@ -356,12 +358,13 @@ components:
         after: {$ref: "#/components/schemas/State"}
       description: Readings also have `sensor`, `kind` and `value`, as they were sent.
     Event:
+      x-pattern: true
       type: object
       required: [number, index, term, machine, before, after]
       properties:
-        number: {type: integer, minimum: 1}
-        index: {type: integer, description: The index of its transition.}
-        term: {type: integer}
+        number: {type: integer, format: int64, minimum: 1}
+        index: {type: integer, format: int64, description: The index of its transition.}
+        term: {type: integer, format: int64}
         machine: {$ref: "#/components/schemas/Id"}
         before: {$ref: "#/components/schemas/State"}
         after: {$ref: "#/components/schemas/State"}
@@ -387,6 +390,7 @@ components:
       description: Definite. The request id was already used for something else.
       content: {application/json: {schema: {$ref: "#/components/schemas/DefiniteError"}}}
     Gone:
+      x-pattern: true
       description: >-
         Definite. The requested entries are no longer kept. Nodes keep at least the last 100,000; the reason names the
         oldest.

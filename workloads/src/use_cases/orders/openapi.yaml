@@ -36,6 +36,9 @@ info:
     - 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
 
+    The id of an event is its request id: sending an accepted or late event again, to any node, has no further effect
+    and returns the same response. With `--promise idempotency-keys=false`, no event is sent twice.
+
     **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
     `--promise pattern=false`, none of it is sent, required or checked.
 
@@ -45,8 +48,7 @@ info:
 
     **Settings.** The system chooses its window, capacity and idle time, and reports them in `/status`; load and checks
     follow that. `--promise window-ms=N`, or an option of that name, makes a run wait six such windows at its end.
-    Without it, the draining of a long window may be reported as not tested. With `--promise idempotency-keys=false`,
-    no event is sent twice.
+    Without it, the draining of a long window may be reported as not tested.
 
     **Event time.** The *mark* of a source is the latest timestamp of its accepted events. The *agreed time* is the
     second latest of all marks: the time that two sources have reached. It does not exist before there are two sources.
@@ -60,8 +62,7 @@ info:
 
     **Responses to events.** An event whose timestamp is at or before the watermark is *late*: the response says so and
     names the watermark, and the event is never processed. Any other event is *accepted* durably and will be processed
-    once, or rejected with 429 if the buffer is full. The id of the event is the request id: sending an accepted or late
-    event again, to any node, has no further effect and returns the same response. A rejected event is not remembered.
+    once, or rejected with 429 if the buffer is full. A rejected event is not remembered.
 
     **Order.** All nodes process the same sequence of events, though some may lag behind. The sequence follows from the
     accepted events alone, as if time advanced in steps:
@@ -135,7 +136,7 @@ paths:
         content:
           application/json:
             schema: {$ref: "#/components/schemas/Event"}
-            example: {id: o17, source: s2, timestamp: 1002000, depends_on: [m9], kind: order, sku: p4, quantity: 2, price: 1999}
+            example: {id: o17, source: s2, timestamp: 1002000, kind: order, sku: p4, quantity: 2, price: 1999}
       responses:
         "200":
           description: Accepted or late.
@@ -149,7 +150,7 @@ paths:
                   status: {enum: [accepted, late]}
                   watermark: {$ref: "#/components/schemas/Moment", x-pattern: true, description: The watermark when this was decided.}
                   reason: {type: string, description: "Why the event is late, for humans."}
-              example: {id: o17, status: late, watermark: 1002400, reason: events up to 1002400 have been processed}
+              example: {id: o17, status: late, watermark: 1002400, reason: events up to 1002400 have been processed}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "409":
           description: Definite. The id belongs to another event.
@@ -175,20 +176,23 @@ paths:
         `none`: no order with this id was accepted or late. `buffered`: accepted, but not processed yet.
       responses:
         "200":
-          description: All fields except `order` and `status` are null until the order is processed.
+          description: >-
+            The fields of the outcome are null until the order is processed. Without the pattern, they may then be missing.
           content:
             application/json:
               schema:
                 type: object
-                required: [order, status, price, promotion, reason, position]
+                required: [order, status, reason, position]
+                allOf:
+                  - {required: [price, promotion], x-pattern: true}
                 properties:
                   order: {$ref: "#/components/schemas/Id", x-pattern: true}
                   status: {enum: [none, late, buffered, confirmed, rejected]}
                   price: {$ref: "#/components/schemas/Price"}
                   promotion: {$ref: "#/components/schemas/Promotion"}
                   reason: {$ref: "#/components/schemas/Reason", x-pattern: true}
-                  position: {type: [integer, "null"], x-pattern: true, minimum: 0, description: Its position in the sequence.}
-              example: {order: o17, status: confirmed, price: 2998, promotion: m9, reason: null, position: 112}
+                  position: {type: [integer, "null"], format: int64, x-pattern: true, minimum: 0, description: Its position in the sequence.}
+              example: {order: o17, status: confirmed, price: 2998, promotion: m9, reason: null, position: 112}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -203,7 +207,7 @@ paths:
       summary: The stock of a SKU; linearizable
       responses:
         "200":
-          description: The stock after the first `processed` events of the sequence.
+          description: The stock; with the pattern, after the first `processed` events of the sequence.
           content:
             application/json:
               schema:
@@ -211,9 +215,9 @@ paths:
                 required: [sku, level, processed]
                 properties:
                   sku: {$ref: "#/components/schemas/Id", x-pattern: true}
-                  level: {type: integer, minimum: 0}
-                  processed: {type: integer, minimum: 0, x-pattern: true}
-              example: {sku: p4, level: 12, processed: 113}
+                  level: {type: integer, format: int64, minimum: 0}
+                  processed: {type: integer, format: int64, minimum: 0, x-pattern: true}
+              example: {sku: p4, level: 12, processed: 113}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -226,7 +230,7 @@ paths:
         - name: from
           in: query
           description: The first position to return.
-          schema: {type: integer, minimum: 0, default: 0}
+          schema: {type: integer, format: int64, minimum: 0, default: 0}
         - name: limit
           in: query
           description: The most events to return.
@@ -241,15 +245,15 @@ paths:
                 required: [node, from, next, events]
                 properties:
                   node: {type: string}
-                  from: {type: integer, minimum: 0}
-                  next: {type: [integer, "null"], description: "The value of `from` for the next page; null on the last page."}
+                  from: {type: integer, format: int64, minimum: 0}
+                  next: {type: [integer, "null"], format: int64, description: "The value of `from` for the next page; null on the last page."}
                   events:
                     type: array
                     items:
                       type: object
                       required: [position, event, outcome]
                       properties:
-                        position: {type: integer, minimum: 0, description: "Counted from 0, without gaps."}
+                        position: {type: integer, format: int64, minimum: 0, description: "Counted from 0, without gaps."}
                         event: {$ref: "#/components/schemas/Event"}
                         outcome:
                           type: object
@@ -277,12 +281,12 @@ paths:
                 properties:
                   node: {type: string}
                   watermark: {$ref: "#/components/schemas/Moment"}
-                  buffered: {type: integer, minimum: 0, description: Events that are waiting or held back.}
-                  capacity: {type: integer, minimum: 1, description: The most events that the buffer can hold.}
-                  window_ms: {type: integer, minimum: 1}
-                  idle_ms: {type: integer, minimum: 1, description: How long without an event until event time advances on its own.}
-                  accepted: {type: integer, minimum: 0, description: Informational.}
-                  processed: {type: integer, minimum: 0, description: Informational.}
+                  buffered: {type: integer, format: int64, minimum: 0, description: Events that are waiting or held back.}
+                  capacity: {type: integer, format: int64, minimum: 1, description: The most events that the buffer can hold.}
+                  window_ms: {type: integer, format: int64, minimum: 1}
+                  idle_ms: {type: integer, format: int64, minimum: 1, description: How long without an event until event time advances on its own.}
+                  accepted: {type: integer, format: int64, minimum: 0, description: Informational.}
+                  processed: {type: integer, format: int64, minimum: 0, description: Informational.}
               example: {node: n1, watermark: 1002400, buffered: 83, capacity: 150, window_ms: 1000, idle_ms: 500}
         "429": {$ref: "#/components/responses/Busy"}
   /health:
@@ -298,14 +302,14 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string}
+                  id: {type: string, x-pattern: true}
                   ready: {type: boolean}
 components:
   schemas:
     Id:
       type: string
       pattern: "^[A-Za-z0-9._-]{1,128}$"
-    Moment: {type: integer, minimum: 0, maximum: 1125899906842624, description: "In milliseconds, by the clock of a source."}
+    Moment: {type: integer, format: int64, minimum: 0, maximum: 1125899906842624, description: "In milliseconds, by the clock of a source."}
     Event:
       type: object
       required: [id, source, timestamp, kind, sku]
@@ -337,10 +341,10 @@ components:
         - required: [delta]
           properties:
             kind: {const: stock}
-            delta: {type: integer, minimum: -1000000, maximum: 1000000, description: Not 0.}
-    Price: {type: [integer, "null"], minimum: 0, description: "The total price of a confirmed order, in cents."}
+            delta: {type: integer, minimum: -1000000, maximum: 1000000, not: {const: 0}}
+    Price: {type: [integer, "null"], format: int64, minimum: 0, description: "The total price of a confirmed order, in cents."}
     Promotion: {type: [string, "null"], description: The promotion that was applied to a confirmed order.}
-    Reason: {enum: [sold-out, missing-dependency, null], description: Why it was rejected.}
+    Reason: {enum: [sold-out, missing-dependency, null], x-pattern: true, description: Why it was rejected.}
     DefiniteError:
       type: object
       required: [error, definite]

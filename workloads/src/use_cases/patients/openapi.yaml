@@ -106,7 +106,7 @@ paths:
                   entry:
                     x-pattern: true
                     $ref: "#/components/schemas/Id"
-              example: {entry: r-123}
+              example: {entry: r-123}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -123,11 +123,11 @@ paths:
       parameters:
         - name: full
           in: query
-          description: Return whole entries instead of their ids.
+          description: Return whole entries instead of their ids. Without the pattern, it is always true.
           schema: {type: boolean, default: false}
       responses:
         "200":
-          description: The entries, sorted by id in byte order.
+          description: The entries. With the pattern, they are sorted by id in byte order.
           content:
             application/json:
               schema:
@@ -135,8 +135,9 @@ paths:
                 required: [entries]
                 properties:
                   entries:
-                    oneOf:
+                    anyOf:
                       - type: array
+                        x-pattern: true
                         description: Without `full`.
                         items:
                           $ref: "#/components/schemas/Id"
@@ -144,7 +145,7 @@ paths:
                         description: With `full=true`.
                         items:
                           $ref: "#/components/schemas/FullEntry"
-              examples:
+              examples:  # x-pattern: true
                 ids: {value: {entries: [r-1, r-2]}}
                 full: {value: {entries: [{entry: r-1, kind: lab, text: "Hb 13.9 g/dl"}]}}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -175,7 +176,7 @@ paths:
                   version:
                     x-pattern: true
                     $ref: "#/components/schemas/Version"
-              example: {version: {counter: 5, node: n1}}
+              example: {version: {counter: 5, node: n1}}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -188,7 +189,7 @@ paths:
       summary: The patient's summary; linearizable
       responses:
         "200":
-          description: The summary. Both fields are null if none was ever written.
+          description: The summary. Its fields are null if none was ever written.
           content:
             application/json:
               schema:
@@ -202,7 +203,7 @@ paths:
                     oneOf:
                       - $ref: "#/components/schemas/Version"
                       - type: "null"
-              examples:
+              examples:  # x-pattern: true
                 written: {value: {text: stable, version: {counter: 5, node: n1}}}
                 never: {value: {text: null, version: null}}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -249,9 +250,9 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string, description: The node's name.}
+                  id: {type: string, x-pattern: true, description: The node's name.}
                   ready: {const: true}
-              example: {id: n1, ready: true}
+              example: {id: n1, ready: true}  # x-pattern: true
 components:
   parameters:
     patient:
@@ -293,11 +294,12 @@ components:
         request_id: {$ref: "#/components/schemas/Id"}
         text: {type: string}
     Version:
+      x-pattern: true
       type: object
       description: Identifies the write. Two different writes of a patient's summary never share a version.
       required: [counter, node]
       properties:
-        counter: {type: integer, minimum: 0}
+        counter: {type: integer, format: int64, minimum: 0}
         node: {type: string}
     Error:
       type: object

@@ -91,13 +91,14 @@ paths:
                 allOf:
                   - $ref: "#/components/schemas/Standing"
                   - type: object
+                    x-pattern: true
                     required: [hit]
                     properties:
                       hit:
                         x-pattern: true
                         type: boolean
                         description: Whether a cache answered from its copy, without asking the database.
-              examples:
+              examples:  # x-pattern: true
                 first: {value: {sequence: 0, score: null, hit: false}}
                 later: {value: {sequence: 3, score: {home: 2, away: 1, event: "2:1 by a header"}, hit: true}}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -122,11 +123,14 @@ paths:
             example: {request_id: r-17, home: 2, away: 1, event: "2:1 by a header"}
       responses:
         "200":
-          description: Done. Returns the new event.
+          description: Done. With the pattern, it returns the new event.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Standing"}
-              example: {sequence: 3, score: {home: 2, away: 1, event: "2:1 by a header"}}
+              schema:
+                type: object
+                allOf:
+                  - {$ref: "#/components/schemas/Standing", x-pattern: true}
+              example: {sequence: 3, score: {home: 2, away: 1, event: "2:1 by a header"}}  # x-pattern: true
         "400": {$ref: "#/components/responses/Malformed"}
         "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -147,7 +151,7 @@ paths:
         - name: from
           in: query
           description: The number of the first event to return.
-          schema: {type: integer, minimum: 0, default: 0}
+          schema: {type: integer, format: int64, minimum: 0, default: 0}
       responses:
         "200":
           description: One page of events; empty if there are none from that number on.
@@ -162,8 +166,9 @@ paths:
                     items: {$ref: "#/components/schemas/Event"}
                   next:
                     type: [integer, "null"]
+                    format: int64
                     description: The value of `from` for the next page; null on the last page.
-              example:
+              example:  # x-pattern: true
                 events: [{sequence: 3, request_id: r-17, home: 2, away: 1, event: "2:1 by a header"}]
                 next: null
         "400": {$ref: "#/components/responses/Malformed"}
@@ -184,10 +189,10 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string, description: The node's name.}
+                  id: {type: string, x-pattern: true, description: The node's name.}
                   ready: {const: true}
                   leads: {type: boolean, description: Whether this node is the database.}
-              example: {id: n1, ready: true, leads: true}
+              example: {id: n1, ready: true, leads: true}  # x-pattern: true
 components:
   parameters:
     match:
@@ -215,7 +220,7 @@ components:
       type: object
       required: [sequence, score]
       properties:
-        sequence: {type: integer, minimum: 0, x-pattern: true, description: The number of the event; 0 before the first event.}
+        sequence: {type: integer, format: int64, minimum: 0, x-pattern: true, description: The number of the event; 0 before the first event.}
         score:
           oneOf:
             - $ref: "#/components/schemas/Score"
@@ -232,9 +237,10 @@ components:
       allOf:
         - $ref: "#/components/schemas/Score"
         - type: object
+          x-pattern: true
           required: [sequence, request_id]
           properties:
-            sequence: {type: integer, minimum: 1, x-pattern: true}
+            sequence: {type: integer, format: int64, minimum: 1, x-pattern: true}
             request_id: {$ref: "#/components/schemas/Id", x-pattern: true}
     Error:
       type: object

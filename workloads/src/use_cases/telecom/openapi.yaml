@@ -9,7 +9,6 @@ info:
     The same id in another region is another customer; only the load without the pattern has such ids.
 
     **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The limits above count from when all clocks are right again.
 
     What a response says about a request:
 
@@ -18,6 +17,9 @@ info:
       Attempts of one request may overlap. While one is in progress, another may be refused, also with 409.
     - 307, and 503 with `"definite": true`: no effect.
     - Anything else (an error with `"definite": false`, a broken connection, no response): unknown.
+
+    For one customer, a request id has one effect. With `--promise idempotency-keys=false`, no request that may have had
+    an effect is sent again.
 
     **What the pattern adds.** The following paragraphs, and all that is marked `x-pattern`, belong to the pattern. With
     `--promise pattern=false`, none of it is sent, required or checked.
@@ -45,7 +47,8 @@ info:
       to 40 reads a second for each node that has clients.
     - Shards are moved away from a data node that serves 90 % of its declared capacity. Ordeal does not test this.
 
-    A system states its limits under `[promise]` in its manifest, or with `--promise`:
+    These limits count from when all clocks are right again. A system states its limits under `[promise]` in its
+    manifest, or with `--promise`:
 
     | promise | default |
     |---|---|
@@ -53,7 +56,6 @@ info:
     | `imbalance-percent` | 25 |
     | `balance-ms` | 2250 for each data node, at least 9000 |
     | `data-nodes` | the nodes of the role `data`, or else all; with those that join |
-    | `idempotency-keys` | true. If false, no request that may have had an effect is sent again |
 
     **Availability.** While shards move and no fault is active, the customers of all other shards go unserved for at
     most 10 s. A system that needs longer states that with `--promise serve-ms=N`.
@@ -104,7 +106,7 @@ paths:
         in: query
         description: >-
           The epoch of the owner, from the client's routing table. Without it, the node answers if it owns the customer.
-        schema: {type: integer, minimum: 0}
+        schema: {type: integer, format: int64, minimum: 0}
     get:
       operationId: read
       summary: A customer; linearizable
@@ -115,12 +117,12 @@ paths:
             application/json:
               schema:
                 allOf:
-                  - $ref: "#/components/schemas/Served"
+                  - {$ref: "#/components/schemas/Served", x-pattern: true}
                   - type: object
                     required: [plan, balance, calls]
                     properties:
                       plan: {type: [string, "null"]}
-                      balance: {type: integer, description: "In cents: minus the cost of all calls."}
+                      balance: {type: integer, format: int64, description: "In cents: minus the cost of all calls."}
                       calls:
                         description: In the order in which they were recorded.
                         type: array
@@ -129,11 +131,11 @@ paths:
                           required: [id, cost]
                           properties:
                             id: {$ref: "#/components/schemas/Id"}
-                            cost: {type: integer}
-              example: {node: n4, shard: 5, epoch: 12, version: 1, plan: p17, balance: -35, calls: [{id: c17, cost: 35}]}
+                            cost: {type: integer, format: int64}
+              example: {node: n4, shard: 5, epoch: 12, version: 1, plan: p17, balance: -35, calls: [{id: c17, cost: 35}]}  # x-pattern: true
         "307": {$ref: "#/components/responses/Elsewhere"}
         "400": {$ref: "#/components/responses/Malformed"}
-        "421": {$ref: "#/components/responses/OldEpoch"}
+        "421": {$ref: "#/components/responses/OldEpoch"}  # x-pattern: true
         "429": {$ref: "#/components/responses/Busy"}
         "500": {$ref: "#/components/responses/Failed"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -160,20 +162,20 @@ paths:
             application/json:
               schema:
                 allOf:
-                  - $ref: "#/components/schemas/Served"
+                  - {$ref: "#/components/schemas/Served", x-pattern: true}
                   - type: object
                     required: [plan, balance]
                     properties:
                       plan: {type: string}
-                      balance: {type: integer}
-              example: {node: n4, shard: 5, epoch: 12, version: 1, plan: p17, balance: -35}
+                      balance: {type: integer, format: int64}
+              example: {node: n4, shard: 5, epoch: 12, version: 1, plan: p17, balance: -35}  # x-pattern: true
         "307": {$ref: "#/components/responses/Elsewhere"}
         "400": {$ref: "#/components/responses/Malformed"}
         "409":
           description: Definite. This request id was already used for another call of the customer.
           content: {application/json: {schema: {$ref: "#/components/schemas/DefiniteError"}}}
         "413": {$ref: "#/components/responses/TooLarge"}
-        "421": {$ref: "#/components/responses/OldEpoch"}
+        "421": {$ref: "#/components/responses/OldEpoch"}  # x-pattern: true
         "429": {$ref: "#/components/responses/Busy"}
         "500": {$ref: "#/components/responses/Failed"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -263,7 +265,7 @@ paths:
                 type: object
                 required: [nodes]
                 properties:
-                  epoch: {type: integer}
+                  epoch: {type: integer, format: int64}
                   nodes:
                     type: array
                     items:
@@ -273,17 +275,17 @@ paths:
                         node: {type: string}
                         capacity: {type: number, description: Requests per second that it can serve.}
                         rate: {type: number, description: Requests per second that it served.}
-                        age_ms: {type: [integer, "null"], description: "Age of this report; null if the node has not reported."}
+                        age_ms: {type: [integer, "null"], format: int64, description: "Age of this report; null if the node has not reported."}
                         shards:
                           type: array
                           items:
                             type: object
                             required: [shard, epoch, state, customers, rate]
                             properties:
-                              shard: {type: integer}
-                              epoch: {type: integer}
+                              shard: {type: integer, format: int64}
+                              epoch: {type: integer, format: int64}
                               state: {enum: [owned, frozen, incoming]}
-                              customers: {type: integer, minimum: 0}
+                              customers: {type: integer, format: int64, minimum: 0}
                               rate: {type: number}
               example:
                 epoch: 12
@@ -304,7 +306,7 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string}
+                  id: {type: string, x-pattern: true}
                   ready: {type: boolean}
 components:
   schemas:
@@ -312,13 +314,14 @@ components:
       type: string
       pattern: "^[A-Za-z0-9._-]{1,128}$"
     Served:
+      x-pattern: true
       type: object
       required: [node, shard, epoch, version]
       properties:
         node: {type: string, x-pattern: true, description: The node that served the request.}
-        shard: {type: integer, x-pattern: true}
-        epoch: {type: integer, x-pattern: true, description: The epoch since which it owns the shard.}
-        version: {type: integer, minimum: 0, x-pattern: true, description: "The number of recorded calls; in the response to a put, including this one."}
+        shard: {type: integer, format: int64, x-pattern: true}
+        epoch: {type: integer, format: int64, x-pattern: true, description: The epoch since which it owns the shard.}
+        version: {type: integer, format: int64, minimum: 0, x-pattern: true, description: "The number of recorded calls; in the response to a put, including this one."}
     DefiniteError:
       type: object
       required: [error, definite]
@@ -333,6 +336,7 @@ components:
         definite: {const: false}
   responses:
     Routing:
+      x-pattern: true
       description: The shards, sorted by range. Together they contain every customer exactly once.
       content:
         application/json:
@@ -340,23 +344,23 @@ components:
             type: object
             required: [epoch, shards, nodes]
             properties:
-              epoch: {type: integer, description: The epoch of the latest change.}
+              epoch: {type: integer, format: int64, description: The epoch of the latest change.}
               nodes: {type: array, items: {type: string}, description: The data nodes.}
-              splits: {type: integer, description: Informational count.}
-              moves: {type: integer, description: Informational count.}
-              aborts: {type: integer, description: Informational count of aborted moves.}
+              splits: {type: integer, format: int64, description: Informational count.}
+              moves: {type: integer, format: int64, description: Informational count.}
+              aborts: {type: integer, format: int64, description: Informational count of aborted moves.}
               shards:
                 type: array
                 items:
                   type: object
                   required: [shard, from, to, node, address, epoch]
                   properties:
-                    shard: {type: integer}
+                    shard: {type: integer, format: int64}
                     from: {type: [string, "null"], description: "The first customer, as region/id; null if unbounded."}
                     to: {type: [string, "null"], description: "The first customer after the range, as region/id; null if unbounded."}
                     node: {type: string}
                     address: {type: string, description: "ip:port of the node."}
-                    epoch: {type: integer}
+                    epoch: {type: integer, format: int64}
           example:
             epoch: 12
             nodes: [n4, n5]
@@ -372,11 +376,12 @@ components:
             allOf:
               - $ref: "#/components/schemas/DefiniteError"
               - {type: object, required: [location], properties: {location: {type: string}}}
-          example: {error: n5 serves the customer, definite: true, location: "http://10.78.0.5:8080/customers/r1/c017?epoch=12"}
+          example: {error: n5 serves the customer, definite: true, location: "http://10.78.0.5:8080/customers/r1/c017"}
     Malformed:
       description: Definite. The path, the query or the body does not match this contract.
       content: {application/json: {schema: {$ref: "#/components/schemas/DefiniteError"}}}
     OldEpoch:
+      x-pattern: true
       description: Definite. The node owns the customer, but since a later epoch than the one in the request.
       content: {application/json: {schema: {$ref: "#/components/schemas/DefiniteError"}}}
     TooLarge:

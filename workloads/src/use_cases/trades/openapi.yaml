@@ -12,7 +12,7 @@ info:
     What a response says about a request:
 
     - 200: done. Every later read at any node reflects it.
-    - 202: accepted as described above, but not yet decided or settled.
+    - 202: accepted durably, but not yet decided or settled.
     - 4xx: no effect, now or later. The body gives the reason. 409 needs one of the reasons that are listed for it.
       Attempts of one request may overlap. While one is in progress, another may be refused, also with 409.
     - 503 with `"definite": true`: no effect.
@@ -21,7 +21,6 @@ info:
     A retry, at any node, has the same correlation id and the same details. Any number of attempts have one effect.
 
     **Wrong clocks.** What is said about responses holds whatever the nodes' wall clocks say, also in the business core.
-    The 3 s count from when all clocks are right again. `expiry_ms` is not demanded of a node whose clock has been wrong.
 
     **Without idempotency keys.** With `--promise idempotency-keys=false`, no request is sent twice: each correlation
     id is submitted once, and settled at most once.
@@ -48,7 +47,8 @@ info:
     until it is decided.
 
     Nodes that were down or partitioned catch up. When all nodes have been able to reach each other for 3 s, everything
-    that was accepted is decided, every node knows the result and has executed it, and nothing waits.
+    that was accepted is decided, every node knows the result and has executed it, and nothing waits. The 3 s count
+    from when all clocks are right again. `expiry_ms` is not demanded of a node whose clock has been wrong.
 
     **Availability.** While less than half of the nodes are down, paused or cut off, and no other fault is active, each
     other node confirms uncontested trades again within 30 s. Contested trades and settlements may wait. A system that
@@ -152,13 +152,15 @@ paths:
       responses:
         "200":
           description: |
-            The confirmed details; null unless the trade is confirmed or settled. With `from=local`, the node's own copy.
+            The confirmed details; null unless the trade is confirmed or settled. With the pattern's `from=local`, the node's
+            own copy.
           content:
             application/json:
               schema:
                 anyOf:
                   - $ref: "#/components/schemas/Trade"
-                  - allOf:
+                  - x-pattern: true
+                    allOf:
                       - $ref: "#/components/schemas/Copy"
                       - type: object
                         required: [role]
@@ -178,7 +180,7 @@ paths:
       description: The request has no body. The correlation id identifies retries.
       responses:
         "200":
-          description: Settled. Every settlement node has confirmed it.
+          description: Settled. With the pattern, every settlement node has confirmed it.
           content: {application/json: {schema: {$ref: "#/components/schemas/Trade"}}}
         "202": {$ref: "#/components/responses/Accepted"}
         "400": {$ref: "#/components/responses/Malformed"}
@@ -204,7 +206,7 @@ paths:
                 type: object
                 required: [expiry_ms, pending]
                 properties:
-                  expiry_ms: {type: integer, minimum: 1, description: The longest time that a request may wait.}
+                  expiry_ms: {type: integer, format: int64, minimum: 1, description: The longest time that a request may wait.}
                   pending:
                     type: array
                     items:
@@ -213,9 +215,9 @@ paths:
                       properties:
                         correlation_id: {$ref: "#/components/schemas/Id"}
                         waits_for: {enum: [confirmation, settlement, settled-known]}
-                        age_ms: {type: integer, minimum: 0}
-                        heard: {type: integer, minimum: 0, description: Confirmations so far; informational.}
-                        needed: {type: integer, minimum: 1, description: Confirmations needed; informational.}
+                        age_ms: {type: integer, format: int64, minimum: 0}
+                        heard: {type: integer, format: int64, minimum: 0, description: Confirmations so far; informational.}
+                        needed: {type: integer, format: int64, minimum: 1, description: Confirmations needed; informational.}
               example: {expiry_ms: 800, pending: [{correlation_id: t17, waits_for: confirmation, age_ms: 12, heard: 2, needed: 3}]}
         "429": {$ref: "#/components/responses/Busy"}
   /copies:
@@ -255,7 +257,7 @@ paths:
         - name: from
           in: query
           description: The number of bookings to skip.
-          schema: {type: integer, minimum: 0, default: 0}
+          schema: {type: integer, format: int64, minimum: 0, default: 0}
       responses:
         "200":
           description: One page.
@@ -277,8 +279,9 @@ paths:
                         volume: {$ref: "#/components/schemas/Amount"}
                         position:
                           type: integer
+                          format: int64
                           description: The counterparty's total volume, including this booking.
-                  next: {type: [integer, "null"], description: "The value of `from` for the next page; null on the last page."}
+                  next: {type: [integer, "null"], format: int64, description: "The value of `from` for the next page; null on the last page."}
         "400": {$ref: "#/components/responses/Malformed"}
         "429": {$ref: "#/components/responses/Busy"}
         "500": {$ref: "#/components/responses/Failed"}
@@ -295,7 +298,7 @@ paths:
                 type: object
                 required: [id, ready]
                 properties:
-                  id: {type: string}
+                  id: {type: string, x-pattern: true}
                   ready: {type: boolean}
                   role: {enum: [trading, clearing, settlement], x-pattern: true}
 components:
@@ -327,7 +330,7 @@ components:
         details:
           oneOf: [{$ref: "#/components/schemas/Details"}, {type: "null"}]
       example: {correlation_id: t17, status: confirmed, details: {price: 10250, volume: 300, counterparty: p4}}
-    Role: {enum: [trading, clearing, settlement]}
+    Role: {enum: [trading, clearing, settlement], x-pattern: true}
     Copy:
       x-pattern: true
       allOf:

@@ -25,7 +25,9 @@ fn a_new_target_has_one_use_case_and_its_contract() {
     for pattern in PATTERNS {
         let name = pattern.workload;
         folder.call(&format!("new target {name} --from {}", pattern.name)).exits(0);
-        assert!(folder.read(&format!("{name}/openapi.yaml")).contains(&format!("title: {name}")));
+        let core = folder.read(&format!("{name}/openapi.yaml"));
+        assert!(core.contains(&format!("title: {name}")) && !core.contains("x-pattern"), "{core}");
+        assert!(folder.read(&format!("{name}/openapi-with-pattern.yaml")).contains("x-pattern"));
         for other in PATTERNS {
             assert_eq!(
                 folder.path(&format!("{name}/{}.py", other.workload)).exists(),
