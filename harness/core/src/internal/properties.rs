@@ -16,6 +16,8 @@ pub struct Properties {
     pub reuses_keys: bool,
     /// Whether the runner makes the writes that the generator draws race with each other.
     pub races_drawn_writes: bool,
+    /// Whether a client for which the generator has nothing at the moment still sends the second write of a race.
+    pub races_while_idle: bool,
     /// The lease of a lock whose holder renews it, in milliseconds.
     pub renewed_lease_ms: Option<u64>,
     /// Whether it only stores data, so that a single node has nothing left to do once it answers.

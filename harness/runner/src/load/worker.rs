@@ -159,8 +159,17 @@ impl<'a> Worker<'a> {
                 continue;
             }
             if self.script.is_empty() {
-                // Taken only when it is due, because the generator relies on every operation being run.
-                let Some(op) = self.next(&stop).await else { break };
+                let may_race = self.latency.is_some() && self.clients.properties.races_while_idle;
+                let next = tokio::select! {
+                    biased;
+                    invitation = source.rendezvous.take(self.connection.place), if may_race => {
+                        self.send_second(invitation).await?;
+                        continue;
+                    }
+                    // Taken only when it is due, because the generator relies on every operation being run.
+                    next = self.next(&stop) => next,
+                };
+                let Some(op) = next else { break };
                 if self.clients.is_held_back(&op) {
                     continue;
                 }
