@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::internal::{Consumer, Properties};
-use crate::{BoxFuture, Checker, Client, Event, Generator, Op, Outcome, Plan};
+use crate::{BoxFuture, Checker, Client, Event, Generator, Op, Outcome, Phase, Plan};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
 #[derive(Clone, Copy, Debug)]
@@ -110,6 +110,13 @@ pub trait Workload: Send + Sync {
     /// Chooses the final reads in place of [`Workload::final_generator`], and how often they are repeated; `None`: they
     /// run twice.
     fn end_state(&self, _plan: &Plan) -> Option<Box<dyn EndState>> {
+        None
+    }
+
+    /// A load that no fault disturbs, and that runs until it is exhausted: after the opening for [`Phase::WarmUp`], and
+    /// in place of the final reads for [`Phase::FinalReads`]. It has no rate, and a worker at each node.
+    #[doc(hidden)]
+    fn undisturbed_load(&self, _plan: &Plan, _phase: Phase) -> Option<Box<dyn Generator>> {
         None
     }
 

@@ -66,6 +66,7 @@ pub mod internal {
     pub use crate::command::Group;
     pub use crate::live::armed::{Armed, arm};
     pub use crate::live::end::writes::send_again;
+    pub use crate::live::load::open_workload;
     pub use crate::live::recovery::{CaughtUp, Recovery, Refusal, Stage, Start, open, start_timing_setup};
     pub use crate::live::stack::{
         connections, crashes, enter, has_finished, is_progressing, lend_injection_id, renew, revive,

@@ -8,7 +8,7 @@ pub(crate) mod end;
 mod exec;
 mod faults;
 mod lifecycle;
-mod load;
+pub(crate) mod load;
 pub(crate) mod recovery;
 mod requested;
 pub(crate) mod stack;

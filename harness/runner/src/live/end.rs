@@ -70,8 +70,13 @@ async fn execute_steps(cluster: &LiveCluster, has_noted_violation: &mut bool) ->
     cluster.send_last_retries().await?;
     let sessions = cluster.send_last_ops(staying).await?;
     let reads = async {
-        let deferred = settle(cluster).await;
-        if has_final_reads(cluster) {
+        let own_reads = cluster.config.workload.undisturbed_load(&cluster.clients.plan, Phase::FinalReads);
+        let own_reads = own_reads.filter(|_| cluster.is_opened());
+        let deferred = settle(cluster, own_reads.is_some() || has_final_reads(cluster)).await;
+        if let Some(generator) = own_reads {
+            cluster.enter(Phase::FinalReads).await?;
+            cluster.run_undisturbed(generator).await?;
+        } else if has_final_reads(cluster) {
             copies::compare(cluster, &absent.all()).await?;
             if let Some(round) = catch_up(cluster, &absent, &healing, deferred).await? {
                 final_reads(cluster, round).await?;
@@ -113,14 +118,14 @@ async fn note_violation(cluster: &LiveCluster, is_noted: &mut bool) -> Result<()
 
 /// Waits even if the replicas agree at once, because a loss can come late. Returns the time that is deferred to the
 /// catch-up, and so is only spent if reads lack something.
-async fn settle(cluster: &LiveCluster) -> Duration {
+async fn settle(cluster: &LiveCluster, has_reads: bool) -> Duration {
     let LiveCluster { config, clients, driver, .. } = cluster;
     let has_checks = clients.plan.checks.iter().any(|check| check.when == CheckTime::Healed);
     // It has no replicas to wait for.
     let is_alone = config.plan.all_nodes() == 1 && clients.properties.only_stores && !has_checks;
     let (at_once_ms, deferred_ms) =
         if is_alone { (0, config.target.settle_ms()) } else { (config.target.settle_ms(), 0) };
-    if driver.is_some() && (has_checks || has_final_reads(cluster)) {
+    if driver.is_some() && (has_checks || has_reads) {
         let time = Duration::from_millis(config.workload.settle_ms(&clients.plan).max(at_once_ms));
         let _wait = config.progress.waits.begin("the system to settle", time);
         wait_until(Instant::now() + time, &mut config.interrupt.clone()).await;

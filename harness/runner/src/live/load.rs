@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, EventKind, Op, Outcome, Plan, names};
+use ordeal_core::{BoxFuture, EventKind, Generator, Op, Outcome, Phase, Plan, names};
 use ordeal_os::mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -19,6 +19,14 @@ const LAST_RETRIES: Duration = Duration::from_secs(5);
 
 /// A client that stays connected after the load, with the operations that it sends after the healing.
 pub(super) type Staying = (Connection, Vec<Op>);
+
+/// Prepares the system for the workload's operations, as the first of them would.
+///
+/// # Errors
+/// Why that has failed.
+pub async fn open_workload(cluster: &LiveCluster) -> Result<(), RunError> {
+    cluster.open().await
+}
 
 impl LiveCluster {
     /// Starts the workload's load, unless it is running. After a stop it continues where it was.
@@ -176,11 +184,28 @@ impl LiveCluster {
 
     /// Prepares the system for the workload's operations, once.
     pub(super) async fn open(&self) -> Result<(), RunError> {
-        let opening = || {
-            let ops = self.config.workload.opening(&self.clients.plan);
-            self.clients.open(ops, &self.config.interrupt, self.contact_deadline())
+        let opening = || async {
+            let (workload, plan) = (&self.config.workload, &self.clients.plan);
+            self.clients
+                .open(workload.opening(plan), &self.config.interrupt, self.contact_deadline())
+                .await?;
+            match workload.undisturbed_load(plan, Phase::WarmUp) {
+                Some(generator) => self.run_undisturbed(generator).await,
+                None => Ok(()),
+            }
         };
         self.load.opened.get_or_try_init(opening).await.copied()
+    }
+
+    /// Runs a generator as fast as possible, until it is exhausted.
+    pub(super) async fn run_undisturbed(&self, generator: Box<dyn Generator>) -> Result<(), RunError> {
+        let Plan { seed, concurrency, .. } = self.config.plan;
+        let source = Arc::new(Source::new(generator, None, seed));
+        let workers = concurrency.max(self.clients.serving.len());
+        let _demand = self.clients.bursts.demand();
+        let outcome = self.clients.load(&source, workers, &self.config.interrupt).await;
+        self.clients.parked().clear();
+        outcome
     }
 
     /// Also runs the first operations of the load, once, to see that clients and the system understand each other.
