@@ -25,6 +25,7 @@ mod programs;
 pub mod shipped;
 mod starter;
 pub mod systems;
+mod url;
 
 use ordeal_core::memory::{self, MemoryTarget};
 
@@ -45,10 +46,12 @@ pub mod internal {
     pub use crate::manifest::inputs::Inputs;
     pub use crate::manifest::promises::{disk_of, option_default};
     pub use crate::manifest::publish::{is_job, published};
+    pub use crate::manifest::requests::{requests_file, set_requests};
     pub use crate::manifest::tables::Publish;
     pub use crate::promised_by;
     pub use crate::record_stated_options;
     pub use crate::starter::write_use_case;
+    pub use crate::url::URL_ENTRY;
 }
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.

@@ -55,3 +55,8 @@ pub use crate::objects::resting::RESTING_KEYS;
 
 /// The settings of loads that add operations, and take none away.
 pub const WIDENING: [&str; 2] = [RESTING_KEYS, crate::objects::watch::STARTS.promise.name];
+
+pub mod requests {
+    //! The workload of a `.http` file.
+    pub use crate::requests::{ENTRY, FileError, NAME, Requests, URL_TARGET};
+}

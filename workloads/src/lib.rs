@@ -86,6 +86,7 @@ mod load;
 pub mod objects;
 mod promises;
 mod registry;
+mod requests;
 mod rules;
 #[cfg(test)]
 mod tests;

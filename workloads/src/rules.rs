@@ -9,10 +9,10 @@ use crate::checking::probes::{self, Demand};
 use crate::checking::{responses, unraced};
 use crate::custom::{self, model};
 use crate::objects::{consumers, dumps, echo, jobs, lease, lock, set, transactions, watch};
-use crate::promises;
 use crate::use_cases::parts::probes::{Mode, Table};
 use crate::use_cases::parts::{absences, refusals, serving};
 use crate::use_cases::patterns::{PATTERNS, Pattern, find_pattern};
+use crate::{promises, requests};
 
 /// Those of the standard objects, and those that all use cases share.
 pub static RULES: &[CheckerRules] = &[
@@ -42,7 +42,11 @@ pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Opt
     if checker == probes::NAME {
         return PROBE_RULES.get(&(pattern?.workload, has_pattern));
     }
-    let own = pattern.map_or(&[][..], |pattern| own_rules(pattern, has_pattern));
+    let own = match pattern {
+        Some(pattern) => own_rules(pattern, has_pattern),
+        None if workload == Some(requests::NAME) => &[requests::RULES],
+        None => &[],
+    };
     let tables = [own, RULES, ordeal_checkers::internal::RULES];
     tables.into_iter().find_map(|table| CheckerRules::find(table, checker))
 }

@@ -94,6 +94,10 @@ settings! {
     compose_without: Vec<String> = Settings::COMPOSE_WITHOUT, parse_names, write_names;
     /// The only services of the Compose files that start, with their dependencies: `NAME,NAME`.
     compose_services: Vec<String> = Settings::COMPOSE_SERVICES, parse_names, write_names;
+    /// The file of `--requests`.
+    requests: String = "requests", any_text, String::clone;
+    /// The pairs of its writes that `--known` accepts: `["PAIR","PAIR"]`.
+    known: Vec<String> = "known", parse_list, write_json;
     /// The service in which a test suite runs.
     suite_in: String = Settings::SUITE_IN, any_text, String::clone;
     /// The command that prepares each fresh stack for a test suite.
@@ -433,6 +437,8 @@ mod tests {
             r#"["a.yaml","../b:c.yaml"]"#,
             "proxy,mail",
             "db,api",
+            "/a/api.http",
+            r#"["pay with cancel"]"#,
             "api",
             "make migrate",
             r#"["409","try again"]"#,

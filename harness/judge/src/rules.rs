@@ -4,7 +4,7 @@ use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::{CheckerRules, rule_results};
 use ordeal_core::{Finding, History, Judgement, Plan};
 use ordeal_report::internal::{RULE_RESULTS, SESSION, note_exchanges};
-use ordeal_workloads::internal::{find_pattern, has_pattern};
+use ordeal_workloads::internal::{find_pattern, has_pattern, requests};
 
 use crate::doubts::detect;
 use crate::evidence::request;
@@ -89,8 +89,9 @@ pub fn conclude_file(
 }
 
 fn note_requests(judgement: &mut Judgement, history: &History, workload: Option<&str>) {
-    if let Some(pattern) = workload.and_then(find_pattern) {
-        note_exchanges(judgement, history, &|invoke, output| request(pattern.workload, invoke, output));
+    let of_use_case = workload.and_then(find_pattern).map(|pattern| pattern.workload);
+    if let Some(workload) = of_use_case.or(workload.filter(|name| *name == requests::NAME)) {
+        note_exchanges(judgement, history, &|invoke, output| request(workload, invoke, output));
     }
 }
 

@@ -13,7 +13,7 @@ use ordeal_core::{
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::{PROBES, derived_availability, find_pattern, unraced_writes};
+use ordeal_workloads::internal::{PROBES, derived_availability, find_pattern, requests, unraced_writes};
 
 use crate::checking::streaming;
 use crate::client_exits::{self, ClientExits};
@@ -84,8 +84,8 @@ pub(crate) fn conclude(
 ) -> RunJudged {
     let mut judgement = decide(dir, checkers, &mut file, Stage::Ended);
     // From here on, the verdict is only explained.
-    // The contract of a use case says which of its errors are definite.
-    if find_pattern(&plan.workload).is_none() {
+    // The contract of a use case says which of its errors are definite, and so do the replays of requests.
+    if find_pattern(&plan.workload).is_none() && plan.workload != requests::NAME {
         wrong_failures::note(dir, checkers.workload, &checkers.workload_plan, &mut judgement.findings);
     }
     add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);

@@ -15,6 +15,7 @@ mod plan_file;
 mod possible;
 mod request;
 mod requested;
+mod requests;
 mod resolve;
 mod resolved;
 mod schedule;
@@ -46,6 +47,7 @@ pub mod internal {
     pub use crate::faults::survives_kill;
     pub use crate::moved::manifest_of;
     pub use crate::on_request::requested_step;
+    pub use crate::requests::requests_of;
     pub use crate::resolved::{has_named_keys, stack};
     pub use crate::stack::Stack;
     pub use crate::stages::stage::Stage;

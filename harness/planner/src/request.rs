@@ -27,6 +27,10 @@ pub struct RunRequest {
     pub suite_setup: Option<String>,
     #[doc(hidden)]
     pub suite_refusals: Vec<String>,
+    #[doc(hidden)]
+    pub requests: Option<PathBuf>,
+    #[doc(hidden)]
+    pub known: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,
     /// Whether a person or a test drives the cluster, so that no faults are scheduled.

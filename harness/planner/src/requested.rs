@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Plan, Topology, Words, Workload};
 use ordeal_nemesis::{Clause, Group, When};
-use ordeal_targets::internal::named_faults;
+use ordeal_targets::internal::{URL_ENTRY, named_faults};
 use ordeal_targets::manifest::Manifest;
 
 use crate::error::{PlanError, invalid};
@@ -57,8 +57,9 @@ impl RequestedFaults {
             .iter()
             .filter(|kind| is_wanted(kind.name) && (may_join || !kind.adds_a_node()));
         let is_stored = request.plan.is_some();
-        let ends_on_time =
-            request.duration.is_some() || !is_stored && system.defaults().duration_ms.is_some();
+        let ends_on_time = request.duration.is_some()
+            || system.name() == URL_ENTRY.name
+            || !is_stored && system.defaults().duration_ms.is_some();
         let origin = if request.faults.is_some() { "--faults" } else { "the default `faults`" };
         RequestedFaults {
             named,

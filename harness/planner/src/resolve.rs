@@ -26,7 +26,8 @@ use crate::systems::{System, action_names, build_target, find_target, refuse_com
 use crate::workloads::workload_name;
 use crate::{
     CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
-    first_launch, images, moved, named_faults, read_plan, schedule, settings, suite, use_cases, workload_of,
+    first_launch, images, moved, named_faults, read_plan, requests, schedule, settings, suite, use_cases,
+    workload_of,
 };
 
 /// The default number of clients: enough for concurrent operations on one key. Every second client only reads.
@@ -76,6 +77,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
         );
     }
     let workload = workload_of(&plan, system.manifest())?;
+    notes.extend(requests::warning(&plan));
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
     let named_disk = settings.disk.or(manifest.as_ref().and_then(disk_of));
@@ -182,7 +184,8 @@ fn with_secrets(plan: &mut Plan) -> impl Iterator<Item = &mut String> {
 /// The plan that the settings describe, still without faults, its system, and the faults to schedule.
 fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
     let found = request.target.as_deref().map(|name| find_target(name, request, None));
-    let (system, selection) = found.transpose()?.unzip();
+    let (mut system, selection) = found.transpose()?.unzip();
+    system.iter_mut().try_for_each(|system| requests::adapt(system, request, None))?;
     let workload = match (&request.workload, &system) {
         (Some(workload), _) if workload == SUITE => workload.clone(),
         _ if request.load.is_some() => Plan::COMMAND.to_owned(),
@@ -195,7 +198,9 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
         }
     };
     let workload = workload_name(&workload).to_owned();
-    let asks = workload_of(&Plan::nothing(&workload, ""), system.as_ref().and_then(System::manifest))?;
+    let mut bare = Plan::nothing(&workload, "");
+    requests::apply(&mut bare, request)?;
+    let asks = workload_of(&bare, system.as_ref().and_then(System::manifest))?;
     let system = match (system, ordeal_targets::default_target(&workload)) {
         (Some(system), _) => system,
         (None, Some(entry)) => refuse_compose_flags(entry.name, request).map(|()| System::Known(entry))?,
@@ -238,6 +243,7 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
         ..Plan::nothing(&workload, target)
     };
     selection.unwrap_or_default().store(&mut plan);
+    requests::apply(&mut plan, request)?;
     let eventual = system.manifest().into_iter().flat_map(Manifest::eventual_checks);
     let times: Vec<_> = eventual.map(|(check, ms)| (check.to_owned(), ms)).collect();
     Settings::edit(&mut plan, |settings| settings.within_ms = (!times.is_empty()).then_some(times));
@@ -298,7 +304,9 @@ fn reread(
     notes: &mut Vec<String>,
 ) -> Result<Draft, PlanError> {
     let mut plan = read_plan(file)?;
-    let system = moved::system_of(&mut plan, request)?;
+    let mut system = moved::system_of(&mut plan, request)?;
+    requests::adapt(&mut system, request, Some(&plan))?;
+    requests::apply(&mut plan, request)?;
     with_secrets(&mut plan).for_each(|text| *text = secrets::reveal(text));
     if let Some(script) = &request.load {
         if plan.workload != Plan::COMMAND && !is_suite(&plan) {

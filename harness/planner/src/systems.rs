@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ordeal_core::{ClusterSpec, Launch, Plan, Target, TargetError, names};
-use ordeal_targets::internal::Selection;
+use ordeal_targets::internal::{Selection, URL_ENTRY};
 use ordeal_targets::manifest::{Defaults, Manifest};
 use ordeal_targets::{BUILD_HINT, compose};
 
@@ -112,7 +112,7 @@ pub(crate) fn refuse_compose_flags(name: &str, request: &RunRequest) -> Result<(
 }
 
 fn read_target(name: &str, selection: &Selection) -> Result<System, PlanError> {
-    if let Some(entry) = ordeal_targets::find(name) {
+    if let Some(entry) = ordeal_targets::find(name).or((name == URL_ENTRY.name).then_some(&URL_ENTRY)) {
         return Ok(System::Known(entry));
     }
     let read = |path: &Path| {

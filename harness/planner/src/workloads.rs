@@ -8,9 +8,11 @@ use ordeal_runner::RunDir;
 use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::Program;
 use ordeal_workloads::custom::{self, Custom};
+use ordeal_workloads::internal::requests::{self, Requests};
 use ordeal_workloads::internal::{PATTERNS, find_pattern, variant_of};
 
 use crate::error::{PlanError, invalid};
+use crate::requests::requests_of;
 
 /// A pattern's name stands for the workload of its use case.
 pub(crate) fn workload_name(name: &str) -> &str {
@@ -48,6 +50,9 @@ pub fn find_workload(name: &str) -> Result<Arc<dyn Workload>, PlanError> {
 /// # Errors
 /// If there is none, or a program of it is missing.
 pub fn workload_of(plan: &Plan, manifest: Option<&Manifest>) -> Result<Arc<dyn Workload>, PlanError> {
+    if plan.workload == requests::NAME {
+        return Ok(Arc::new(requests_of(plan, manifest)?));
+    }
     match manifest.filter(|_| plan.workload == custom::NAME).map(Manifest::custom).transpose()?.flatten() {
         Some(custom) => Ok(Arc::new(custom)),
         None => variant_of(plan).map_or_else(|| find_workload(&plan.workload), Ok),
@@ -64,6 +69,9 @@ pub fn workload_of_run(
     plan: &Plan,
     model: Option<Program>,
 ) -> Result<Arc<dyn Workload>, PlanError> {
+    if plan.workload == requests::NAME {
+        return Ok(Arc::new(Requests::recorded(&dir.declaration().unwrap_or_default())));
+    }
     if plan.workload != custom::NAME {
         return workload_of(plan, None);
     }

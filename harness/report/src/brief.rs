@@ -2,7 +2,7 @@
 
 use std::fmt::{Result, Write};
 
-use ordeal_core::internal::suite;
+use ordeal_core::internal::{KNOWN_AS, suite};
 use ordeal_core::{Anomaly, Finding, Verdict};
 
 use crate::escape::{line, shell_word, without_commands};
@@ -96,7 +96,7 @@ impl Brief<'_> {
         self.row("undecided", others.map(|it| format!("{}: {}", it.checker, it.summary)))
     }
 
-    /// The arguments with which the violations of a suite no longer fail its command.
+    /// The arguments with which the violations of a suite, or races of requests, no longer fail the command.
     fn known_flags(&self) -> Option<String> {
         let judgement = self.judged.judgement;
         let flag = |anomaly: &Anomaly| {
@@ -104,8 +104,10 @@ impl Brief<'_> {
             let cause = sentence::cause(anomaly).map_or(name.clone(), |cause| format!("{name}: {cause}"));
             format!("--known {}", shell_word(&cause))
         };
-        let flags = Vec::from_iter(sentence::anomalies(judgement).into_iter().map(flag));
-        (sentence::is_of_suite(judgement) && !flags.is_empty()).then(|| flags.join(" "))
+        let is_accepted =
+            |it: &&Anomaly| sentence::is_of_suite(judgement) || it.details[KNOWN_AS].is_string();
+        let flags = Vec::from_iter(sentence::anomalies(judgement).into_iter().filter(is_accepted).map(flag));
+        (!flags.is_empty()).then(|| flags.join(" "))
     }
 
     fn write_next_steps(&mut self, list: &RuleList) -> Result {
@@ -227,11 +229,7 @@ VALID";
         };
         let lost = Anomaly {
             name: "never-completed".to_owned(),
-            ..anomaly(
-                "`POST /` is never completed if it fails",
-                &[],
-                json!({ ordeal_core::internal::KNOWN_AS: "`POST /`" }),
-            )
+            ..anomaly("`POST /` is never completed if it fails", &[], json!({ KNOWN_AS: "`POST /`" }))
         };
         let text = shown(vec![
             Finding { anomalies: vec![crash(1), crash(2)], ..Finding::new("crashes", Verdict::Invalid, "") },

@@ -1,7 +1,7 @@
 //! The example of a broken rule: the few requests that show it, what is wrong with them, and the faults of that time.
 
-use ordeal_core::internal::Alternatives;
 use ordeal_core::internal::rules::Marked;
+use ordeal_core::internal::{Alternatives, EXPLANATION};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use crate::exchange::Exchange;
 use crate::gist::Focus;
 use crate::keys::ids_in;
 use crate::request::Terms;
-use crate::{Judged, decisive_fault, driver, format, pairs, sentence};
+use crate::{Judged, decisive_fault, driver, format, pairs, scripts, sentence};
 
 /// The most requests of an example.
 const REQUESTS_MAX: usize = 4;
@@ -136,9 +136,12 @@ impl<'j> Examples<'j> {
         if requests.is_empty() {
             explanation.extend(sentence::after_sentence(anomaly).into_iter().map(str::to_owned));
         }
+        explanation.extend(Vec::<String>::deserialize(&anomaly.details[EXPLANATION]).unwrap_or_default());
         let names = format::names(self.judged.history);
         explanation.extend(anomaly.alternatives().into_iter().map(|text| names.in_message(text)));
         let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
+        let script = self.judged.dir.and_then(|dir| scripts::command(dir, self.judged.judgement, anomaly));
+        let commands = [("only this", own_plan), ("with curl", script)].into_iter();
         Example {
             anomaly: anomaly.name.clone(),
             key: anomaly.key.as_ref().map(ToString::to_string),
@@ -149,7 +152,9 @@ impl<'j> Examples<'j> {
             },
             requests,
             explanation,
-            commands: Vec::from_iter(own_plan.map(|command| ("only this".to_owned(), command))),
+            commands: commands
+                .filter_map(|(purpose, command)| Some((purpose.to_owned(), command?)))
+                .collect(),
         }
     }
 

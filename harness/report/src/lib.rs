@@ -46,6 +46,7 @@ mod rows;
 mod rule_html;
 mod rule_list;
 mod rule_text;
+mod scripts;
 mod selection;
 mod sentence;
 mod sequence;
@@ -98,6 +99,7 @@ pub mod internal {
     pub use crate::request::{Request, Terms, Wording};
     pub use crate::rule_list::{ListedRule, RULE_RESULTS, RuleList, results as rule_results_of};
     pub use crate::rule_text::{Length, rule_text};
+    pub use crate::scripts::scripts;
     pub use crate::sentence::{STAGES, UNTRIED, UNTRIED_LONG_FAULTS, left_out, phrases};
     pub use crate::smallest::{faults_of_last_failure, plan_size};
     pub use crate::text::history_line;

@@ -4,8 +4,10 @@
 use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use ordeal_core::internal::TABLE;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names};
+use serde_json::Value;
 
 use crate::picture::Scene;
 use crate::{
@@ -76,6 +78,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
         (broken_rules::section(judged, operations, &Scene::of(judged, &timeline.faults)))
         @for remark in remarks::all(judged) { p { (format::with_code(&remark)) } }
         @if let Some(outage) = outages::unexcused(judged) { p.unknown { "Outage: " (outage) "." } }
+        @for finding in &judged.judgement.findings { (table(finding)) }
         (facts(judged))
         (axis::axis(judged, &timeline, operations, &executions))
         (execution_table::section(judged, &executions))
@@ -114,6 +117,22 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
     };
     // The page contains JSON.
     plain_json(&page.into_string()).into_owned()
+}
+
+/// The table of a finding, if it has one.
+fn table(finding: &Finding) -> Markup {
+    let rows = finding.measurements.get(TABLE).and_then(Value::as_array).into_iter().flatten();
+    let rows = Vec::from_iter(rows.filter_map(Value::as_array));
+    html! {
+        @if let Some((headings, rows)) = rows.split_first() {
+            div.wide.rows {
+                table {
+                    tr { @for cell in *headings { th { (format::unquoted(cell)) } } }
+                    @for row in rows { tr { @for cell in *row { td { (format::with_code(&format::unquoted(cell))) } } } }
+                }
+            }
+        }
+    }
 }
 
 /// Settings and files of the run.

@@ -1,7 +1,7 @@
 //! A verdict as the list of its rules. The terminal, the page, Markdown and JSON all present this list.
 
-use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
+use ordeal_core::internal::{KNOWN_AS, finding_names};
 use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -117,7 +117,7 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             // Its violations have different causes.
             let distinct = sentence::anomalies(judged.judgement);
             anomalies.retain(|anomaly| distinct.contains(anomaly));
-        } else {
+        } else if anomalies.iter().any(|anomaly| !anomaly.details[KNOWN_AS].is_string()) {
             anomalies = Vec::from_iter(anomalies.into_iter().min_by_key(|it| examples.complexity(it)));
         }
         broken.push((first_ns, (result, anomalies)));

@@ -157,8 +157,9 @@ fn translate(
     project.secrets.extension(&extension);
     project.finish(top)?;
 
-    let has_workload =
-        extension.iter().any(|(key, _)| ["workload", "workloads", "operations"].contains(&&**key));
+    let has_workload = extension
+        .iter()
+        .any(|(key, _)| ["workload", "workloads", "operations", "requests"].contains(&&**key));
     let name = place.and_then(Path::file_name).map(|name| plain_name(&name.to_string_lossy()));
     let health_timeout_ms = services
         .iter()

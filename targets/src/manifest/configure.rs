@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ordeal_core::{Plan, Target, TargetError};
 use ordeal_workloads::Entry;
 use ordeal_workloads::custom::Custom;
+use ordeal_workloads::internal::requests;
 
 use super::Manifest;
 use super::described::ManifestTarget;
@@ -72,7 +73,8 @@ impl Manifest {
         names.retain(|name| *name != Plan::COMMAND);
         let own = self.operations.as_ref().map(|operations| Custom::new(operations).entry());
         let found = names.into_iter().map(|name| {
-            ordeal_workloads::find(name).or(own.filter(|own| own.name == name)).ok_or_else(|| {
+            let mut own = own.into_iter().chain([&requests::ENTRY]);
+            ordeal_workloads::find(name).or(own.find(|own| own.name == name)).ok_or_else(|| {
                 let all = ordeal_workloads::WORKLOADS.iter().map(|entry| entry.name);
                 let meant = match ordeal_workloads::internal::find_pattern(name) {
                     Some(pattern) => format!(", but the pattern of `{}`", pattern.workload),

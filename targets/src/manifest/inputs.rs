@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::Manifest;
 use super::images::names_image;
+use super::requests::requests_file;
 use super::volumes::Volume;
 use crate::config::VERSION;
 
@@ -44,6 +45,7 @@ impl Inputs {
             .for_each(drop);
         let text = lines.join("\n").replace(&format!("{}/", folder.trim_end_matches('/')), "{dir}/");
         let mut inputs = Inputs { text, folder: manifest.folder.clone(), ..Inputs::default() };
+        inputs.files.extend(requests_file(manifest));
 
         let defaults =
             manifest.options.iter().map(|(name, option)| (name.clone(), Manifest::default_of(option)));

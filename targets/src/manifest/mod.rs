@@ -35,6 +35,7 @@ pub(crate) mod promises;
 pub(crate) mod publish;
 mod read;
 mod ready;
+pub(crate) mod requests;
 mod roles;
 mod run;
 pub(crate) mod tables;
@@ -127,6 +128,8 @@ with_shared_keys! {
         model: Option<Vec<String>>,
         generator: Option<Vec<String>>,
         operations_per_key: Option<u64>,
+        /// A `.http` file with the requests of a service.
+        requests: Option<PathBuf>,
         /// The default number of nodes.
         #[serde(default = "usual_nodes")]
         pub nodes: usize,

@@ -54,6 +54,7 @@ impl Manifest {
             return Err("`name` must consist of letters, digits, `-`, `_` and `.`".to_owned());
         }
         self.check_custom()?;
+        self.check_requests()?;
         if self.workload.is_empty() {
             let first = self.workloads.first();
             self.workload = first.ok_or(NO_WORKLOAD)?.clone();

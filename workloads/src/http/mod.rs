@@ -24,10 +24,10 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
 pub use hyper::Method;
-use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue, LOCATION};
+use hyper::{HeaderMap, Request};
 use hyper_util::rt::TokioIo;
 use ordeal_core::Outcome;
 use ordeal_core::internal::{HttpStatus, begin_page};
@@ -160,17 +160,30 @@ impl HttpClient {
         body: &Bytes,
         service: Option<&Service>,
     ) -> Result<(Reply, Option<String>), HttpError> {
-        let mut request = Request::builder().method(method).uri(path).header(HOST, self.host.clone());
+        let mut request = Request::builder().method(method).uri(path);
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, self.json.clone());
         }
-        let mut request =
-            request.body(Full::new(body.clone())).map_err(|e| HttpError::NotSent(e.to_string()))?;
+        let mut request = request.body(body.clone()).map_err(|e| HttpError::NotSent(e.to_string()))?;
         if let Some(service) = service {
             request.headers_mut().extend(service.headers.clone());
         }
+        let (reply, headers) = self.exchange(request).await?;
+        let location = headers.get(LOCATION).filter(|_| (300..400).contains(&reply.status));
+        Ok((reply, location.map(|goal| String::from_utf8_lossy(goal.as_bytes()).into_owned())))
+    }
+
+    /// Sends a request, with those headers of the current service that it lacks. Also returns those of the response.
+    pub(crate) async fn exchange(
+        &mut self,
+        mut request: Request<Bytes>,
+    ) -> Result<(Reply, HeaderMap), HttpError> {
+        for (name, value) in Service::current().iter().flat_map(|service| &service.headers) {
+            request.headers_mut().entry(name).or_insert_with(|| value.clone());
+        }
+        request.headers_mut().entry(HOST).or_insert_with(|| self.host.clone());
         let mut connection = self.ready().await?;
-        let reply = connection.exchange(request).await?;
+        let reply = connection.exchange(request.map(Full::from)).await?;
         self.connection = Some(connection);
         Ok(reply)
     }
@@ -232,10 +245,7 @@ impl Connection {
     }
 
     /// Sends a request and reads the complete response.
-    async fn exchange(
-        &mut self,
-        request: Request<Full<Bytes>>,
-    ) -> Result<(Reply, Option<String>), HttpError> {
+    async fn exchange(&mut self, request: Request<Full<Bytes>>) -> Result<(Reply, HeaderMap), HttpError> {
         let answer = self.sender.try_send_request(request);
         let response = match drive(&mut self.driver, answer).await {
             Ok(response) => response,
@@ -247,12 +257,11 @@ impl Connection {
                 });
             }
         };
-        let status = response.status().as_u16();
-        let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection());
-        let location = location.map(|goal| String::from_utf8_lossy(goal.as_bytes()).into_owned());
-        let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect();
+        let (head, body) = response.into_parts();
+        let status = head.status.as_u16();
+        let body = Limited::new(body, BODY_BYTES_MAX).collect();
         match drive(&mut self.driver, body).await {
-            Ok(body) => Ok((Reply { status, body: body.to_bytes() }, location)),
+            Ok(body) => Ok((Reply { status, body: body.to_bytes() }, head.headers)),
             Err(e) => Err(HttpError::NoAnswer(format!("{}, body cut off: {e}", HttpStatus(status)))),
         }
     }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::checking::mismatch::wrapped_result;
 use crate::http::forward::Contract;
 use crate::objects::{OP_PATH, wire};
+use crate::requests;
 use crate::use_cases::patterns::find_pattern;
 
 /// A request and its response, as far as the history has them.
@@ -25,6 +26,10 @@ pub struct HttpExchange {
 
 /// The request by which the workload's own HTTP client has sent an invocation, without a response.
 pub fn http_request(workload: &str, invoke: &Event) -> Option<HttpExchange> {
+    // Its lines would lack the headers. Its violations have a script instead.
+    if workload == requests::NAME {
+        return None;
+    }
     if find_pattern(workload).is_some() {
         return http_exchange(workload, invoke, None);
     }
@@ -37,8 +42,12 @@ fn op_of(invoke: &Event) -> Op {
     Op { f: invoke.f.clone(), key: invoke.key.clone(), value: invoke.value.clone() }
 }
 
-/// `None` unless the workload is a use case, and its contract has this operation. `output` is that of a success.
+/// `None` unless the operation is a request of a file, or in the contract of a use case. `output` is that of a success.
 pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> Option<HttpExchange> {
+    if workload == requests::NAME {
+        let (method, url, body, response) = requests::exchange(invoke, output)?;
+        return Some(HttpExchange { operation: "request", method, url, body, response });
+    }
     let use_case = find_pattern(workload)?.use_case;
     let op = op_of(invoke);
     let exchange = use_case.exchange(&op, output.map(|output| wrapped_result(output).unwrap_or(output)))?;

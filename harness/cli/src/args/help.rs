@@ -29,13 +29,13 @@ const TASKS: [(&str, &[&str]); 6] = [
 /// The commands with so many options that these are grouped, and shortened for `-h`.
 const LARGE: [&str; 6] = ["test", "run", "up", "search", "crash-test", "generate"];
 /// Those of their options that `-h` shows.
-const COMMON: &str = "target nodes option build load setup check for faults crash plan budget known out json operations \
-                      violation format output io-errors";
+const COMMON: &str = "target url nodes option build load requests setup check for faults crash plan budget known out \
+                      json operations violation format output io-errors";
 
 /// The options of each topic. Others keep the heading that they have.
 const TOPICS: [(&str, &str); 5] = [
-    ("System", "target bug nodes join regions binary read-mode option ready-timeout latency topology"),
-    ("Load", "load for warmup rate concurrency keys op-timeout"),
+    ("System", "target url bug nodes join regions binary read-mode option ready-timeout latency topology"),
+    ("Load", "load requests for warmup rate concurrency keys op-timeout"),
     ("Faults", "faults prepare disk clock-monotonic upgrade roll-back crash single-crash io-errors"),
     ("Verdict", "promise consistency-models max-outage availability check known expect"),
     ("Output", "out json junit markdown pcap keep-data"),

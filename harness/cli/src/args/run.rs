@@ -9,6 +9,7 @@ use ordeal_core::internal::DiskModel;
 use ordeal_engine::RunFiles;
 use ordeal_engine::run::{EarlyStop, RunOptions, read_order};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
+use ordeal_workloads::internal::requests::URL_TARGET;
 
 use super::stack::StackArgs;
 use super::values::{Rate, concurrency, duration, load_time, rate, target, upgrade};
@@ -16,13 +17,14 @@ use super::values::{Rate, concurrency, duration, load_time, rate, target, upgrad
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
+  ordeal run --requests api.http --url http://localhost:8000
   ordeal run --target ./mine --faults partition,kill --for 1m
   ordeal run --target compose.yaml --target compose.ci.yaml --without proxy --load ./load.sh
   ordeal run --plan results/mine-register/latest/plan.json
 For an ordinary test suite and a Compose file, use `ordeal test`.")]
 pub(crate) struct RunArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
-    #[arg(required_unless_present_any = ["plan", "target", "load"])]
+    #[arg(required_unless_present_any = ["plan", "target", "load", "requests"])]
     pub(crate) workload: Option<String>,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
@@ -30,6 +32,17 @@ pub(crate) struct RunArgs {
     /// addresses; the exit code is the verdict. It can use `ordeal inject` and `ordeal heal`
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["workload", "availability", "rate", "concurrency", "keys", "max_outage", "warmup"])]
     pub(crate) load: Option<String>,
+    /// Race the requests of this `.http` file, and compare the results with those of one request at a time
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "load"])]
+    pub(crate) requests: Option<PathBuf>,
+    /// Send the requests to this service on this machine, which is running already. It gets no faults, and keeps the
+    /// records
+    #[arg(long, requires = "requests", conflicts_with_all = ["workload", "load", "target", "plan", "stages", "speed"])]
+    pub(crate) url: Option<String>,
+    /// Accept that two of the requests go wrong together, and leave out their race, e.g. 'pay with cancel'; may be
+    /// repeated
+    #[arg(long, value_name = "PAIR")]
+    pub(crate) known: Vec<String>,
     /// The faults to inject, e.g. `partition, kill`, `clock`, `all` or `none`, to which the stages are then limited, or a script like `partition(primary,
     /// one-way) every 5s for 2s; kill(n1) at 12s` (see `ordeal list faults`) [default: those of the manifest or
     /// workload, else partition, kill, pause]
@@ -203,6 +216,12 @@ impl RunArgs {
         request.workload = self.workload.clone();
         request.plan = self.plan.clone();
         request.load = self.load.clone();
+        request.requests = self.requests.clone();
+        request.known = self.known.clone();
+        if let Some(url) = &self.url {
+            request.target = Some(URL_TARGET.to_owned());
+            request.options.push(format!("{URL_TARGET}={url}"));
+        }
         request.faults = self.faults.clone();
         request.stages =
             self.stages.as_ref().map(|names| names.iter().map(|name| name.trim().to_owned()).collect());

@@ -36,8 +36,9 @@ pub(super) fn prepared(mut request: RunRequest, builds: bool) -> anyhow::Result<
         let here = std::env::current_dir()?;
         let Some(folder) = nearest_stack(&here) else {
             return usage(format!(
-                "there is no compose.yaml, docker-compose.yml or target.toml in {} or above; name the stack with --target",
-                here.display()
+                "there is no compose.yaml, docker-compose.yml or target.toml in {} or above; name the stack with --target{}",
+                here.display(),
+                if request.requests.is_some() { ", or a running service with --url" } else { "" }
             ));
         };
         request.target = Some(folder.display().to_string());

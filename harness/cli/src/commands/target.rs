@@ -11,12 +11,14 @@ use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
 use ordeal_engine::run::{resolve, signals};
 use ordeal_engine::{Error, Exit};
-use ordeal_planner::internal::{record_options, record_roles};
+use ordeal_planner::internal::{record_options, record_roles, requests_of};
 use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
+use ordeal_runner::internal::open_workload;
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_runner::{LiveCluster, Progress, RunDir};
 use ordeal_targets::internal::Selection;
 use ordeal_targets::manifest::Manifest;
+use ordeal_workloads::internal::requests::{self, Requests};
 use tokio::sync::watch;
 
 use self::rehearsal::{Rehearsed, rehearse};
@@ -35,7 +37,13 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
     let selection = Selection::find(&args.target, &[], &args.without.services);
     let manifest = selection.and_then(|it| it.read(&args.target)).map_err(|e| Error::Usage(e.to_string()))?;
     let workload = args.workload.as_deref();
-    let resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
+    let mut resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
+    let is_of_requests = resolved.plan.workload == requests::NAME;
+    let requests =
+        is_of_requests.then(|| requests_of(&resolved.plan, Some(&manifest)).map(Arc::new)).transpose()?;
+    if let Some(requests) = &requests {
+        resolved.workload = Arc::<Requests>::clone(requests);
+    }
     resolved.workload.try_programs(&resolved.plan).map_err(Error::Usage)?;
     // Created outside the sandbox, so that it is deleted whatever happens inside.
     let temporary = Scratch::new().context("cannot create a directory")?;
@@ -57,9 +65,10 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         let watcher = Watcher::start(progress);
         let started = cluster.start().await;
         watcher.finish();
-        let tried = match &started {
-            Ok(()) => try_and_rehearse(args, &cluster, &resolved, &manifest, only.as_deref()).await,
-            Err(_) => Ok((Exit::Harness, Rehearsed::Skipped)),
+        let tried = match (&started, &requests) {
+            (Ok(()), Some(requests)) => Ok(try_requests(args, &cluster, &resolved, requests).await),
+            (Ok(()), None) => try_and_rehearse(args, &cluster, &resolved, &manifest, only.as_deref()).await,
+            (Err(_), _) => Ok((Exit::Harness, Rehearsed::Skipped)),
         };
         let stopped = cluster.stop_completely(started).await;
         let has_failed = !matches!(tried, Ok((Exit::Valid, Rehearsed::Skipped | Rehearsed::Recovered)));
@@ -107,6 +116,27 @@ async fn try_and_rehearse(
     };
     let workload = workload_of(&plan, Some(manifest))?;
     Ok((exit, with_warning(rehearse(cluster, resolved, &*workload, &plan).await)))
+}
+
+/// Sends each request of a file alone, as a run does before its load, and shows what it has changed.
+async fn try_requests(
+    args: &TargetCheckArgs,
+    cluster: &LiveCluster,
+    resolved: &Resolved,
+    requests: &Requests,
+) -> (Exit, Rehearsed) {
+    if let Err(error) = open_workload(cluster).await {
+        print(&ordeal_report::plain(&format!("{error}\n")));
+        return (Exit::Undecided, Rehearsed::Skipped);
+    }
+    print(&ordeal_report::plain(&format!("{}\n\n", requests.tour().join("\n"))));
+    if args.no_rehearsal {
+        return (Exit::Valid, Rehearsed::Skipped);
+    }
+    (
+        Exit::Valid,
+        rehearse(cluster, resolved, requests, &cluster.topology().workload_plan(&resolved.plan)).await,
+    )
 }
 
 fn conclusion(exit: Exit, rehearsed: Rehearsed) -> &'static str {
@@ -163,7 +193,8 @@ async fn try_all(
         None => Exit::Valid,
     };
     let mut has_warned = false;
-    let served = target.workloads().iter().filter(|name| only.is_none_or(|only| only == **name));
+    let is_tried = |name: &&&str| only.map_or(**name != requests::NAME, |only| only == **name);
+    let served = target.workloads().iter().filter(is_tried);
     for (name, nth) in served.zip(0..) {
         let plan = plan_to_try(cluster, manifest, name)?;
         let workload = workload_of(&plan, Some(manifest))?;

@@ -39,6 +39,7 @@ mod record;
 mod recovery;
 mod rehearsal;
 mod released;
+mod requests;
 mod resuming;
 mod roles;
 mod rules;

@@ -6,6 +6,12 @@ use crate::Anomaly;
 
 /// The field of an anomaly's details with what `--known` names.
 pub const KNOWN_AS: &str = "known_as";
+/// The field with the lines that an example has after the first sentence of the message.
+pub const EXPLANATION: &str = "explanation";
+/// The field with the text of a shell script that reproduces it.
+pub const SCRIPT: &str = "script";
+/// The measurement of a finding with a table for the report: a list of rows, the first with the headings.
+pub const TABLE: &str = "table";
 
 /// The field of an anomaly's details that marks it as time-bound.
 const TIME_BOUND: &str = "time-bound";

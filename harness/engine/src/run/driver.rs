@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordeal_control::{Endpoint, Server};
+use ordeal_core::Phase;
 use ordeal_judge::internal::stop_waiting_when_certain;
 use ordeal_judge::{Following, SkipFinalReads};
 use ordeal_nemesis::internal::scheduler_for;
@@ -71,7 +72,11 @@ impl ClusterDriver for PlanDriver<'_> {
 
 /// Must be called in the runtime of the run.
 fn stop_early(config: &mut RunConfig, stop: EarlyStop, events: Events) {
-    let EarlyStop { anomalies, skip_final_reads } = stop;
+    let EarlyStop { anomalies, mut skip_final_reads } = stop;
+    // Such a workload finds nothing before the healing.
+    if config.workload.undisturbed_load(&config.plan, Phase::FinalReads).is_some() {
+        skip_final_reads = SkipFinalReads::Never;
+    }
     ordeal_judge::stop_at_violation(config, anomalies.clone(), skip_final_reads, move |found| {
         events.send(Event::ViolationSeen {
             anomaly: found.anomaly,

@@ -29,8 +29,8 @@ pub fn judge_run(
     file::or_usage(&path, judged)
 }
 
-/// Writes the verdict and the report into the run directory; only these files are ever replaced. A failure, such as a
-/// full disk, does not change the verdict, so it is only a warning. Returns whether both were written.
+/// Writes the verdict, its scripts and the report into the run directory; only these files are ever replaced. A
+/// failure, such as a full disk, does not change the verdict, so it is only a warning. Returns whether all were written.
 pub fn save(dir: &RunDir, run: &RunJudged, events: &Events) -> bool {
     let verdict = VerdictFile {
         version: VERDICT_VERSION,
@@ -44,6 +44,10 @@ pub fn save(dir: &RunDir, run: &RunJudged, events: &Events) -> bool {
         .and_then(|()| {
             let page = ordeal_report::page(&run.judged(dir), &run.file.operations);
             saved::replace(&dir.path().join("report.html"), page.as_bytes())
+        })
+        .and_then(|()| {
+            let mut scripts = ordeal_report::internal::scripts(&run.judgement);
+            scripts.try_for_each(|(_, name, text)| saved::replace(&dir.path().join(name), text.as_bytes()))
         });
     written.map_err(|error| events.send(Event::VerdictNotSaved(error))).is_ok()
 }

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use ordeal_core::internal::{Settings, folder_in_image};
 use ordeal_planner::{Resolved, RunRequest, Scratch, first_launch};
-use ordeal_targets::internal::{Inputs, Selection};
+use ordeal_targets::internal::{Inputs, Selection, URL_ENTRY};
 
 use super::digests::{Digests, of_text};
 use super::files::Files;
 use super::record::{Compare, Tested};
-use crate::error::Result;
+use crate::error::{Result, usage};
 
 /// What a campaign tests.
 pub trait Survey {
@@ -80,6 +80,11 @@ impl Subject {
             system.write_to(scratch.path()).map(|()| scratch)
         });
         let shipped = shipped.transpose()?;
+        if plan.target == URL_ENTRY.name {
+            return usage(
+                "many runs need a service that Ordeal starts afresh; give `--target` in place of `--url`",
+            );
+        }
         let mut inputs = Inputs::default();
         if ordeal_targets::find(&plan.target).is_some() {
             own.insert("the build of ordeal".to_owned(), digests.of_file(&self.program, true));
@@ -89,6 +94,7 @@ impl Subject {
             let manifest =
                 Selection::of(plan).read(shipped.as_ref().map_or(Path::new(&plan.target), Scratch::path))?;
             inputs = Inputs::of(&manifest, &plan.options);
+            inputs.files.extend(Settings::of(plan).requests.map(Into::into));
             let name = manifest.imported().map_or("the manifest", |_| "the Compose file or its variables");
             own.insert(name.to_owned(), of_text(&inputs.text));
         }

@@ -1,0 +1,172 @@
+//! `ordeal run --requests`, on a service with a login whose traits are either correct but awkward, or a bug.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::common::{Folder, Printed, need_sandbox, path_with_ordeal};
+
+const MANIFEST: &str = r#"name = "cards"
+requests = "cards.http"
+nodes = 1
+port = 8000
+program = "./cards.py"
+args = ["{traits}", "{ip}", "8000", "{store}"]
+options.traits = { about = "see cards.py", default = "noisy" }
+"#;
+const RUN: &str = "ordeal run --requests cards.http --url http://localhost:8000 --keys 40";
+
+fn folder() -> Folder {
+    need_sandbox();
+    Folder::with(&[
+        ("cards.py", include_str!("requests/cards.py")),
+        ("cards.http", include_str!("requests/cards.http")),
+        ("target.toml", &MANIFEST.replace("{store}", "{data_dir}")),
+    ])
+}
+
+/// Runs a script beside the service, in a network of their own.
+fn beside(folder: &Folder, traits: &str, script: &str) -> Printed {
+    ordeal_testing::need_program("ip", "iproute2");
+    ordeal_testing::need_program("curl", "curl");
+    let script = format!(
+        "ip link set lo up; ./cards.py {traits} 127.0.0.1 8000 . >server.log 2>&1 & trap \"kill $!\" EXIT
+         curl -so /dev/null --noproxy '*' --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:8000/ || exit 9
+         {script}"
+    );
+    let mut shell = Command::new("unshare");
+    shell.args(["-rn", "sh", "-c", &script]).env("PATH", path_with_ordeal()).env("ORDEAL_ENGINE", "none");
+    Printed::of(shell.current_dir(folder.root()))
+}
+
+fn finding(folder: &Folder, run: &str) -> Value {
+    let verdict = folder.json(&format!("{run}/verdict.json"));
+    verdict["findings"].as_array().unwrap().iter().find(|it| it["checker"] == "requests").unwrap().clone()
+}
+
+/// The anomalies of a run, each with its pair if it has one.
+fn anomalies(folder: &Folder, run: &str) -> Vec<String> {
+    let named = |it: &Value| {
+        format!("{} {}", it["name"].as_str().unwrap(), it["details"]["known_as"].as_str().unwrap_or(""))
+    };
+    finding(folder, run)["anomalies"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|it| named(it).trim().to_owned())
+        .collect()
+}
+
+#[test]
+fn a_race_is_reported_with_a_script_and_checked_again_without_the_service() {
+    let folder = folder();
+    let script = format!(
+        "{RUN} --out run; [ $? = 1 ] || exit 8
+         sh run/race-1.sh
+         PASSWORD=correct-horse-battery sh run/race-1.sh"
+    );
+    beside(&folder, "bug-unlocked-close", &script)
+        .exits(1)
+        .logs("the records of this run stay in the service")
+        .logs("PASSWORD: set it")
+        .prints("In order: close → 200, then close → 409")
+        .prints("--known 'both-accepted: `close` with `close`'")
+        .prints("At once, in try");
+    let found = anomalies(&folder, "run");
+    assert!(found.contains(&"both-accepted `close` with `close`".to_owned()), "{found:?}");
+    assert!(found.iter().all(|it| it.contains("close")), "{found:?}");
+    assert!(folder.read("run/report.html").contains("pair of writes"));
+    for file in ["history.jsonl", "verdict.json", "report.html", "plan.json", "race-1.sh", "ordeal.log"] {
+        let text = folder.read(&format!("run/{file}"));
+        assert!(!text.contains("correct-horse") && !text.contains("s3ss10n"), "{file} has a credential");
+    }
+    std::fs::remove_file(folder.path("cards.http")).unwrap();
+    folder.call("check run").exits(1);
+    assert_eq!(anomalies(&folder, "run"), found);
+    folder.call("show run").prints("both-accepted");
+
+    // The replays are the evidence.
+    let history = folder.read("run/history.jsonl");
+    folder.write("run/history.jsonl", history.replace(r#""purpose":"again""#, r#""purpose":"load""#));
+    folder.call("check run").exits(3).prints("not confirmed");
+}
+
+#[test]
+fn a_correct_service_is_valid_despite_noise_conflicts_and_ending_sessions() {
+    let folder = folder();
+    beside(&folder, "noisy,conflicts,short-sessions", &format!("{RUN} --out run"))
+        .exits(0)
+        .prints("3 of 3 pairs raced")
+        .prints("$.old")
+        .prints("give `--target`");
+}
+
+#[test]
+fn a_known_pair_is_left_out() {
+    let folder = folder();
+    let known = "--known 'repeated-effect: `load` with `load`'";
+    let script = format!("{RUN} --out first; [ $? = 1 ] && {RUN} --out second {known}");
+    beside(&folder, "bug-forgets-ids", &script).exits(0).prints(known).prints("accepted by `--known`");
+    assert_eq!(anomalies(&folder, "first"), ["repeated-effect `load` with `load`"]);
+}
+
+#[test]
+fn a_service_that_is_no_specification_leaves_the_run_undecided() {
+    beside(&folder(), "quota", RUN).exits(3).prints("`load` gets 200 or 402");
+    beside(&folder(), "no-effect", RUN).exits(3).prints("`close` had no effect");
+}
+
+#[test]
+fn a_refused_login_ends_the_run_with_its_answer() {
+    let folder = folder();
+    folder.replace("cards.http", "correct-horse-battery", "another-password");
+    let printed = beside(&folder, "noisy", RUN).logs("`login` in line 5 was refused: HTTP 401");
+    assert!(!matches!(printed.code, Some(0 | 1)), "{printed}");
+}
+
+#[test]
+fn mistakes_are_refused_before_a_request_is_sent() {
+    let folder = folder();
+    let dry = "run --dry-run --requests cards.http";
+    folder.call(&format!("{dry} --url http://example.invalid")).exits(2).logs("only goes to this machine");
+    folder.call(&format!("{dry} --url http://127.0.0.1:1 --faults kill")).exits(2).logs("no processes");
+    folder.call(&format!("{dry} --target memory")).exits(2).logs("a service of your own");
+    folder.call("run --dry-run --url http://127.0.0.1:1").exits(2).logs("--requests");
+    folder.call("run --dry-run register --target memory --known 'a with b'").exits(2).logs("--known");
+    folder.call("run --target . --known 'load with get'").exits(2).logs("expected two writes");
+    folder.replace("cards.http", "### get\n", "> {% client.log(1) %}\n### get\n");
+    folder.call(&format!("{dry} --target .")).exits(2).logs("cards.http:20: Ordeal runs no scripts");
+}
+
+#[test]
+fn the_check_of_a_target_shows_what_each_write_changes() {
+    let printed = folder().call("target check . --no-rehearsal").exits(0);
+    printed.prints("card → 201").prints("close → 200, and then get → {closed: true}");
+}
+
+#[test]
+#[ignore = "long"]
+fn restarts_end_sessions_and_break_only_services_with_a_bug() {
+    let folder = folder();
+    let run = |traits: &str| {
+        folder.call(&format!(
+            "run --target . -o traits={traits} --faults 'kill every 2s for 200ms' --for 14s --out {traits}"
+        ))
+    };
+    run("noisy").exits(0);
+    run("bug-volatile").exits(1);
+    assert_eq!(anomalies(&folder, "bug-volatile"), ["lost-write"]);
+    run("bug-two-commits").exits(1);
+    assert_eq!(anomalies(&folder, "bug-two-commits"), ["repeated-effect"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_second_server_with_a_stale_cache_is_found() {
+    let folder = folder();
+    // The servers share their store, but not their locks, so their writes race too.
+    let manifest = MANIFEST.replace("nodes = 1", "nodes = 2").replace("{store}", "{dir}");
+    folder.write("target.toml", manifest);
+    folder.call("run --target . -o traits=bug-cache --faults none --for 5s --out run").exits(1);
+    assert!(anomalies(&folder, "run").contains(&"stale-read".to_owned()));
+}

@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""cards.py TRAITS ADDRESS PORT FOLDER: gift cards behind a login. Traits that begin with `bug-` break a rule."""
+
+import json
+import os
+import random
+import sqlite3
+import sys
+import threading
+import time
+import uuid
+from contextlib import nullcontext
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+TRAITS = sys.argv[1].split(",")
+PASSWORD = "correct-horse-battery"
+SESSIONS: set[str] = set()
+CACHE: dict[str, Any] = {}
+PROCESS = uuid.uuid4().hex
+STORE = sqlite3.connect(":memory:" if "bug-volatile" in TRAITS else f"{sys.argv[4]}/cards.db", check_same_thread=False)
+STORE.executescript("PRAGMA synchronous = OFF; CREATE TABLE IF NOT EXISTS cards (id PRIMARY KEY, card)")
+STORE_LOCK = threading.Lock()
+Answer = tuple[int, dict[str, Any]]
+
+
+def load(name: str) -> Any:
+    with STORE_LOCK:
+        row = STORE.execute("SELECT card FROM cards WHERE id = ?", [name]).fetchone()
+    return row and json.loads(row[0])
+
+
+def save(name: str, card: Any) -> None:
+    with STORE_LOCK, STORE:
+        STORE.execute("REPLACE INTO cards VALUES (?, ?)", [name, json.dumps(card)])
+
+
+def read(name: str) -> Answer:
+    card = load(name)
+    if not card:
+        return 404, {}
+    shown = {"id": name, "credit": card["credit"], "closed": card["closed"], "loads": card["loads"]}
+    if "noisy" in TRAITS:
+        random.shuffle(shown["loads"])
+        shown |= {"made": int(card["made"]), "old": time.time() - card["made"] > 1, "by": card["by"]}
+    return 200, shown
+
+
+def change(name: str, action: str, body: Any, request_id: str) -> Answer:
+    card = load(name)
+    if not card:
+        return 404, {}
+    # Long enough for a rival on a busy machine.
+    time.sleep(0.02)
+    if action == "close":
+        if card["closed"]:
+            return 409, {}
+        card["closed"] = True
+    elif request_id not in card["seen"] or "bug-forgets-ids" in TRAITS:
+        if "quota" in TRAITS:
+            save("quota", (load("quota") or 0) + 1)
+            if load("quota") > 30:
+                return 402, {}
+        card["seen"].append(request_id)
+        card["credit"] += body["amount"]
+        if "bug-two-commits" in TRAITS:
+            save(name, card)
+            time.sleep(0.2)
+        card["loads"].append({"id": uuid.uuid4().hex, "amount": body["amount"]})
+    save(name, card)
+    return 200, {"credit": card["credit"]}
+
+
+def write(name: str, action: str, body: Any, request_id: str) -> Answer:
+    lock = CACHE.setdefault(f"lock {name}", threading.Lock())
+    if "conflicts" in TRAITS and lock.locked():
+        return random.choice([(409, {}), (503, {}), (200, {"errors": ["busy"]})])
+    if "no-effect" in TRAITS and action == "close":
+        return 202, {}
+    with nullcontext() if f"bug-unlocked-{action}" in TRAITS else lock:
+        return change(name, action, body, request_id)
+
+
+class Handler(BaseHTTPRequestHandler):
+    wbufsize = -1
+
+    def route(self, body: Any) -> Answer:
+        if self.path == "/login":
+            return (200, {}) if body["password"] == PASSWORD else (401, {"error": "wrong password"})
+        if self.headers["Cookie"] not in SESSIONS:
+            return 401, {}
+        if "short-sessions" in TRAITS and random.random() < 0.01:
+            SESSIONS.discard(self.headers["Cookie"])
+        if self.path == "/cards":
+            name = uuid.uuid4().hex
+            save(name, {"credit": 0, "closed": False, "loads": [], "seen": [], "made": time.time(), "by": PROCESS})
+            return 201, {"id": name, "echo": self.headers["Cookie"]}
+        _, _, name, *action = self.path.split("/")
+        if action:
+            answer = write(name, action[0], body, self.headers["Idempotency-Key"])
+            CACHE.pop(name, None)
+            return answer
+        if "bug-cache" in TRAITS:
+            return CACHE.setdefault(name, read(name))
+        return read(name)
+
+    def do_GET(self) -> None:
+        status, body = self.route(json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}"))
+        text = json.dumps(body).encode()
+        self.send_response(status)
+        if self.path == "/login" and status == 200:
+            session = f"session=s3ss10n-{os.urandom(8).hex()}"
+            SESSIONS.add(session)
+            self.send_header("Set-Cookie", f"{session}; Path=/")
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text)
+
+    do_POST = do_GET
+
+    def log_message(self, format: str, *args: object) -> None:
+        pass
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        pass
+
+
+Server((sys.argv[2], int(sys.argv[3])), Handler).serve_forever()

@@ -1,0 +1,90 @@
+//! What `--requests`, `--url` and `--known` change in a plan and in its system.
+
+use std::path::{Path, PathBuf};
+
+use ordeal_core::Plan;
+use ordeal_core::internal::Settings;
+use ordeal_targets::internal::{requests_file, set_requests};
+use ordeal_targets::manifest::Manifest;
+use ordeal_workloads::internal::requests::{NAME, Requests, URL_TARGET};
+
+use crate::RunRequest;
+use crate::error::{PlanError, invalid};
+use crate::systems::System;
+
+/// A running service gets so many races for each pair of writes, within these bounds, unless the time ends first.
+const KEYS_PER_PAIR: u64 = 15;
+const KEYS_MIN: u64 = 150;
+const KEYS_MAX: u64 = 1_500;
+const LOAD_MS_MAX: u64 = 30_000;
+/// Nothing makes it hang, but a development server may be slow.
+const OP_TIMEOUT_MS: u64 = 10_000;
+
+/// The file that a request names, or else the plan that it repeats.
+fn named_file(request: &RunRequest, stored: Option<&Plan>) -> Result<Option<PathBuf>, PlanError> {
+    match &request.requests {
+        Some(file) => std::path::absolute(file).map(Some).map_err(PlanError::io(file.display().to_string())),
+        None => Ok(stored.and_then(|plan| Settings::of(plan).requests).map(PathBuf::from)),
+    }
+}
+
+/// Makes that file the workload of the system.
+pub(crate) fn adapt(
+    system: &mut System,
+    request: &RunRequest,
+    stored: Option<&Plan>,
+) -> Result<(), PlanError> {
+    match (system, named_file(request, stored)?) {
+        (System::Described(_, manifest, _), Some(file)) => Ok(set_requests(manifest, &file)?),
+        (System::Known(entry), Some(_)) if entry.name != URL_TARGET => {
+            invalid(format!("--requests is for a service of your own, not for the target `{}`", entry.name))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Stores the settings in the plan. A new plan for a running service also gets its limits.
+pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
+    if plan.workload != NAME {
+        return match (&request.requests, &request.known[..]) {
+            (None, []) => Ok(()),
+            _ => invalid(format!("--requests and --known do not go with the workload `{}`", plan.workload)),
+        };
+    }
+    let file = named_file(request, Some(plan))?;
+    Settings::edit(plan, |settings| {
+        settings.requests = file.map(|file| file.display().to_string());
+        request.known.iter().for_each(|pair| settings.known.get_or_insert_default().push(pair.clone()));
+    });
+    if plan.target == URL_TARGET && request.plan.is_none() {
+        plan.keys = (KEYS_PER_PAIR * requests_of(plan, None)?.pairs() as u64).clamp(KEYS_MIN, KEYS_MAX);
+        plan.rate = None;
+        plan.warmup_ms = 0;
+        plan.duration_ms = LOAD_MS_MAX;
+        plan.op_timeout_ms = OP_TIMEOUT_MS;
+    }
+    Ok(())
+}
+
+/// What the user must know before the run, if it goes to a running service.
+pub(crate) fn warning(plan: &Plan) -> Option<String> {
+    let url = plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET)?;
+    Some(format!(
+        "the records of this run stay in the service at {url}: up to {} keys for races, and those of the replays",
+        plan.keys
+    ))
+}
+
+/// The workload `requests` of a plan, for a target with this manifest.
+///
+/// # Errors
+/// If there is no file, or what is wrong with it.
+pub fn requests_of(plan: &Plan, manifest: Option<&Manifest>) -> Result<Requests, PlanError> {
+    let file = Settings::of(plan).requests.map(PathBuf::from).or_else(|| requests_file(manifest?));
+    let Some(file) = file else {
+        return invalid(format!(
+            "the workload `{NAME}` needs `--requests FILE`, or `{NAME}` in the manifest"
+        ));
+    };
+    Requests::read(Path::new(&file)).or_else(|error| invalid(error.to_string()))
+}

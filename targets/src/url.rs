@@ -1,0 +1,117 @@
+//! The target of `--url`: a service on this machine that is running already. It needs no sandbox, and gets no faults.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
+use std::time::Duration;
+
+use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError, Workload};
+use ordeal_workloads::internal::requests::{NAME as REQUESTS, URL_TARGET};
+
+use crate::config::Config;
+use crate::entry::{Entry, Kind, OptionSpec};
+use crate::names::not_served;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// It is not in the registry, because it is no system of its own.
+pub static URL_ENTRY: Entry = Entry {
+    name: URL_TARGET,
+    about: "a service on this machine that is running already",
+    default_workload: REQUESTS,
+    default_nodes: 1,
+    joining: None,
+    nodes: 1..=1,
+    bugs: &[],
+    options: &[OptionSpec { name: URL_TARGET, about: "where it listens", default: "none" }],
+    kind: Kind::Own(build),
+};
+
+struct RunningService(SocketAddr);
+
+fn build(config: &Config) -> Result<Box<dyn Target>, TargetError> {
+    let url = config.option(URL_TARGET).unwrap_or_default();
+    let all = addresses(url).map_err(|why| TargetError::Unsupported(format!("--url {url}: {why}")))?;
+    // A server on `localhost` may listen in only one of the two families.
+    let listens = |address: &&SocketAddr| {
+        all.len() == 1 || TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok()
+    };
+    Ok(Box::new(RunningService(*all.iter().find(listens).unwrap_or(&all[0]))))
+}
+
+/// The addresses that a URL may mean. No name is looked up.
+fn addresses(url: &str) -> Result<Vec<SocketAddr>, &'static str> {
+    let rest =
+        url.strip_prefix("http://").ok_or("it must begin with http://, as in http://localhost:8000")?;
+    let authority = rest.strip_suffix('/').unwrap_or(rest);
+    if authority.contains(['/', '?', '#', '@']) {
+        return Err("give only the host and the port; paths and credentials belong in the file of requests");
+    }
+    let (host, port) =
+        authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).unwrap_or((authority, "80"));
+    let port =
+        port.parse().ok().filter(|port| *port > 0).ok_or("its port must be a number from 1 to 65535")?;
+    let ips: Vec<IpAddr> = match host.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(ip) if ip.is_loopback() => vec![ip],
+        _ if host.eq_ignore_ascii_case("localhost") => {
+            vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]
+        }
+        _ => {
+            return Err(
+                "the test leaves records behind, so it only goes to this machine: localhost, 127.0.0.1 or [::1]",
+            );
+        }
+    };
+    Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
+}
+
+impl Target for RunningService {
+    fn name(&self) -> &str {
+        URL_TARGET
+    }
+
+    fn workloads(&self) -> &[&'static str] {
+        &[REQUESTS]
+    }
+
+    fn launch(&self, _node: &NodeSpec, _cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
+        Ok(None)
+    }
+
+    fn ready<'a>(&'a self, _node: &'a NodeSpec) -> BoxFuture<'a, bool> {
+        Box::pin(std::future::ready(true))
+    }
+
+    fn client(&self, workload: &str, _node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        Err(not_served(URL_TARGET, workload, self.workloads()))
+    }
+
+    fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
+        workload.http_client(self.0).map_or_else(|| self.client(workload.name(), node), Ok)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_addresses_of_this_machine_are_accepted() {
+        let first = |url| addresses(url).map(|all| all[0].to_string());
+        assert_eq!(first("http://localhost:8000/").unwrap(), "127.0.0.1:8000");
+        assert_eq!(first("http://127.0.0.2").unwrap(), "127.0.0.2:80");
+        assert_eq!(first("http://[::1]:81").unwrap(), "[::1]:81");
+        assert_eq!(first("http://[::1]").unwrap(), "[::1]:80");
+        for url in [
+            "http://example.invalid",
+            "http://192.0.2.1:80",
+            "http://0.0.0.0:80",
+            "http://localhost.example.invalid",
+            "http://localhost:80@example.invalid",
+            "http://localhost:8000/api",
+            "http://localhost:0",
+            "https://localhost",
+            "localhost:8000",
+        ] {
+            assert!(addresses(url).is_err(), "{url}");
+        }
+    }
+}

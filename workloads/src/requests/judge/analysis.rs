@@ -1,0 +1,399 @@
+//! Decides which of the keys that no order explains are violations, and what is lacking to decide the others.
+//!
+//! The run sends what is lacking, and asks again. The checker asks once, so a history is judged as its run was. The
+//! README has the table of the guards.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ordeal_core::Plan;
+
+use super::case::{self, Case, Fit, is_judged, shows};
+use super::spec::{Sample, Specification};
+use crate::requests::trial::{Purpose, Sequence, Trial, Trials};
+
+/// Each order is replayed this often before an accusation, because a field may have few possible values.
+const REPLAYS_MIN: usize = 4;
+/// Its replays lie this far apart, and one is read at this age at least, because times may be in seconds.
+const SECOND_NS: u64 = 1_100_000_000;
+/// A key that is only wrong after the healing must stay so for this long, because a queue may still be draining.
+const LASTING_NS: u64 = 3_000_000_000;
+/// A race must go wrong again so often in so many tries. More is needed if only fields differ that no write changes.
+const TRIES_MAX: usize = 30;
+const RECURRENCES: usize = 2;
+const RECURRENCES_OF_CONSTANT: usize = 6;
+/// So many keys must show what needs a fault.
+const KEYS_MIN: usize = 2;
+/// A fault may still cause errors for this long after its healing.
+const AFTERMATH_NS: u64 = 5_000_000_000;
+
+pub(in crate::requests) fn has_faults(plan: &Plan) -> bool {
+    !plan.all_fault_kinds().is_empty()
+}
+
+/// What is wrong with a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Flaw {
+    WrongState,
+    BothAccepted,
+    WrongAnswer,
+    RepeatedEffect,
+    StaleRead,
+    LostWrite,
+    HalfApplied,
+}
+
+/// Evidence that is missing.
+pub(in crate::requests) struct Lack<'t> {
+    pub(in crate::requests) need: Need<'t>,
+    pub(in crate::requests) sequence: Sequence,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::requests) enum Need<'t> {
+    /// A first and a second replay of the sequence.
+    First,
+    Second,
+    /// A replay that is read again at this age.
+    Aged(Duration),
+    /// Another read of this key, after this pause.
+    Reread(&'t Trial, Duration),
+    /// So many further replays.
+    More(usize),
+    /// Further races.
+    Tries,
+}
+
+impl Need<'_> {
+    /// Evidence of a lower rank is cheaper, and may make the rest needless.
+    pub(in crate::requests) fn rank(self) -> u8 {
+        match self {
+            Need::First => 0,
+            Need::Second => 1,
+            Need::Aged(_) => 2,
+            Need::Reread(..) => 3,
+            Need::More(_) => 4,
+            Need::Tries => 5,
+        }
+    }
+}
+
+/// A key that no order explains.
+pub(super) struct Suspect<'t> {
+    pub(super) case: Case<'t>,
+    /// Its flaw if that needs no fault, and if it does.
+    flaw: Flaw,
+    flaw_with_fault: Flaw,
+    /// Whether only the reads after the healing show it.
+    is_late: bool,
+    /// The age of the key when it was first seen to be wrong.
+    age_ns: u64,
+    /// Whether it differs from an order only in fields that no write is known to change.
+    is_of_constant: bool,
+}
+
+impl<'t> Suspect<'t> {
+    fn of(spec: &Specification<'t>, case: Case<'t>) -> Self {
+        let trial = case.trial;
+        let is_late = !case.fit_with(spec, &Vec::from_iter(&case.early)).is_wrong();
+        let first_late = trial.late.iter().take(case.late.len()).next_back();
+        let decisive = if is_late { first_late } else { trial.early.last().or(trial.writes.last()) };
+        let of_node = |node: &str| Vec::from_iter(case.late.iter().filter(|(read, _)| read.node == node));
+        let is_right_somewhere =
+            case.late.iter().any(|(read, _)| !case.fit_with(spec, &of_node(&read.node)).is_wrong());
+        let flaw = match case.fit {
+            _ if is_right_somewhere => Flaw::StaleRead,
+            _ if case.writes.iter().any(|it| it.is_repeated) => Flaw::RepeatedEffect,
+            Fit::BothAccepted => Flaw::BothAccepted,
+            Fit::WrongAnswer => Flaw::WrongAnswer,
+            _ => Flaw::WrongState,
+        };
+        let flaw_with_fault = match flaw {
+            Flaw::WrongState | Flaw::RepeatedEffect
+                if (is_late && !case.early.is_empty()) || has_earlier_state(spec, &case) =>
+            {
+                Flaw::LostWrite
+            }
+            Flaw::WrongState if case.writes.iter().any(|it| !it.is_known) => Flaw::HalfApplied,
+            other => other,
+        };
+        let is_constant = |paths: Vec<(usize, Vec<String>)>| {
+            !paths.is_empty() && !paths.into_iter().any(|(read, path)| spec.is_changing(read, path))
+        };
+        Suspect {
+            flaw,
+            flaw_with_fault,
+            is_late,
+            age_ns: decisive.map_or(0, |it| trial.age_ns(it)).max(SECOND_NS),
+            is_of_constant: case.fit == Fit::WrongState
+                && case.differences(spec).into_iter().any(is_constant),
+            case,
+        }
+    }
+
+    /// Whether the same requests may show it again on the healed system.
+    fn may_recur(&self, has_faults: bool) -> bool {
+        let writes = &self.case.trial.writes;
+        let has_changed_in_faults =
+            has_faults && self.is_late && !self.case.early.is_empty() && self.flaw != Flaw::StaleRead;
+        writes.iter().all(|it| it.status.is_some())
+            && (writes.len() == 2 || self.flaw == Flaw::StaleRead)
+            && !has_changed_in_faults
+    }
+
+    /// Suspects of one kind probably have one cause.
+    fn kind(&self) -> (Flaw, Option<[usize; 2]>) {
+        match self.flaw {
+            Flaw::StaleRead => (Flaw::StaleRead, None),
+            Flaw::RepeatedEffect => (Flaw::RepeatedEffect, Some(self.case.pair())),
+            _ => (Flaw::WrongState, Some(self.case.pair())),
+        }
+    }
+}
+
+/// Whether the key is now as it was before one of its acknowledged writes, or is gone.
+fn has_earlier_state(spec: &Specification<'_>, case: &Case<'_>) -> bool {
+    let own = case.trial.sequence([]);
+    let due = case.writes.iter().filter(|it| it.is_due).count();
+    let is_earlier = |other: &Sequence| {
+        own.lead.starts_with(&other.lead)
+            && (other.writes.len() < due || (other.writes.is_empty() && other.lead != own.lead))
+    };
+    let mut earlier =
+        spec.samples.iter().filter(|(other, _)| is_earlier(other)).flat_map(|(_, all)| all.first());
+    let late = Vec::from_iter(&case.late);
+    late.iter().all(|(read, _)| read.status == Some(404)) || earlier.any(|it| shows(&late, spec.state(it)))
+}
+
+/// How a finding was confirmed.
+#[derive(Clone, Copy)]
+pub(super) enum Proof {
+    /// Without faults, it went wrong so often in so many tries.
+    Recurred { wrong: usize, tries: usize },
+    /// Several keys show it, each during a fault.
+    Faults,
+}
+
+pub(super) struct Violation<'a, 't> {
+    pub(super) flaw: Flaw,
+    pub(super) proof: Proof,
+    pub(super) example: &'a Suspect<'t>,
+    /// The number of keys of the load that show it.
+    pub(super) keys: usize,
+}
+
+/// A kind of suspect that was tried again.
+struct Retried {
+    /// The position of the suspect whose race that was.
+    witness: usize,
+    /// `None` unless it is confirmed.
+    proof: Option<Proof>,
+}
+
+pub(in crate::requests) struct Analysis<'t> {
+    pub(in crate::requests) spec: &'t Specification<'t>,
+    pub(in crate::requests) lacks: Vec<Lack<'t>>,
+    pub(super) explained: Vec<Case<'t>>,
+    pub(super) suspects: Vec<Suspect<'t>>,
+    pub(super) unread: Vec<&'t Trial>,
+    /// The number of keys with an order that was not replayed.
+    pub(super) unreplayed: usize,
+    retried: Vec<Retried>,
+    now_ns: u64,
+}
+
+impl<'t> Analysis<'t> {
+    pub(in crate::requests) fn of(spec: &'t Specification<'t>, trials: &'t Trials, has_faults: bool) -> Self {
+        let mut analysis = Analysis {
+            spec,
+            lacks: Vec::new(),
+            explained: Vec::new(),
+            suspects: Vec::new(),
+            unread: Vec::new(),
+            unreplayed: 0,
+            retried: Vec::new(),
+            now_ns: trials.now_ns,
+        };
+        let mut wanted = BTreeSet::new();
+        for trial in trials.all.iter().filter(|it| is_judged(spec, it)) {
+            let Some(case) = Case::of(spec, trial) else {
+                analysis.unread.push(trial);
+                continue;
+            };
+            // An answer is only unusual if no order gives it.
+            let is_open = case.fit < Fit::Explained
+                || case.writes.iter().any(|it| !it.is_known && it.exchange.is_decided());
+            let missing = case.orders().into_iter().find(|it| is_open && spec.samples(it).is_empty());
+            match (case.fit.is_wrong(), &missing) {
+                (false, _) => analysis.explained.push(case),
+                (true, Some(_)) => analysis.unreplayed += 1,
+                (true, None) => analysis.suspects.push(Suspect::of(spec, case)),
+            }
+            wanted.extend(missing);
+        }
+        analysis.lacks.extend(wanted.into_iter().map(|sequence| Lack { need: Need::First, sequence }));
+        // The replays of such a service prove nothing.
+        if spec.unstable.is_empty() {
+            analysis.pursue(trials, has_faults);
+        }
+        analysis
+    }
+
+    /// Chooses witnesses among the suspects, and notes what they lack.
+    fn pursue(&mut self, trials: &Trials, has_faults: bool) {
+        let mut frequency = BTreeMap::new();
+        let mut of_load =
+            Vec::from_iter((0..self.suspects.len()).filter(|&at| self.is_pursued(&self.suspects[at])));
+        of_load.iter().for_each(|&at| *frequency.entry(self.suspects[at].case.scenario()).or_insert(0) += 1);
+        of_load.sort_by_cached_key(|&at| {
+            let suspect = &self.suspects[at];
+            (suspect.is_of_constant, suspect.age_ns, Reverse(frequency[&suspect.case.scenario()]))
+        });
+        let mut witnesses = Vec::new();
+        let mut kinds = BTreeSet::new();
+        let mut with_fault = BTreeMap::new();
+        for at in of_load {
+            let suspect = &self.suspects[at];
+            let count = with_fault.entry(suspect.flaw_with_fault).or_insert(0);
+            if !suspect.may_recur(has_faults) {
+                *count += 1;
+                if *count <= KEYS_MIN {
+                    witnesses.push(at);
+                }
+            } else if kinds.insert(suspect.kind()) {
+                witnesses.push(at);
+                witnesses.extend(self.retry(at, trials));
+            }
+        }
+        let lacks = witnesses.into_iter().flat_map(|at| self.replay_lacks(&self.suspects[at]));
+        let mut lacks = Vec::from_iter(lacks);
+        // One replay serves all witnesses with its order, if it gets as old as the oldest.
+        lacks.sort_by_key(|it| {
+            (
+                it.need.rank(),
+                it.sequence.clone(),
+                Reverse(if let Need::Aged(age) = it.need { age } else { Duration::ZERO }),
+            )
+        });
+        lacks.dedup_by_key(|it| (it.need.rank(), it.sequence.clone()));
+        lacks.extend(self.suspects.iter().filter_map(|suspect| self.read_lack(suspect)));
+        self.lacks.extend(lacks);
+    }
+
+    /// Whether it is a key of the load, and the effects of all its writes are compared.
+    fn is_pursued(&self, suspect: &Suspect<'t>) -> bool {
+        let Case { trial, writes, .. } = &suspect.case;
+        trial.purpose == Purpose::Load
+            && writes.iter().all(|it| self.spec.is_visible(it.exchange.step.request))
+    }
+
+    /// Counts how the race of this witness has fared again. Returns the positions of the suspects that confirm it.
+    fn retry(&mut self, witness: usize, trials: &Trials) -> Vec<usize> {
+        let suspect = &self.suspects[witness];
+        let sequence = suspect.case.scenario();
+        let is_try = |it: &&Trial| it.purpose == Purpose::Again && case::scenario(it) == sequence;
+        let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(TRIES_MAX).map(|it| &it.key));
+        let is_alike = |other: &Suspect<'_>| {
+            (suspect.is_of_constant || !other.is_of_constant)
+                && (other.flaw == Flaw::StaleRead) == (suspect.flaw == Flaw::StaleRead)
+        };
+        let is_wrong_try =
+            |at: &usize| tries.contains(&&self.suspects[*at].case.trial.key) && is_alike(&self.suspects[*at]);
+        let mut wrong = Vec::from_iter((0..self.suspects.len()).filter(is_wrong_try));
+        let proof = Proof::Recurred { wrong: wrong.len(), tries: tries.len() };
+        let needed = if suspect.is_of_constant { RECURRENCES_OF_CONSTANT } else { RECURRENCES };
+        wrong.truncate(needed);
+        let is_confirmed = wrong.len() == needed
+            && wrong.iter().chain([&witness]).all(|&at| self.is_vetted(&self.suspects[at]));
+        self.retried.push(Retried { witness, proof: is_confirmed.then_some(proof) });
+        if wrong.len() < needed && tries.len() < TRIES_MAX {
+            self.lacks.push(Lack { need: Need::Tries, sequence });
+        }
+        wrong
+    }
+
+    fn replay_lacks(&self, suspect: &Suspect<'t>) -> Vec<Lack<'t>> {
+        let lack = |sequence: Sequence| {
+            let samples = self.spec.samples(&sequence);
+            let is_aged = |it: &Sample<'_>| {
+                it.trial.late.iter().any(|read| read.is_decided() && it.trial.age_ns(read) >= suspect.age_ns)
+            };
+            let span_ns = samples.last()?.trial.began_ns.saturating_sub(samples.first()?.trial.began_ns);
+            let need = match samples.len() {
+                ..2 => Need::Second,
+                _ if !samples.iter().any(is_aged) => Need::Aged(Duration::from_nanos(suspect.age_ns)),
+                count if count < REPLAYS_MIN || span_ns < SECOND_NS => {
+                    Need::More(REPLAYS_MIN.saturating_sub(count).max(1))
+                }
+                _ => return None,
+            };
+            Some(Lack { need, sequence })
+        };
+        suspect.case.orders().into_iter().filter_map(lack).collect()
+    }
+
+    fn read_lack(&self, suspect: &Suspect<'t>) -> Option<Lack<'t>> {
+        let Case { trial, late, .. } = &suspect.case;
+        let due_ns = trial.late.first()?.ended_ns + LASTING_NS;
+        let need = Need::Reread(trial, Duration::from_nanos(due_ns.saturating_sub(self.now_ns)));
+        let has_lasted = late.iter().any(|(read, _)| read.ended_ns >= due_ns);
+        (suspect.is_late && !has_lasted).then(|| Lack { need, sequence: suspect.case.scenario() })
+    }
+
+    /// Whether no mask is left to learn that would explain it.
+    fn is_vetted(&self, suspect: &Suspect<'t>) -> bool {
+        self.replay_lacks(suspect).is_empty() && self.read_lack(suspect).is_none()
+    }
+
+    /// The violations, and the suspects of the load that remain. `faults`: from when to when each was in force.
+    pub(super) fn conclude(&self, faults: &[(u64, u64)]) -> (Vec<Violation<'_, 't>>, Vec<&Suspect<'t>>) {
+        let mut rest =
+            Vec::from_iter(self.suspects.iter().filter(|it| it.case.trial.purpose == Purpose::Load));
+        let mut violations = Vec::new();
+        let mut confirmed = Vec::new();
+        for Retried { witness, proof } in &self.retried {
+            let Some(proof) = *proof else { continue };
+            let example = &self.suspects[*witness];
+            let keys = rest.iter().filter(|it| it.kind() == example.kind()).count();
+            violations.push(Violation { flaw: example.flaw, proof, example, keys });
+            confirmed.push(example.kind());
+        }
+        // A race that needs no fault also explains what its pair did during one.
+        let has_raced_wrongly = |it: &Suspect<'_>| {
+            it.case.trial.writes.len() > 1 && confirmed.iter().any(|(_, pair)| *pair == Some(it.case.pair()))
+        };
+        rest.retain(|it| !confirmed.contains(&it.kind()) && !has_raced_wrongly(it));
+        let is_disturbed = |it: &Suspect<'_>| {
+            let Trial { began_ns, early, late, .. } = it.case.trial;
+            let seen_ns = if it.is_late { late.last() } else { early.last().or(late.last()) }
+                .map_or(0, |it| it.ended_ns);
+            faults.iter().any(|(from_ns, to_ns)| {
+                *from_ns <= seen_ns && *began_ns <= to_ns.saturating_add(AFTERMATH_NS)
+            })
+        };
+        // A fault may delay an effect beyond `@settle`.
+        rest.retain(|it| {
+            !(self.spec.file.settle_ms > 0 && it.flaw == Flaw::StaleRead && !it.is_late && is_disturbed(it))
+        });
+        for flaw in BTreeSet::from_iter(rest.iter().map(|it| it.flaw_with_fault)) {
+            let all = Vec::from_iter(
+                rest.iter().copied().filter(|it| it.flaw_with_fault == flaw && !it.is_of_constant),
+            );
+            let proved = Vec::from_iter(all.iter().filter(|it| self.is_pursued(it) && self.is_vetted(it)));
+            if proved.len() >= KEYS_MIN
+                && self.spec.unstable.is_empty()
+                && all.iter().all(|it| is_disturbed(it))
+            {
+                violations.push(Violation {
+                    flaw,
+                    proof: Proof::Faults,
+                    example: proved[0],
+                    keys: all.len(),
+                });
+                rest.retain(|it| it.flaw_with_fault != flaw);
+            }
+        }
+        (violations, rest)
+    }
+}

@@ -1,0 +1,356 @@
+//! The checker of the workload, with its rules.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ordeal_checkers::format::{count, listed};
+use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
+use ordeal_core::internal::suite::NOTES;
+use ordeal_core::internal::{Alternatives, EXPLANATION, KNOWN_AS, LEFT_OUT, SCRIPT, TABLE, TimeBound};
+use ordeal_core::{
+    Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Key, Operation, RunEvent, Timeline, Verdict,
+};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
+use super::case::{Case, Fit};
+use super::masks::written;
+use super::pairs::{Outcome, Pairs};
+use super::script::script;
+use super::spec::Specification;
+use super::words::{self, NAMED_MAX};
+use crate::requests::file::{Kind, RequestFile};
+use crate::requests::trial::{Exchange, Invocation, Purpose, Trials};
+
+/// The name of the workload, and of its finding.
+pub const NAME: &str = "requests";
+
+const SERIAL: Rule = Rule {
+    sentence: "Two writes at once act like one after the other",
+    anomalies: &["wrong-state", "both-accepted", "wrong-answer"],
+    cause: "a handler reads and then writes, without a lock or a condition",
+    evidence: "race(s)",
+};
+const ONCE: Rule = Rule {
+    sentence: "A request that is sent again with its id has no second effect",
+    anomalies: &["repeated-effect"],
+    cause: "the id is not stored in the transaction of the effect",
+    evidence: "repeated request(s)",
+};
+const FRESH: Rule = Rule {
+    sentence: "A read shows the writes that were answered before it",
+    anomalies: &["stale-read"],
+    cause: "a cache or a replica lags",
+    evidence: "read(s) after a write",
+};
+const DURABLE: Rule = Rule {
+    sentence: "A write that was acknowledged survives faults",
+    anomalies: &["lost-write"],
+    cause: "the answer is sent before the write is stored",
+    evidence: "key(s) written before a fault",
+};
+const WHOLE: Rule = Rule {
+    sentence: "An interrupted request takes effect wholly or not at all",
+    anomalies: &["half-applied"],
+    cause: "one request commits twice",
+    evidence: "interrupted write(s)",
+};
+pub(crate) const RULES: CheckerRules =
+    CheckerRules::new(NAME, &[SERIAL, ONCE, FRESH, DURABLE, WHOLE]).with_main(&[SERIAL]);
+
+fn anomaly_name(flaw: Flaw) -> &'static str {
+    match flaw {
+        Flaw::WrongState => "wrong-state",
+        Flaw::BothAccepted => "both-accepted",
+        Flaw::WrongAnswer => "wrong-answer",
+        Flaw::RepeatedEffect => "repeated-effect",
+        Flaw::StaleRead => "stale-read",
+        Flaw::LostWrite => "lost-write",
+        Flaw::HalfApplied => "half-applied",
+    }
+}
+
+pub(in crate::requests) struct RequestChecker {
+    pub(in crate::requests) file: Arc<RequestFile>,
+    pub(in crate::requests) known: Vec<[usize; 2]>,
+    pub(in crate::requests) has_faults: bool,
+    /// The service, if Ordeal has not started it.
+    pub(in crate::requests) url: Option<String>,
+}
+
+impl Checker for RequestChecker {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn intake(&self) -> Option<Box<dyn Intake + '_>> {
+        Some(Box::new(Observed { checker: self, operations: Vec::new(), events: Vec::new() }))
+    }
+}
+
+struct Observed<'c> {
+    checker: &'c RequestChecker,
+    /// The invocation and the completion of each.
+    operations: Vec<[Event; 2]>,
+    /// Those of the harness.
+    events: Vec<Event>,
+}
+
+impl Intake for Observed<'_> {
+    fn take(&mut self, op: &Operation<'_>) {
+        self.operations.push([op.invoke.clone(), op.complete.unwrap_or(op.invoke).clone()]);
+    }
+
+    fn mark(&mut self, event: &Event) {
+        self.events.push(event.clone());
+    }
+
+    /// Nothing is a violation before the replays.
+    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
+        Some(Vec::new())
+    }
+
+    fn finish(self: Box<Self>) -> Finding {
+        let Observed { checker, mut operations, events } = *self;
+        operations.sort_by_key(|[_, end]| end.index);
+        let mut trials = Trials::default();
+        for [invoke, end] in operations {
+            trials.add(
+                &checker.file,
+                &Invocation::deserialize(&invoke.value).unwrap_or_default(),
+                &invoke,
+                &end,
+            );
+        }
+        let spec = Specification::of(&checker.file, &trials);
+        let analysis = Analysis::of(&spec, &trials, checker.has_faults);
+        let faults = Vec::from_iter(Timeline::of(&events).faults.iter().map(|it| (it.from_ns, it.to_ns)));
+        let (violations, unconfirmed) = analysis.conclude(&faults);
+        let url = checker.url.clone().or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
+        Report { checker, analysis: &analysis, violations, unconfirmed, faults, url }.finding()
+    }
+}
+
+/// The URL of a node in a shell of `ordeal up`.
+fn first_node(event: &Event) -> Option<String> {
+    let RunEvent::HttpPorts(ports) = RunEvent::of(event)? else { return None };
+    ports.first_key_value().map(|(node, port)| format!("http://{node}:{port}"))
+}
+
+struct Report<'a, 't> {
+    checker: &'a RequestChecker,
+    analysis: &'a Analysis<'t>,
+    violations: Vec<Violation<'a, 't>>,
+    unconfirmed: Vec<&'a Suspect<'t>>,
+    faults: Vec<(u64, u64)>,
+    url: String,
+}
+
+impl<'t> Report<'_, 't> {
+    fn cases(&self) -> impl Iterator<Item = &Case<'t>> {
+        let all = self.analysis.explained.iter().chain(self.analysis.suspects.iter().map(|it| &it.case));
+        all.filter(|case| case.trial.purpose == Purpose::Load)
+    }
+
+    fn finding(&self) -> Finding {
+        let doubt = self.doubt();
+        let mut finding = match (&self.violations[..], &doubt) {
+            ([], Some(doubt)) => Finding::new(NAME, Verdict::Unknown, doubt),
+            ([], None) => {
+                let summary = format!(
+                    "an order of its requests explains each of {}",
+                    count(self.cases().count(), "key")
+                );
+                Finding::new(NAME, Verdict::Valid, summary)
+            }
+            (all, _) => {
+                let keys = count(all.iter().map(|it| it.keys).sum(), "key");
+                Finding::new(NAME, Verdict::Invalid, format!("no order of their requests explains {keys}"))
+            }
+        };
+        finding.anomalies.extend(self.violations.iter().map(|violation| self.anomaly(violation)));
+        let mut notes = self.notes();
+        if let (Verdict::Invalid, Some(doubt)) = (finding.verdict, doubt) {
+            notes.push(doubt.clone());
+            finding = finding.with(INCOMPLETE, doubt);
+        }
+        self.with_pairs(self.with_chances(finding), notes)
+    }
+
+    /// The first reason why the run cannot be valid.
+    fn doubt(&self) -> Option<String> {
+        let Analysis { spec, unread, unreplayed, .. } = self.analysis;
+        let file = spec.file;
+        if let Some((request, [one, other])) = spec.unstable.first_key_value() {
+            return Some(format!(
+                "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
+                 what keys share or what expires, such as a quota, or add `# @settle`",
+                file.requests[*request].name
+            ));
+        }
+        if let Some(write) = file.of_kind(Kind::Write).into_iter().find(|&write| !spec.is_visible(write)) {
+            return Some(format!(
+                "`{}` had no effect that is compared; add a read that shows it, a `# @setup` that it needs, or `# @settle` \
+                 if it comes late, or mark it `# @read`",
+                file.requests[write].name
+            ));
+        }
+        if let Some(Suspect { case, .. }) = self.unconfirmed.first() {
+            let paths = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
+            let paths = Vec::from_iter(
+                paths
+                    .iter()
+                    .map(|(_, path)| format!("${}", String::from_iter(path.iter().map(|it| written(it))))),
+            );
+            let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
+            return Some(format!(
+                "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. Run longer, or add \
+                 `# @ignore` if that varies by itself",
+                count(self.unconfirmed.len(), "key"),
+                case.trial.key,
+                words::pair(file, case.pair())
+            ));
+        }
+        if let Some(trial) = unread.first() {
+            let answer = trial
+                .late
+                .last()
+                .and_then(|it| it.status)
+                .map_or("no answer".to_owned(), |it| format!("the status {it}"));
+            let keys = count(unread.len(), "key");
+            return Some(format!(
+                "{keys} could not be read after the load; key {} got {answer}. See the service's log",
+                trial.key
+            ));
+        }
+        let keys = count(*unreplayed, "key");
+        (*unreplayed > 0).then(|| format!("the replays for {keys} have failed, or the time for them ran out; see the service's log, or use a shorter `--for`"))
+    }
+
+    fn anomaly(&self, violation: &Violation<'_, 't>) -> Anomaly {
+        let spec = self.analysis.spec;
+        let Violation { flaw, proof, example: Suspect { case, .. }, keys } = *violation;
+        let mut lines = words::comparison(spec, case);
+        lines.push(words::recurrence(violation));
+        let mut anomaly = Anomaly {
+            name: anomaly_name(flaw).to_owned(),
+            message: format!(
+                "key {}: {}.\n{}",
+                case.trial.key,
+                words::sentence(spec.file, flaw, case),
+                lines.join("\n")
+            ),
+            key: Some(Key::Text(case.trial.key.clone())),
+            events: case.trial.writes.iter().flat_map(|it| it.events).collect(),
+            details: json!({ "total": keys, EXPLANATION: lines }),
+        };
+        let wrong_read =
+            case.early.iter().chain(&case.late).find(|read| case.fit_with(spec, &[read]) == Fit::WrongState);
+        anomaly.events.extend(wrong_read.into_iter().flat_map(|(read, _)| read.events));
+        match (flaw, proof) {
+            (Flaw::StaleRead, _) => {
+                anomaly.add_alternative(
+                    "If reads may lag, say by how much, as in `# @settle 200ms`.".to_owned(),
+                );
+                return if spec.file.settle_ms > 0 { anomaly.time_bound() } else { anomaly };
+            }
+            (_, Proof::Recurred { .. }) => {
+                anomaly.details[KNOWN_AS] = words::pair(spec.file, case.pair()).into();
+                anomaly.details[SCRIPT] = script(spec, case, &self.url).into();
+            }
+            (_, Proof::Faults) => {}
+        }
+        anomaly
+    }
+
+    fn with_chances(&self, finding: Finding) -> Finding {
+        let file = &self.checker.file;
+        let writes = || self.cases().flat_map(|case| &case.writes);
+        let mut finding = finding
+            .tested(&SERIAL, self.cases().filter(|case| case.has_raced()).count())
+            .tested(&FRESH, self.cases().map(|case| case.early.len()).sum())
+            .tested(&ONCE, writes().filter(|it| it.is_repeated).count());
+        if !file.requests.iter().any(|it| it.kind == Kind::Write && it.may_repeat()) {
+            finding = finding.not_tested(&ONCE, "no write has a {{request_id}}");
+        }
+        let Some(last_ns) = self.faults.iter().map(|(from_ns, _)| *from_ns).max() else {
+            let why = match self.checker.url {
+                Some(_) => {
+                    "faults need a service that Ordeal starts; give `--target` with its Compose file or manifest in place of `--url`"
+                }
+                None => "the run had no faults",
+            };
+            return finding.not_tested(&DURABLE, why).not_tested(&WHOLE, why);
+        };
+        let is_exposed =
+            |case: &&Case<'_>| case.writes.iter().any(|it| it.is_due && it.exchange.ended_ns < last_ns);
+        finding
+            .tested(&DURABLE, self.cases().filter(is_exposed).count())
+            .tested(&WHOLE, self.interrupted().count())
+    }
+
+    /// The request of each write that got no decision.
+    fn interrupted(&self) -> impl Iterator<Item = usize> {
+        self.cases()
+            .flat_map(|case| &case.trial.writes)
+            .filter(|it| !it.is_decided())
+            .map(|it| it.step.request)
+    }
+
+    /// What is no violation, but may interest the owner of the service.
+    fn notes(&self) -> Vec<String> {
+        let spec = self.analysis.spec;
+        let mut notes = Vec::from_iter(words::not_compared(spec));
+        let mut errors = BTreeMap::new();
+        let is_calm = |it: &&Exchange| self.faults.iter().all(|(from_ns, _)| it.ended_ns < *from_ns);
+        let is_unusual = |it: &&Exchange| !it.is_success() && !spec.is_usual(it);
+        for write in self.cases().flat_map(|case| &case.trial.writes).filter(is_calm).filter(is_unusual) {
+            *errors.entry((&spec.file.requests[write.step.request].name, write.status)).or_insert(0) += 1;
+        }
+        let error = |((name, status), times): ((_, Option<u16>), usize)| {
+            format!(
+                "`{name}` got {} ({})",
+                status.map_or("no answer".to_owned(), |it| it.to_string()),
+                count(times, "time")
+            )
+        };
+        if !errors.is_empty() {
+            let errors = Vec::from_iter(errors.into_iter().map(error));
+            notes.push(format!("only in the load, never alone: {}", listed(&errors, NAMED_MAX, ", ")));
+        }
+        notes
+    }
+
+    /// Adds the table of all pairs, and says which have raced.
+    fn with_pairs(&self, finding: Finding, mut notes: Vec<String>) -> Finding {
+        let file = &self.checker.file;
+        let recurred = self
+            .violations
+            .iter()
+            .filter(|it| matches!(it.proof, Proof::Recurred { .. }) && it.flaw != Flaw::StaleRead);
+        let broken = Vec::from_iter(recurred.map(|it| it.example.case.pair()));
+        let pairs = Pairs::of(file, &Vec::from_iter(self.cases()), &broken, &self.checker.known);
+        if finding.verdict != Verdict::Invalid {
+            notes.splice(..0, pairs.raced());
+        }
+        if let Some(odd) = pairs.named(Outcome::OddAnswers) {
+            notes.push(format!("the states fit an order, but the answers do not, for {odd}; `# @strict` makes that a violation"));
+        }
+        let mut left_out = Vec::new();
+        if let Some(unraced) = pairs.named(Outcome::Unraced) {
+            let more = if self.checker.url.is_some() { "`--keys` and `--for`" } else { "`--for`" };
+            left_out.push(format!("races of {unraced} (the report has all pairs; raise {more})"));
+        }
+        if let Some(known) = pairs.named(Outcome::Known) {
+            left_out.push(format!("races of {known} (accepted by `--known`)"));
+        }
+        let spared =
+            file.of_kind(Kind::Write).into_iter().filter(|write| !self.interrupted().any(|it| it == *write));
+        let spared = Vec::from_iter(spared.map(|write| format!("`{}`", file.requests[write].name)));
+        if !spared.is_empty() && !self.faults.is_empty() {
+            left_out.push(format!("a fault during {} (run longer)", listed(&spared, NAMED_MAX, ", ")));
+        }
+        finding.with(TABLE, pairs.table()).with(NOTES, notes).with(LEFT_OUT, left_out)
+    }
+}

@@ -1,0 +1,10 @@
+//! The part that decides, without I/O: from the requests of all keys to a verdict, or to what that still lacks.
+
+pub(super) mod analysis;
+pub(super) mod case;
+pub(super) mod checker;
+mod masks;
+mod pairs;
+mod script;
+pub(super) mod spec;
+pub(super) mod words;

@@ -1,0 +1,285 @@
+//! The generator: it takes each key through its requests. A [`Supply`] says which keys come next.
+//!
+//! A key has one request in progress, or the two of its race. Any client at the right node may send the next one.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use ordeal_core::internal::{Race, Turn};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_os::mutex::lock;
+use serde_json::{Value, json};
+
+use super::session::{Filling, Session};
+use crate::requests::file::template::Part;
+use crate::requests::file::{Kind, RequestFile};
+use crate::requests::trial::{Invocation, Purpose, Role, Sequence, Step, Trials};
+
+/// What a key does next. A number is the place of a node.
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    Send(usize, Role, Step),
+    Race(usize, [Step; 2]),
+    Wait(Duration),
+}
+
+/// The rest of what is done with one key.
+pub(super) struct Job {
+    key: String,
+    purpose: Purpose,
+    pub(super) actions: VecDeque<Action>,
+    /// The number of its requests in progress.
+    open: usize,
+    ready: Instant,
+}
+
+impl Job {
+    pub(super) fn new(key: String, purpose: Purpose, actions: impl IntoIterator<Item = Action>) -> Self {
+        Job { key, purpose, actions: actions.into_iter().collect(), open: 0, ready: Instant::now() }
+    }
+
+    /// Sends a sequence on a fresh key, one request after the other, and all to one node.
+    pub(super) fn replay(session: &Session, sequence: &Sequence, place: usize) -> Self {
+        let lead = sequence.lead.iter().map(|&step| Action::Send(place, Role::Lead, step));
+        let writes = sequence.writes.iter().map(|&step| Action::Send(place, Role::Write, step));
+        let reads = reads(&session.file, place, Role::Early);
+        Job::new(session.fresh_key(), Purpose::Replay, lead.chain(writes).chain(reads))
+    }
+
+    /// Begins the waits that are due. Returns the place of its next request, if that can be sent now.
+    fn place_if_ready(&mut self, now: Instant) -> Option<usize> {
+        while self.open == 0 && self.ready <= now {
+            match *self.actions.front()? {
+                Action::Send(place, ..) | Action::Race(place, _) => return Some(place),
+                Action::Wait(time) => self.ready = now + time,
+            }
+            self.actions.pop_front();
+        }
+        None
+    }
+}
+
+/// All reads of a key at one node.
+pub(super) fn reads(file: &RequestFile, place: usize, role: Role) -> impl Iterator<Item = Action> + use<> {
+    file.of_kind(Kind::Read).into_iter().map(move |request| Action::Send(place, role, Step { request, n: 0 }))
+}
+
+/// Keys that are worked on together.
+pub(super) enum Batch {
+    /// Only one request of all these is in progress at any time.
+    OneAtATime(Vec<Job>),
+    AtOnce(Vec<Job>),
+    /// Each of these is raced on a fresh key, as soon as a client has nothing else to do.
+    Races(Purpose, Box<dyn Iterator<Item = Sequence> + Send>),
+}
+
+/// Chooses each batch when the one before it is done.
+pub(super) trait Supply: Send {
+    /// `Ok(None)` after the last one.
+    fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String>;
+
+    /// Whether the rest of the current batch is given up too.
+    fn is_out_of_time(&self) -> bool {
+        false
+    }
+}
+
+pub(in crate::requests) struct Jobs {
+    session: Arc<Session>,
+    trials: Arc<Mutex<Trials>>,
+    /// `None` when it has ended.
+    supply: Option<Box<dyn Supply>>,
+    jobs: VecDeque<Job>,
+    is_one_at_a_time: bool,
+    races: Option<(Purpose, Box<dyn Iterator<Item = Sequence> + Send>)>,
+    /// The request that each client has in progress.
+    open: HashMap<u64, Invocation>,
+    /// The rival of the write that was given out last.
+    second: Option<Op>,
+    places: usize,
+    /// Those at which the load has clients.
+    used_places: usize,
+    rng: Rng,
+    failure: Option<String>,
+}
+
+impl Jobs {
+    pub(super) fn new(
+        session: &Arc<Session>,
+        trials: &Arc<Mutex<Trials>>,
+        plan: &Plan,
+        supply: Box<dyn Supply>,
+    ) -> Self {
+        Jobs {
+            session: Arc::clone(session),
+            trials: Arc::clone(trials),
+            supply: Some(supply),
+            jobs: VecDeque::new(),
+            is_one_at_a_time: false,
+            races: None,
+            open: HashMap::new(),
+            second: None,
+            places: plan.all_nodes().max(1),
+            used_places: plan.all_nodes().min(plan.concurrency).max(1),
+            rng: Rng::fork(plan.seed, "requests"),
+            failure: None,
+        }
+    }
+
+    fn begin_batch(&mut self) {
+        let batch = self.supply.as_mut().map_or(Ok(None), |supply| supply.next(&lock(&self.trials)));
+        self.is_one_at_a_time = matches!(batch, Ok(Some(Batch::OneAtATime(_))));
+        match batch {
+            Ok(Some(Batch::OneAtATime(jobs) | Batch::AtOnce(jobs))) => self.jobs = jobs.into(),
+            Ok(Some(Batch::Races(purpose, races))) => self.races = Some((purpose, races)),
+            Ok(None) => self.supply = None,
+            Err(why) => self.fail(why),
+        }
+    }
+
+    fn fail(&mut self, why: String) {
+        self.supply = None;
+        self.failure = Some(why);
+    }
+
+    /// Begins the next race of the batch at this place. Returns false if there is none.
+    fn begin_race(&mut self, place: usize) -> bool {
+        let Some((purpose, races)) = &mut self.races else { return false };
+        let Some(Sequence { lead, mut writes }) = races.next() else {
+            self.races = None;
+            return false;
+        };
+        let file = &self.session.file;
+        let reader = self.rng.below(self.used_places as u64) as usize;
+        let mut actions = Vec::from_iter(lead.into_iter().map(|step| Action::Send(place, Role::Lead, step)));
+        if reader != place {
+            // A cache of the other node can only be stale if it has the key.
+            actions.extend(reads(file, reader, Role::Aside));
+        }
+        self.rng.shuffle(&mut writes);
+        match writes[..] {
+            [first, second] => actions.push(Action::Race(place, [first, second])),
+            _ => actions.extend(writes.into_iter().map(|step| Action::Send(place, Role::Write, step))),
+        }
+        actions.extend(reads(file, reader, Role::Early));
+        self.jobs.push_back(Job::new(self.session.fresh_key(), *purpose, actions));
+        true
+    }
+
+    /// The next request of the job at this position; `None` if it has to be left out.
+    fn advance(&mut self, at: usize) -> Option<Op> {
+        let op = match self.jobs[at].actions.pop_front()? {
+            Action::Send(_, role, step) => self.op(at, role, step),
+            Action::Race(_, writes) => {
+                let [first, second] = writes.map(|step| self.op(at, Role::Write, step));
+                self.second = first.as_ref().and(second);
+                first
+            }
+            Action::Wait(_) => None,
+        };
+        if op.is_none() && self.jobs[at].actions.is_empty() {
+            self.jobs.remove(at);
+        }
+        op
+    }
+
+    /// `None` if the request needs a value that no answer on its key had.
+    fn op(&mut self, job: usize, role: Role, step: Step) -> Option<Op> {
+        let Job { key, purpose, .. } = &self.jobs[job];
+        let file = &self.session.file;
+        let request = &file.requests[step.request];
+        if !request.is_keyed
+            && request.kind != Kind::Setup
+            && self.session.edit_key(key, |own| own.cookies.is_empty())
+        {
+            self.fail(format!("{}:{}: {}", file.name, request.line, request.shares_its_object()));
+            return None;
+        }
+        let values = self.session.values(self.session.login(None).unwrap_or_default(), key);
+        let filling = Filling { file, request, key, n: step.n, values: &values };
+        // The client logs in when it needs to.
+        let is_of_key = |name: &str| file.find(name).is_some_and(|at| file.requests[at].kind != Kind::Once);
+        if request.parts().any(|part: &Part| filling.part(part).is_err_and(|it| is_of_key(&it.request))) {
+            return None;
+        }
+        let body = filling.shown(&request.body);
+        let input = Invocation {
+            request: format!("{} {}", request.method, filling.shown(&request.url)),
+            body: body.parse().unwrap_or(if body.is_empty() { Value::Null } else { body.into() }),
+            n: step.n,
+            role,
+            purpose: *purpose,
+        };
+        Some(Op { f: request.name.clone().into(), key: Some(Key::Text(key.clone())), value: json!(input) })
+    }
+
+    fn job_of(&self, key: Option<&Key>) -> Option<usize> {
+        self.jobs.iter().position(|job| matches!(key, Some(Key::Text(key)) if *key == job.key))
+    }
+}
+
+impl Generator for Jobs {
+    fn next(&mut self, ask: Ask) -> Next {
+        self.second = None;
+        let place = ask.thread % self.places;
+        while self.supply.as_ref().is_some_and(|supply| !supply.is_out_of_time()) {
+            if self.is_one_at_a_time && !self.open.is_empty() {
+                return Next::Pending;
+            }
+            let now = Instant::now();
+            if let Some(at) = self.jobs.iter_mut().position(|job| job.place_if_ready(now) == Some(place)) {
+                let Some(op) = self.advance(at) else { continue };
+                self.adopt(ask, &op);
+                return Next::Op(op);
+            }
+            if self.begin_race(place) {
+                continue;
+            }
+            if !self.jobs.is_empty() {
+                return Next::Pending;
+            }
+            self.begin_batch();
+        }
+        Next::Exhausted
+    }
+
+    fn arrange(&mut self, _ask: Ask, write: &Op) -> Option<Vec<Turn>> {
+        let second = self.second.take()?;
+        Some(vec![Turn::Race(Race::new(&mut self.rng, write.clone(), Some(second)))])
+    }
+
+    fn adopt(&mut self, ask: Ask, op: &Op) {
+        let input = serde_json::from_value(op.value.clone()).unwrap_or_default();
+        // The first write of a race comes here twice.
+        if self.open.insert(ask.process, input).is_none()
+            && let Some(at) = self.job_of(op.key.as_ref())
+        {
+            self.jobs[at].open += 1;
+        }
+    }
+
+    fn observe(&mut self, end: &Event) {
+        let Some(input) = end.process.client().and_then(|process| self.open.remove(&process)) else { return };
+        let file = &self.session.file;
+        lock(&self.trials).add(file, &input, end, end);
+        let Some(at) = self.job_of(end.key.as_ref()) else { return };
+        let job = &mut self.jobs[at];
+        job.open -= 1;
+        if file.find(&end.f).is_some_and(|request| file.requests[request].kind != Kind::Read) {
+            job.ready = Instant::now() + Duration::from_millis(file.settle_ms);
+        }
+        // A write without an answer may still arrive, so its key rests until the healing.
+        let may_arrive = end.kind == EventKind::Info && job.purpose != Purpose::Replay;
+        if may_arrive || (input.role == Role::Lead && end.kind != EventKind::Ok) {
+            job.actions.clear();
+        }
+        if job.open == 0 && job.actions.is_empty() {
+            self.jobs.remove(at);
+        }
+    }
+
+    fn failure(&self) -> Option<String> {
+        self.failure.clone()
+    }
+}

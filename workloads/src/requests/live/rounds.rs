@@ -1,0 +1,350 @@
+//! What a run sends before its load, in it, and after the healing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::{Duration, Instant};
+
+use ordeal_core::internal::HttpStatus;
+use ordeal_core::{CLIENT_ERROR, Plan, Rng};
+use ordeal_os::mutex::lock;
+
+use super::jobs::{Action, Batch, Job, Jobs, Supply, reads};
+use super::session::Session;
+use super::tour;
+use crate::requests::file::Kind;
+use crate::requests::judge::analysis::{Analysis, Lack, Need, has_faults};
+use crate::requests::judge::case::{self, READ_ATTEMPTS};
+use crate::requests::judge::spec::Specification;
+use crate::requests::judge::words;
+use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Step, Trial, Trials, URL_TARGET};
+
+/// How many replays of one sequence may fail before it is given up.
+const SPARE_ATTEMPTS: usize = 3;
+/// The pause before requests that have failed are sent again.
+const RETRY_PAUSE: Duration = Duration::from_millis(300);
+/// After faults, so many replays in a row must succeed at each node, because a pool may still have stale connections.
+const CALM_REPLAYS: usize = 3;
+/// A race is tried again this often in one batch, in so many batches at most.
+const TRIES_PER_BATCH: usize = 6;
+const TRY_BATCHES_MAX: usize = 12;
+/// After the healing, requests end after this time plus a multiple of the run's time so far.
+const JUDGING_TIME: Duration = Duration::from_secs(60);
+const JUDGING_FACTOR: u32 = 4;
+
+/// What the phases of a run hand on to each other.
+pub(in crate::requests) struct Run {
+    pub(in crate::requests) session: Arc<Session>,
+    pub(in crate::requests) trials: Arc<Mutex<Trials>>,
+    learnt: Arc<OnceLock<Learnt>>,
+}
+
+struct Learnt {
+    scenarios: Vec<Sequence>,
+    /// The sequences that were replayed before the load.
+    tours: Vec<Sequence>,
+    /// One of them in which a write has an effect.
+    probe: Sequence,
+}
+
+impl Run {
+    pub(in crate::requests) fn new(session: Session) -> Self {
+        Run { session: Arc::new(session), trials: Arc::default(), learnt: Arc::default() }
+    }
+
+    /// The requests before the load. The pairs that are `known` will not race.
+    pub(in crate::requests) fn learning(&self, plan: &Plan, known: Vec<[usize; 2]>) -> Jobs {
+        let rng = Rng::fork(plan.seed, "scenarios");
+        self.jobs(plan, Learning { replays: self.replays(plan), known, rng })
+    }
+
+    pub(in crate::requests) fn load(&self, plan: &Plan) -> Jobs {
+        // A service that Ordeal did not start keeps the records.
+        let keys = if plan.target == URL_TARGET { plan.keys as usize } else { usize::MAX };
+        self.jobs(plan, Load { learnt: Arc::clone(&self.learnt), keys })
+    }
+
+    pub(in crate::requests) fn judging(&self, plan: &Plan) -> Jobs {
+        let so_far = Duration::from_nanos(lock(&self.trials).now_ns);
+        let has_faults = has_faults(plan);
+        let judging = Judging {
+            replays: self.replays(plan),
+            stage: if has_faults { Stage::Recovery } else { Stage::Repeats },
+            has_faults,
+            deadline: Instant::now() + JUDGING_TIME + so_far * JUDGING_FACTOR,
+            read_attempts: BTreeMap::new(),
+            served: BTreeMap::new(),
+        };
+        self.jobs(plan, judging)
+    }
+
+    /// A write that a fresh key accepts.
+    pub(in crate::requests) fn first_write(&self) -> Option<Step> {
+        let Sequence { lead, writes } = &self.learnt.get()?.probe;
+        let file = &self.session.file;
+        let is_of_login = |source: usize| file.requests[source].kind == Kind::Once;
+        lead.iter().chain(writes).next().copied().filter(|it| {
+            file.requests[it.request].kind != Kind::Read
+                && file.sources(it.request).into_iter().all(is_of_login)
+        })
+    }
+
+    fn jobs(&self, plan: &Plan, supply: impl Supply + 'static) -> Jobs {
+        Jobs::new(&self.session, &self.trials, plan, Box::new(supply))
+    }
+
+    fn replays(&self, plan: &Plan) -> Replays {
+        let is_running = plan.target == URL_TARGET;
+        let patience = Duration::from_millis(if is_running { 0 } else { plan.ready_timeout_ms });
+        Replays {
+            session: Arc::clone(&self.session),
+            learnt: Arc::clone(&self.learnt),
+            places: plan.all_nodes().max(1),
+            attempts: BTreeMap::new(),
+            patient_until: Instant::now() + patience,
+        }
+    }
+}
+
+/// Makes the replays of a phase, and counts them.
+struct Replays {
+    session: Arc<Session>,
+    learnt: Arc<OnceLock<Learnt>>,
+    places: usize,
+    attempts: BTreeMap<Sequence, usize>,
+    /// Until then, a service that fails may only be starting.
+    patient_until: Instant,
+}
+
+impl Replays {
+    fn attempts(&self, sequence: &Sequence) -> usize {
+        self.attempts.get(sequence).copied().unwrap_or(0)
+    }
+
+    /// The nodes take turns, so that what differs between them is seen to vary.
+    fn job(&mut self, sequence: &Sequence, spec: &Specification<'_>) -> (Job, usize) {
+        let attempts = self.attempts.entry(sequence.clone()).or_insert(spec.samples(sequence).len());
+        let place = *attempts % self.places;
+        *attempts += 1;
+        (Job::replay(&self.session, sequence, place), place)
+    }
+
+    fn batch<'s>(
+        &mut self,
+        sequences: impl IntoIterator<Item = &'s Sequence>,
+        spec: &Specification<'_>,
+        pause: Duration,
+    ) -> Batch {
+        let mut jobs = Vec::from_iter(sequences.into_iter().map(|sequence| self.job(sequence, spec).0));
+        jobs.iter_mut().for_each(|job| job.actions.push_front(Action::Wait(pause)));
+        Batch::OneAtATime(jobs)
+    }
+}
+
+struct Learning {
+    replays: Replays,
+    known: Vec<[usize; 2]>,
+    rng: Rng,
+}
+
+impl Supply for Learning {
+    fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
+        let file = Arc::clone(&self.replays.session.file);
+        let spec = Specification::of(&file, trials);
+        let setup = tour::sequence(&file, &[], &[]);
+        if spec.samples(&setup).is_empty() {
+            let Some(last) = trials.all.last() else {
+                return Ok(Some(self.replays.batch([&setup], &spec, Duration::ZERO)));
+            };
+            let (at, error) = last
+                .error
+                .clone()
+                .unwrap_or((0, "an earlier answer lacks a value that a request needs".to_owned()));
+            let is_lasting = last.error.is_none()
+                || error.starts_with(CLIENT_ERROR)
+                || HttpStatus::of_error(&error).is_some_and(|it| it.0 < 500);
+            if self.replays.attempts(&setup) >= SPARE_ATTEMPTS
+                && (is_lasting || Instant::now() >= self.replays.patient_until)
+            {
+                let request = &file.requests[at];
+                return Err(format!(
+                    "{}:{}: `{}` fails on a fresh key: {error}",
+                    file.name, request.line, request.name
+                ));
+            }
+            return Ok(Some(self.replays.batch([&setup], &spec, RETRY_PAUSE)));
+        }
+        let wants = |it: &Sequence, count| {
+            spec.samples(it).len() < count && self.replays.attempts(it) < count + SPARE_ATTEMPTS - 1
+        };
+        let prefixes = match tour::prefixes(&spec, &wants) {
+            Ok(prefixes) => prefixes,
+            Err(lacking) => return Ok(Some(self.replays.batch(&lacking, &spec, Duration::ZERO))),
+        };
+        let tours =
+            Vec::from_iter(self.replays.attempts.keys().filter(|it| !spec.samples(it).is_empty()).cloned());
+        let Some(probe) =
+            tours.iter().filter(|it| spec.has_effect(it)).min_by_key(|it| it.lead.len()).cloned()
+        else {
+            let answers = words::tour(&spec).join("\n");
+            return Err(format!(
+                "{}: no write changes what the reads return, so nothing can be tested:\n{answers}",
+                file.name
+            ));
+        };
+        let scenarios = tour::scenarios(&file, &prefixes, &self.known, &mut self.rng);
+        self.replays.learnt.get_or_init(|| Learnt { scenarios, tours, probe });
+        Ok(None)
+    }
+}
+
+struct Load {
+    learnt: Arc<OnceLock<Learnt>>,
+    /// How many more may race.
+    keys: usize,
+}
+
+impl Supply for Load {
+    fn next(&mut self, _trials: &Trials) -> Result<Option<Batch>, String> {
+        let Some(learnt) = self.learnt.get().filter(|_| self.keys > 0) else { return Ok(None) };
+        let races = learnt.scenarios.clone().into_iter().cycle().take(std::mem::take(&mut self.keys));
+        Ok(Some(Batch::Races(Purpose::Load, Box::new(races))))
+    }
+}
+
+/// The steps after the healing, in their order.
+#[derive(Clone, Copy)]
+enum Stage {
+    /// Waits until the service works again.
+    Recovery,
+    /// Sends the writes again that have a request id and an unknown outcome.
+    Repeats,
+    /// Repeats the replays from before the load, which shows the values of a process or of a minute.
+    Tours,
+    /// Reads every key, and sends what the analysis lacks.
+    Evidence,
+}
+
+struct Judging {
+    replays: Replays,
+    stage: Stage,
+    has_faults: bool,
+    deadline: Instant,
+    read_attempts: BTreeMap<String, usize>,
+    /// How often each lack was attended to.
+    served: BTreeMap<(u8, Sequence), usize>,
+}
+
+impl Supply for Judging {
+    fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
+        let learnt = Arc::clone(&self.replays.learnt);
+        let Some(Learnt { tours, probe, .. }) = learnt.get() else { return Ok(None) };
+        let file = Arc::clone(&self.replays.session.file);
+        let spec = Specification::of(&file, trials);
+        Ok(match self.stage {
+            Stage::Recovery => self.recover(trials, &spec, probe),
+            Stage::Repeats => {
+                self.stage = Stage::Tours;
+                Some(Batch::OneAtATime(trials.all.iter().filter_map(|it| repeats(&spec, it)).collect()))
+            }
+            Stage::Tours => {
+                self.stage = Stage::Evidence;
+                Some(self.replays.batch(tours, &spec, Duration::ZERO))
+            }
+            Stage::Evidence => {
+                self.read(trials, &spec).or_else(|| self.serve(&Analysis::of(&spec, trials, self.has_faults)))
+            }
+        })
+    }
+
+    fn is_out_of_time(&self) -> bool {
+        Instant::now() >= self.deadline
+    }
+}
+
+impl Judging {
+    /// `None` if the service does not recover, because its replays would be no specification.
+    fn recover(&mut self, trials: &Trials, spec: &Specification<'_>, probe: &Sequence) -> Option<Batch> {
+        let wanted = CALM_REPLAYS * self.replays.places;
+        let is_good = |it: &&Trial| it.purpose == Purpose::Replay && it.error.is_none();
+        let good = trials.all.iter().rev().take(wanted).filter(is_good).count();
+        let has_tried = self.replays.attempts(probe) > 0;
+        // A node that stays away is for the check of the recovery to judge.
+        let is_late = Instant::now() >= self.replays.patient_until;
+        if has_tried && (good == wanted || (is_late && good >= CALM_REPLAYS)) {
+            self.stage = Stage::Repeats;
+            return Some(Batch::AtOnce(Vec::new()));
+        }
+        let pause = if has_tried { RETRY_PAUSE } else { Duration::ZERO };
+        (!has_tried || !is_late).then(|| self.replays.batch(vec![probe; wanted], spec, pause))
+    }
+
+    /// Reads the keys that have not been read since the healing.
+    fn read(&mut self, trials: &Trials, spec: &Specification<'_>) -> Option<Batch> {
+        let mut jobs = Vec::new();
+        for trial in
+            trials.all.iter().filter(|it| case::is_judged(spec, it) && case::late_reads(spec, it).is_none())
+        {
+            let attempts = self.read_attempts.entry(trial.key.clone()).or_default();
+            if *attempts <= READ_ATTEMPTS {
+                let pause = RETRY_PAUSE * *attempts as u32;
+                *attempts += 1;
+                jobs.push(self.read_everywhere(trial, pause));
+            }
+        }
+        (!jobs.is_empty()).then_some(Batch::AtOnce(jobs))
+    }
+
+    fn read_everywhere(&self, trial: &Trial, pause: Duration) -> Job {
+        let all =
+            (0..self.replays.places).flat_map(|place| reads(&self.replays.session.file, place, Role::Late));
+        Job::new(trial.key.clone(), trial.purpose, [Action::Wait(pause)].into_iter().chain(all))
+    }
+
+    /// Attends to the most basic kind of lack that has not been given up. What it shows may remove the others.
+    fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
+        let id = |lack: &Lack<'_>| (lack.need.rank(), lack.sequence.clone());
+        let batches_max = |lack: &Lack<'_>| {
+            if matches!(lack.need, Need::Tries) { TRY_BATCHES_MAX } else { SPARE_ATTEMPTS + 1 }
+        };
+        let mut lacks = Vec::from_iter(&analysis.lacks);
+        lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
+        let rank = lacks.iter().map(|lack| lack.need.rank()).min()?;
+        // What a short wait shows may spare a long one.
+        let shortest =
+            lacks.iter().filter_map(|it| if let Need::Aged(age) = it.need { Some(age) } else { None }).min();
+        lacks.retain(|it| {
+            it.need.rank() == rank && !matches!(it.need, Need::Aged(age) if Some(age / 2) > shortest)
+        });
+        for served in BTreeSet::from_iter(lacks.iter().map(|lack| id(lack))) {
+            *self.served.entry(served).or_default() += 1;
+        }
+        let (mut jobs, mut races) = (Vec::new(), Vec::new());
+        for Lack { need, sequence } in lacks {
+            match *need {
+                Need::First | Need::Second => jobs.push(self.replays.job(sequence, analysis.spec).0),
+                Need::More(count) => {
+                    jobs.extend((0..count).map(|_| self.replays.job(sequence, analysis.spec).0));
+                }
+                Need::Aged(age) => {
+                    let (mut job, place) = self.replays.job(sequence, analysis.spec);
+                    job.actions.push_back(Action::Wait(age));
+                    job.actions.extend(reads(analysis.spec.file, place, Role::Late));
+                    jobs.push(job);
+                }
+                Need::Reread(trial, pause) => jobs.push(self.read_everywhere(trial, pause)),
+                Need::Tries => races.push(sequence.clone()),
+            }
+        }
+        let tries = TRIES_PER_BATCH * races.len();
+        let races = Batch::Races(Purpose::Again, Box::new(races.into_iter().cycle().take(tries)));
+        Some(if tries == 0 { Batch::OneAtATime(jobs) } else { races })
+    }
+}
+
+fn repeats(spec: &Specification<'_>, trial: &Trial) -> Option<Job> {
+    let is_open = |it: &&Exchange| spec.file.requests[it.step.request].may_repeat() && !it.is_decided();
+    let steps = BTreeSet::from_iter(trial.writes.iter().filter(is_open).map(|it| it.step));
+    let actions = steps.iter().map(|&step| Action::Send(0, Role::Write, step));
+    (case::is_judged(spec, trial) && !steps.is_empty())
+        .then(|| Job::new(trial.key.clone(), trial.purpose, actions))
+}
