@@ -226,10 +226,10 @@ pub(crate) enum NewCommand {
     Target {
         /// The folder, which must not exist; its last part becomes the system's name
         folder: PathBuf,
-        /// Start from a Compose file or its folder, a use case (see `ordeal list patterns`), `shop` (an application with
-        /// its own operations), `sqlite` (an embedded store), `wallet` (a Compose stack with tests), `replicas` (a store
-        /// that converges), `connections`, or a third-party system of `ordeal list targets` other than `etcd`, instead of
-        /// the small service. Further Compose files are merged into the first
+        /// Start from a Compose file or its folder, a use case (see `ordeal list patterns`), `requests` (an HTTP
+        /// service with a `.http` file), `shop` (an application with its own operations), `sqlite` (an embedded store),
+        /// `wallet` (a Compose stack with tests), `replicas` (a store that converges), `connections`, or a third-party
+        /// system of `ordeal list targets` other than `etcd`, instead of the small service. Further Compose files are merged into the first
         #[arg(long, value_name = "SYSTEM|FILE")]
         from: Vec<String>,
         #[command(flatten)]

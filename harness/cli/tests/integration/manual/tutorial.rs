@@ -89,6 +89,12 @@ fn an_own_implementation_is_audited() {
 
 #[test]
 #[ignore = "long"]
+fn a_race_is_found_and_fixed() {
+    follow(&User::with(&[], &[]), "7-requests.md");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_compose_stack() {
     need_program("redis-server", "redis-server");
     need_program("/usr/sbin/gosu", "gosu");
