@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_core::{Plan, Workload};
 
-pub use crate::checking::probes::{NAME as PROBES, requests_of as probe_requests};
+pub use crate::checking::probes::NAME as PROBES;
 pub use crate::checking::unraced::of_drawn_writes as unraced_writes;
 pub use crate::custom::saved::is_decided;
 pub use crate::http::reply::breaks_contract;
@@ -17,7 +17,7 @@ pub use crate::objects::lock::expiry::ORPHAN as ORPHAN_LOCK;
 use crate::objects::{eventual, lock};
 pub use crate::promises::{has_pattern, untested_retries};
 pub use crate::rules::{RULES, rules_of};
-pub use crate::use_cases::http_exchange::{HttpExchange, http_exchange, http_request};
+pub use crate::use_cases::http_exchange::{HttpExchange, http_exchange, http_request, probe_requests};
 pub use crate::use_cases::parts::serving::SERVING;
 pub use crate::use_cases::parts::serving::derived::checker as derived_availability;
 pub use crate::use_cases::parts::use_case::{DefaultFaults, Exchange, UseCase};

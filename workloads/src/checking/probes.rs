@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 
 use self::never_done::NeverDone;
 use crate::checking::report::Report;
-use crate::use_cases::http_exchange::HttpExchange;
 
 /// The name of the checker.
 pub const NAME: &str = "probes";
@@ -161,20 +160,13 @@ pub(crate) struct WholeRequest {
     pub(crate) body_bytes: usize,
 }
 
-/// The requests that show the violation in a probe's event, each with its node and the size of its padded body.
-pub fn requests_of(event: &Event) -> Vec<(String, HttpExchange, usize)> {
+/// The requests that show the violation in a probe's event, each with its node.
+pub(crate) fn requests_of(event: &Event) -> Vec<(String, WholeRequest)> {
     let record = Record::deserialize(&event.value).ok().filter(|_| event.f == PROBE_EVENT);
     let Some(Record { result: Conclusion::Broken(violation), .. }) = record else { return Vec::new() };
     let read = if let Wrong::Read { read, .. } = violation.wrong { Some(read) } else { None };
-    let request = |exchange: Exchange| {
-        let WholeRequest { method, url, body, body_bytes } = exchange.whole?;
-        Some((
-            exchange.node,
-            HttpExchange { operation: "", method, url, body, response: Value::Null },
-            body_bytes,
-        ))
-    };
-    violation.setup.into_iter().chain(violation.requests).chain(read).filter_map(request).collect()
+    let all = violation.setup.into_iter().chain(violation.requests).chain(read);
+    all.filter_map(|exchange| Some((exchange.node, exchange.whole?))).collect()
 }
 
 impl Exchange {

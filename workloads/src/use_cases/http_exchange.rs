@@ -4,6 +4,7 @@ use ordeal_core::{Event, Op};
 use serde_json::{Value, json};
 
 use crate::checking::mismatch::wrapped_result;
+use crate::checking::probes::{WholeRequest, requests_of};
 use crate::http::forward::Contract;
 use crate::objects::{OP_PATH, wire};
 use crate::requests;
@@ -36,6 +37,14 @@ pub fn http_request(workload: &str, invoke: &Event) -> Option<HttpExchange> {
     let body = serde_json::from_slice(&wire::request(&op_of(invoke))).ok()?;
     let url = OP_PATH.to_owned();
     Some(HttpExchange { operation: "op", method: "POST".to_owned(), url, body, response: Value::Null })
+}
+
+/// The requests that show the violation in a probe's event, each with its node and the size of its padded body.
+pub fn probe_requests(event: &Event) -> Vec<(String, HttpExchange, usize)> {
+    let request = |(node, WholeRequest { method, url, body, body_bytes })| {
+        (node, HttpExchange { operation: "", method, url, body, response: Value::Null }, body_bytes)
+    };
+    requests_of(event).into_iter().map(request).collect()
 }
 
 fn op_of(invoke: &Event) -> Op {
