@@ -135,7 +135,7 @@ pub(crate) enum Wrong {
     /// The response lacks what was due. For a reused request id, that is the first response.
     Answered { due: String },
     /// A later read lacks what was due.
-    Read { read: Exchange, due: String },
+    Read { read: Box<Exchange>, due: String },
 }
 
 /// A request and its response. Long values are abridged.
@@ -164,7 +164,7 @@ pub(crate) struct WholeRequest {
 pub(crate) fn requests_of(event: &Event) -> Vec<(String, WholeRequest)> {
     let record = Record::deserialize(&event.value).ok().filter(|_| event.f == PROBE_EVENT);
     let Some(Record { result: Conclusion::Broken(violation), .. }) = record else { return Vec::new() };
-    let read = if let Wrong::Read { read, .. } = violation.wrong { Some(read) } else { None };
+    let read = if let Wrong::Read { read, .. } = violation.wrong { Some(*read) } else { None };
     let all = violation.setup.into_iter().chain(violation.requests).chain(read);
     all.filter_map(|exchange| Some((exchange.node, exchange.whole?))).collect()
 }

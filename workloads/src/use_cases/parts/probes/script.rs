@@ -21,7 +21,7 @@ enum Stop {
     Inconclusive,
     Broken(Wrong),
     /// A valid read, with this `operationId`, has failed.
-    ReadFailed(&'static str, Exchange),
+    ReadFailed(&'static str, Box<Exchange>),
 }
 
 /// What a read has shown.
@@ -109,7 +109,7 @@ impl<'a> Script<'a> {
             Err(Stop::ReadFailed(..)) if self.probe.is_race() => Conclusion::Inconclusive,
             Err(Stop::ReadFailed(operation, read)) => {
                 self.setup.append(&mut self.requests);
-                self.requests.push(read);
+                self.requests.push(*read);
                 Conclusion::Broken(Violation {
                     operation: operation.to_owned(),
                     ..self.violation(Wrong::ReadFailed)
@@ -288,7 +288,7 @@ impl<'a> Script<'a> {
         let (response, read) = self.wire.read(self.place, self.request(step, 0)).await;
         let has_valid_id = self.probe.demand != Demand::Range || self.probe.long_name.is_none();
         if has_valid_id && self.has_failed(&response) {
-            return Err(Stop::ReadFailed(step.operation, read));
+            return Err(Stop::ReadFailed(step.operation, Box::new(read)));
         }
         let empty = &self.table.templates[step.operation].patterns;
         // An id that is too long names no record.
@@ -303,7 +303,7 @@ impl<'a> Script<'a> {
             Fit::Unreadable if patterns.is_empty() && self.is_record(empty, &response) => Shown::Other,
             Fit::Unreadable => return Err(Stop::Inconclusive),
         };
-        Ok((shown, Wrong::Read { read, due: self.due(patterns) }))
+        Ok((shown, Wrong::Read { read: Box::new(read), due: self.due(patterns) }))
     }
 
     /// Whether a response shows a record. `empty`: the patterns of one that shows none, besides status 404.
