@@ -93,7 +93,7 @@ impl Source {
         let json = ("Content-Type".to_owned(), "application/json".to_owned());
         for block in &mut source.blocks {
             source.headers.iter().for_each(|header| block.add_missing_header(header));
-            if block.body.starts_with(['{', '[']) {
+            if block.body.starts_with(['{', '[']) && !block.body.starts_with("{{") {
                 block.add_missing_header(&json);
             }
             block.headers.retain(|(name, _)| !OWN_HEADERS.contains(&&*name.to_lowercase()));
