@@ -31,7 +31,7 @@ pub struct FileError {
 }
 
 /// When a request is sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Kind {
     /// Before all others, and again when the session has ended.
@@ -119,6 +119,7 @@ impl RequestFile {
             file.requests.push(request);
         }
         file.secrets = credentials.values;
+        file.drop_early_credentials();
         file.resolve_references()?;
         file.check_kinds()?;
         Ok(file)
@@ -137,6 +138,21 @@ impl RequestFile {
     /// The positions of the requests from whose answers this one takes values.
     pub(super) fn sources(&self, request: usize) -> Vec<usize> {
         self.requests[request].references().filter_map(|it| self.find(&it.request)).collect()
+    }
+
+    /// A header for all requests may have the token of a login. That login, and what comes before it, do without.
+    fn drop_early_credentials(&mut self) {
+        for at in 0..self.requests.len() {
+            let own = (self.requests[at].kind, at);
+            let is_later = |source: usize| {
+                let kind = self.requests[source].kind;
+                source == at || (kind <= Kind::Setup && (kind, source) > own)
+            };
+            let is_early = |part: &Part| matches!(part, Part::Answer(it) if it.is_credential && self.find(&it.request).is_some_and(is_later));
+            let mut headers = self.requests[at].headers.clone();
+            headers.retain(|(_, value)| !value.iter().any(is_early));
+            self.requests[at].headers = headers;
+        }
     }
 
     /// Checks the references, and derives from them which requests are a setup, and which are keyed.

@@ -99,6 +99,15 @@ fn the_recorded_form_has_no_credentials() {
 }
 
 #[test]
+fn a_login_does_not_send_its_own_token() {
+    let file = parse(
+        "@jwt = {{login.response.body.$.jwt}}\n# @header Authorization: Bearer {{jwt}}\n\
+         ### register\n# @once\nPOST /users\n### put\nPUT /{{key}}\n### login\n# @once\nPOST /login",
+    );
+    assert_eq!(Vec::from_iter(file.requests.iter().map(|it| it.headers.len())), [0, 1, 0, 1]);
+}
+
+#[test]
 fn a_write_whose_answer_a_read_needs_is_a_setup() {
     let file = parse(
         "### Make one\nPOST /a\n###\nDELETE /a/{{Make-one.response.body.id}}\n###\n/a/{{Make-one.response.body.id}}",
