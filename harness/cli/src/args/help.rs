@@ -113,6 +113,6 @@ fn shorten(option: Arg) -> Arg {
     let Some(whole) = option.get_help().map(ToString::to_string) else { return option };
     let ends = [". ", "; ", ": ", " [", " (", ", e.g.", ", such as", ", as for"];
     let end = ends.into_iter().filter_map(|end| whole.find(end)).min().unwrap_or(whole.len());
-    let is_rare = !option.is_positional() && !is_among(&option, COMMON);
+    let is_rare = option.is_hide_short_help_set() || !option.is_positional() && !is_among(&option, COMMON);
     option.help(whole[..end].to_owned()).long_help(whole).hide_short_help(is_rare)
 }

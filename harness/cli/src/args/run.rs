@@ -14,14 +14,22 @@ use ordeal_workloads::internal::requests::URL_TARGET;
 use super::stack::StackArgs;
 use super::values::{Rate, concurrency, duration, load_time, rate, target, upgrade};
 
-#[derive(Debug, clap::Args)]
-#[command(after_help = "\
+const EXAMPLES: &str = "\
 Examples:
   ordeal run --requests api.http --url http://localhost:8000
   ordeal run --target ./mine --faults partition,kill --for 1m
+";
+const MORE_EXAMPLES: &str = "  \
   ordeal run --target compose.yaml --target compose.ci.yaml --without proxy --load ./load.sh
   ordeal run --plan results/mine-register/latest/plan.json
-For an ordinary test suite and a Compose file, use `ordeal test`.")]
+";
+const FOR_SUITES: &str = "For an ordinary test suite and a Compose file, use `ordeal test`.";
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = format!("{EXAMPLES}{FOR_SUITES}"),
+    after_long_help = format!("{EXAMPLES}{MORE_EXAMPLES}{FOR_SUITES}")
+)]
 pub(crate) struct RunArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
     #[arg(required_unless_present_any = ["plan", "target", "load", "requests"])]
@@ -32,16 +40,15 @@ pub(crate) struct RunArgs {
     /// addresses; the exit code is the verdict. It can use `ordeal inject` and `ordeal heal`
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["workload", "availability", "rate", "concurrency", "keys", "max_outage", "warmup"])]
     pub(crate) load: Option<String>,
-    /// Race the requests of this `.http` file, and compare the results with those of one request at a time
+    /// Race the requests of this `.http` file. The results must be those of one request at a time
     #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "load"])]
     pub(crate) requests: Option<PathBuf>,
-    /// Send the requests to this service on this machine, which is running already. It gets no faults, and keeps the
-    /// records
+    /// Send the requests to this running service. It must be on this machine, gets no faults, and keeps the records
     #[arg(long, requires = "requests", conflicts_with_all = ["workload", "load", "target", "plan", "stages", "speed"])]
     pub(crate) url: Option<String>,
     /// Accept that two of the requests go wrong together, and leave out their race, e.g. 'pay with cancel'; may be
     /// repeated
-    #[arg(long, value_name = "PAIR")]
+    #[arg(long, value_name = "PAIR", hide_short_help = true)]
     pub(crate) known: Vec<String>,
     /// The faults to inject, e.g. `partition, kill`, `clock`, `all` or `none`, to which the stages are then limited, or a script like `partition(primary,
     /// one-way) every 5s for 2s; kill(n1) at 12s` (see `ordeal list faults`) [default: those of the manifest or
@@ -92,7 +99,7 @@ pub(crate) struct RunArgs {
     pub(crate) check: Vec<String>,
     /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from
     /// another machine, `--target` names the manifest on this one
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
+    #[arg(hide_short_help = true, long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
     /// Print the plan and exit
     #[arg(long)]

@@ -97,7 +97,7 @@ fn a_correct_service_is_valid_despite_noise_conflicts_and_ending_sessions() {
     beside(&folder, "noisy,conflicts,short-sessions", &format!("{RUN} --out run"))
         .exits(0)
         .prints("3 of 3 pairs raced")
-        .prints("$.old")
+        .prints("$.loads[*].id")
         .prints("give `--target`");
 }
 

@@ -8,7 +8,7 @@ fn new_needs_only_a_folder() {
     dir.call("new mine").exits(0).prints("ordeal run --target ./mine");
     dir.call("new target spelled/mine").exits(0);
     assert_eq!(dir.read("mine/target.toml"), dir.read("spelled/mine/target.toml"));
-    dir.call("-q new --from trades theirs").exits(0).prints("the contract of `trades`");
+    dir.call("-q new --from trades theirs").exits(0).prints("the business core of `trades`");
     dir.call("new help").exits(0).prints("Usage");
     dir.call("new target").exits(2).logs("<FOLDER>");
 }
