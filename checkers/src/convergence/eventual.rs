@@ -2,7 +2,7 @@
 //!
 //! Any read returns only values whose write had begun, and has not failed. The final reads lack what an acknowledged
 //! change has replaced, and are not without an acknowledged value unless a deletion explains that. [`object`] has the
-//! exact conditions. That the nodes agree is for [`super::agreement`] to check.
+//! exact conditions. A write of unknown outcome counts as acknowledged once it was read. That the nodes agree is for [`super::agreement`] to check.
 //!
 //! Time O(operations + size of the reads), besides sorting the operations of each key.
 
@@ -40,6 +40,8 @@ pub struct Eventual {
     pub can_delete: bool,
     /// Whether a set takes an element again, also after its removal.
     pub can_add_again: bool,
+    /// Whether a value of unknown outcome may be lost although a read has shown it.
+    pub may_vanish: bool,
     /// Whether each client of a register sees its own writes, and never goes back.
     pub has_sessions: bool,
     /// The resolution of the clocks by which the system orders changes, if it does.
@@ -61,6 +63,7 @@ impl Eventual {
             shape,
             can_delete: true,
             can_add_again: false,
+            may_vanish: false,
             has_sessions: false,
             clock_resolution_ms: None,
         }
@@ -118,7 +121,13 @@ impl Streaming for Eventual {
             }
         };
         let is_final = work.phases.is_final(op.invoke);
-        object.steps.push(Step { op: work.who.remember(op), action, kind: op.kind(), is_final });
+        object.steps.push(Step {
+            op: work.who.remember(op),
+            action,
+            kind: op.kind(),
+            is_final,
+            shown_by: None,
+        });
     }
 
     fn mark(&self, gathered: &mut Gathered, event: &Event) {
@@ -130,6 +139,9 @@ impl Streaming for Eventual {
         let mut tally = Tally::default();
         for (key, mut object) in work.kept.objects.sorted() {
             object.sort();
+            if !self.may_vanish {
+                object.confirm();
+            }
             let analysis = Analysis::of(self.shape, self.can_add_again, &object, &work.who, &excuses);
             tally.judge(&analysis, key.as_ref(), self.has_sessions);
         }
@@ -279,7 +291,10 @@ impl Expectations {
         let mut values = Vec::new();
         self.checker.read_into(answer, &mut values);
         let object = self.work.kept.objects.of(key);
-        let Eventual { shape, can_add_again, .. } = self.checker;
+        let Eventual { shape, can_add_again, may_vanish, .. } = self.checker;
+        if !may_vanish {
+            object.confirm();
+        }
         let analysis = Analysis::of(shape, can_add_again, object, &self.work.who, &self.excuses);
         analysis.flaws_of_end(&values).iter().filter(|flaw| !flaw.is_excused).count() as u64
     }

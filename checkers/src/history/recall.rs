@@ -56,6 +56,11 @@ impl OpRecord {
         OpRecord { call, ret, began_ns: call, ended_ns: ret, index: call, completed_after: 0, who: 0 }
     }
 
+    /// An operation of unknown outcome whose effect this read has shown.
+    pub(crate) fn shown_by(self, read: &OpRecord) -> OpRecord {
+        OpRecord { ret: read.ret, ended_ns: read.ended_ns, ..self }
+    }
+
     /// Whether it certainly ended before the other began.
     pub(crate) fn precedes(&self, other: &OpRecord) -> bool {
         self.ret < other.call

@@ -16,7 +16,9 @@ use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 
 use self::end_state::Converging;
 use self::load::Load;
-use super::eventual_promises::{ADDS_AGAIN, AGREE, CLOCK_RESOLUTION, DELETES, EVENTUAL, READS, SESSIONS};
+use super::eventual_promises::{
+    ADDS_AGAIN, AGREE, CLOCK_RESOLUTION, DELETES, EVENTUAL, READS, SESSIONS, UNACKNOWLEDGED,
+};
 use super::{UNUSED, convergence, register, set};
 use crate::load::final_reads::EveryKey;
 use crate::promises::promised;
@@ -40,7 +42,9 @@ pub(crate) fn contradiction(workload: &str, promises: &BTreeMap<String, String>)
         let other = [set::LOSS, super::dumps::DUMP].iter().find_map(stated)?;
         Some(format!("`{other}` cannot be checked with `reads=eventual`; leave one of them out"))
     } else {
-        let dependent = [DELETES, ADDS_AGAIN, SESSIONS, CLOCK_RESOLUTION, AGREE].iter().find_map(stated)?;
+        let dependent = [DELETES, ADDS_AGAIN, SESSIONS, CLOCK_RESOLUTION, AGREE].iter().find_map(stated);
+        let dependent =
+            dependent.or(if workload == register::NAME { stated(&UNACKNOWLEDGED) } else { None })?;
         Some(format!(
             "`{dependent}` is only checked for a system that converges; also promise `reads=eventual`"
         ))
@@ -76,6 +80,7 @@ impl Variant {
             shape: self.shape,
             can_delete: self.can_delete,
             can_add_again: self.shape == Shape::Set && promised(plan, &ADDS_AGAIN) == "true",
+            may_vanish: promised(plan, &UNACKNOWLEDGED) != UNACKNOWLEDGED.default,
             has_sessions: promised(plan, &SESSIONS) == "true",
             clock_resolution_ms: promised(plan, &CLOCK_RESOLUTION).parse().ok(),
         }

@@ -46,3 +46,10 @@ pub(super) const CLOCK_RESOLUTION: Promise = Promise {
 fn positive_or_none(text: &str) -> Result<(), String> {
     if text == "none" { Ok(()) } else { positive(text) }
 }
+/// Whether a write of unknown outcome counts once a read has shown it. Any set takes this promise.
+pub(super) const UNACKNOWLEDGED: Promise = Promise {
+    name: "unacknowledged",
+    about: "what happens to an unacknowledged value once a read has shown it: `stays` or `may-vanish`",
+    default: "stays",
+    check: |text| one_of(text, &["stays", "may-vanish"]),
+};

@@ -17,7 +17,9 @@ use serde_json::{Value, json};
 use super::abilities::{is_in_load, omit};
 use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
-use super::eventual_promises::{AGREE, CLOCK_RESOLUTION, DELETES, READS as READS_PROMISE, SESSIONS};
+use super::eventual_promises::{
+    AGREE, CLOCK_RESOLUTION, DELETES, READS as READS_PROMISE, SESSIONS, UNACKNOWLEDGED,
+};
 use super::resting::{RESTING, Resting};
 use super::{Answer, Call, DONE, Missing, convergence, is_integer_or_null, read_all};
 use crate::load::draw::{Keys, MIX, Readers, SKEW};
@@ -139,7 +141,7 @@ pub struct Register;
 
 impl Workload for Register {
     described_by_constants!(
-        READS_PROMISE, DELETES, SESSIONS, CLOCK_RESOLUTION, AGREE, DUMP; MIX, SKEW, omit!("cas"), RESTING;
+        READS_PROMISE, DELETES, SESSIONS, UNACKNOWLEDGED, CLOCK_RESOLUTION, AGREE, DUMP; MIX, SKEW, omit!("cas"), RESTING;
         only_stores: true, has_idempotent_final_write: true, conditional: vec!["cas"]
     );
 

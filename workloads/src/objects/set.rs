@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::dumps::{self, DUMP};
 use super::end_state::{Contents, replicas};
-use super::eventual_promises::{ADDS_AGAIN, AGREE, CLOCK_RESOLUTION, DELETES, EVENTUAL};
+use super::eventual_promises::{ADDS_AGAIN, AGREE, CLOCK_RESOLUTION, DELETES, EVENTUAL, UNACKNOWLEDGED};
 use super::{Answer, Call, DONE, Missing, are_integers, convergence, read_all, reads_and_writes};
 use crate::load::draw::{MIX, SKEW};
 use crate::promises::{one_of, promised};
@@ -58,14 +58,6 @@ const READS: Promise = Promise {
             `after-write`: at least the acknowledged ones; `stale`: it may miss some; `eventual`: the nodes only converge",
     default: "stale",
     check: |text| one_of(text, &["linearizable", "after-write", "stale", EVENTUAL]),
-};
-
-/// Whether an element whose addition has an unknown outcome must stay once a read has shown it.
-const UNACKNOWLEDGED: Promise = Promise {
-    name: "unacknowledged",
-    about: "what happens to an unacknowledged element once a read has shown it: `stays` or `may-vanish`",
-    default: "stays",
-    check: |text| one_of(text, &["stays", "may-vanish"]),
 };
 
 /// Which acknowledged elements a crash may lose.

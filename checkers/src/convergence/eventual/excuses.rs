@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Effect, Event, HarnessEvent, Timeline};
+use ordeal_core::{Effect, Event, HarnessEvent, Injection, Timeline};
 
 use crate::history::recall::{OpRecord, Witnesses};
 
@@ -10,17 +10,38 @@ use crate::history::recall::{OpRecord, Witnesses};
 pub(super) struct Excuses {
     /// The resolution of the clocks, if the system orders changes by them.
     resolution_ns: Option<u64>,
-    /// When a clock was first wrong. The timestamps of that time may raise all later ones.
-    skewed_from_ns: Option<u64>,
+    skews: Vec<Skew>,
     /// When each node was started, in order.
     starts_ns: HashMap<String, Vec<u64>>,
+}
+
+/// A period in which a clock was ahead or behind by at most so much.
+struct Skew {
+    from_ns: u64,
+    to_ns: u64,
+    ahead_ns: u64,
+    behind_ns: u64,
+}
+
+impl Skew {
+    fn of(fault: &Injection) -> Skew {
+        let lasted_ms =
+            i64::try_from(fault.to_ns.saturating_sub(fault.from_ns) / 1_000_000 + 1).unwrap_or(i64::MAX);
+        let of_step = fault.installed["offset_ms"].as_i64().map(|ms| ms.saturating_mul(1_000_000));
+        let of_drift = fault.installed["ppm"].as_i64().map(|ppm| ppm.saturating_mul(lasted_ms));
+        let (ahead_ns, behind_ns) = match of_step.or(of_drift) {
+            Some(ns) => (ns.max(0).unsigned_abs(), ns.min(0).unsigned_abs()),
+            None => (u64::MAX, u64::MAX),
+        };
+        Skew { from_ns: fault.from_ns, to_ns: fault.to_ns, ahead_ns, behind_ns }
+    }
 }
 
 impl Excuses {
     /// `events`: those of the harness.
     pub(super) fn of(events: &[Event], resolution_ms: Option<u64>) -> Self {
         let injections = Timeline::of(events).injections;
-        let skew = injections.iter().find(|fault| fault.effects.has(Effect::ClockWrong));
+        let skews = injections.iter().filter(|fault| fault.effects.has(Effect::ClockWrong));
         let mut starts_ns: HashMap<String, Vec<u64>> = HashMap::new();
         for event in events {
             if let Some(HarnessEvent::NodeStarted { node, .. }) = HarnessEvent::of(event) {
@@ -30,7 +51,7 @@ impl Excuses {
         starts_ns.values_mut().for_each(|times| times.sort_unstable());
         Excuses {
             resolution_ns: resolution_ms.map(|ms| ms.saturating_mul(1_000_000)),
-            skewed_from_ns: skew.map(|fault| fault.from_ns),
+            skews: skews.map(Skew::of).collect(),
             starts_ns,
         }
     }
@@ -48,9 +69,13 @@ impl Excuses {
 
     /// Whether the timestamp of a change may not exceed one that was taken by `earlier_ns`.
     pub(super) fn clocks_may_reorder(&self, earlier_ns: u64, change: &OpRecord) -> bool {
-        self.resolution_ns.is_some_and(|resolution_ns| {
-            change.began_ns.saturating_sub(earlier_ns) < resolution_ns
-                || self.skewed_from_ns.is_some_and(|from_ns| from_ns <= change.ended_ns())
-        })
+        let Some(resolution_ns) = self.resolution_ns else { return false };
+        // A timestamp from a clock that was ahead may raise all later ones, until the true time has caught up.
+        let begun = self.skews.iter().filter(|skew| skew.from_ns <= earlier_ns);
+        let highest_ns = begun.map(|skew| earlier_ns.min(skew.to_ns).saturating_add(skew.ahead_ns));
+        let during =
+            self.skews.iter().filter(|it| it.from_ns <= change.ended_ns() && change.began_ns <= it.to_ns);
+        let lowest_ns = change.began_ns.saturating_sub(during.map(|skew| skew.behind_ns).max().unwrap_or(0));
+        lowest_ns.saturating_sub(highest_ns.fold(earlier_ns, u64::max)) < resolution_ns
     }
 }

@@ -59,6 +59,8 @@ pub(super) struct Step {
     pub(super) action: Action,
     pub(super) kind: EventKind,
     pub(super) is_final: bool,
+    /// The read that has decided its unknown outcome.
+    pub(super) shown_by: Option<OpRecord>,
 }
 
 impl Step {
@@ -135,6 +137,37 @@ impl Object {
         sort_by_numbers(&mut self.steps, |step| {
             if step.is_read() { (step.op.ret, step.op.index() + 1) } else { (step.op.call, 0) }
         });
+    }
+
+    /// Counts each put of unknown outcome as done when the first read before the final ones shows it, unless another
+    /// put may have stored that value.
+    pub(super) fn confirm(&mut self) {
+        let mut unknown: AtomMap<Option<usize>> = AtomMap::default();
+        for (place, step) in self.steps.iter().enumerate().filter(|(_, step)| step.kind != EventKind::Fail) {
+            if let Action::Put(value) = step.action {
+                let own = (step.kind != EventKind::Ok).then_some(place);
+                unknown.entry(value).and_modify(|known| *known = None).or_insert(own);
+            }
+        }
+        unknown.retain(|_, place| place.is_some());
+        for place in 0..self.steps.len() {
+            let read = self.steps[place];
+            if read.is_final || unknown.is_empty() {
+                continue;
+            }
+            let shown = Vec::from_iter(self.answer(&read).iter().filter_map(|value| unknown.remove(value)?));
+            for put in shown {
+                let put = &mut self.steps[put];
+                if !read.op.precedes(&put.op) {
+                    *put = Step {
+                        op: put.op.shown_by(&read.op),
+                        kind: EventKind::Ok,
+                        shown_by: Some(read.op),
+                        ..*put
+                    };
+                }
+            }
+        }
     }
 
     pub(super) fn answer(&self, read: &Step) -> &[Atom] {

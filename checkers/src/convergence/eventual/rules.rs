@@ -1,5 +1,6 @@
 //! The rules of registers and sets that only promise to converge, and the words for their violations.
 
+use ordeal_core::internal::Alternatives;
 use ordeal_core::internal::rules::{CheckerRules, Marked, Rule};
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
@@ -102,7 +103,7 @@ pub(super) fn anomaly(analysis: &Analysis<'_>, key: Option<&Key>, read: &Step, f
     let cause = evidence.last().copied().unwrap_or(read);
     let other = analysis.who.asked(&cause.op);
     let did = text(analysis, cause);
-    let acknowledged = other.did("acknowledged", &did);
+    let acknowledged = other.did(if cause.shown_by.is_some() { "carried out" } else { "acknowledged" }, &did);
     let came_back =
         format!("{acknowledged} after it had returned {shown}, but {} ends with that value", reader.place());
     let (sentence, mark) = match problem {
@@ -139,8 +140,15 @@ pub(super) fn anomaly(analysis: &Analysis<'_>, key: Option<&Key>, read: &Step, f
             format!("older than `{did}`"),
         ),
     };
-    let cited = Vec::from_iter(evidence.iter().chain([&read]).map(|step| step.op));
+    let cited = Vec::from_iter(
+        evidence.iter().chain([&read]).flat_map(|step| step.shown_by.into_iter().chain([step.op])),
+    );
     let name = rule(analysis.shape, *problem).anomalies[0];
-    anomaly_of(name, key, &format!("{sentence}."), &cited, json!({ "value": value.to_string() }))
-        .marking(mark)
+    let details = json!({ "value": value.to_string() });
+    let mut anomaly = anomaly_of(name, key, &format!("{sentence}."), &cited, details).marking(mark);
+    if cause.shown_by.is_some() {
+        let remedy = "The write of unknown outcome counts because it was read; `--promise unacknowledged=may-vanish` allows its loss.";
+        anomaly.add_alternative(remedy.to_owned());
+    }
+    anomaly
 }

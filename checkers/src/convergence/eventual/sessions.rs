@@ -1,7 +1,8 @@
 //! Read your writes and monotonic reads, for a register that can be deleted.
 //!
 //! A session is what one client does at one node, until that restarts. It must not read a value that it has left behind,
-//! nor one that its latest value has replaced, nor an empty register before anybody has tried to delete it. The checker
+//! nor one that its latest value has replaced, nor an empty register before anybody has tried to delete it. Only a
+//! sibling may show again, once the one that hid it may be gone. The checker
 //! `session-guarantees` cannot decide this: it needs a unique value for each change, and knows no excuse for clocks.
 
 use ordeal_core::EventKind;
@@ -9,7 +10,7 @@ use ordeal_core::sorting::sort_by_numbers;
 
 use super::object::{Action, Analysis, Flaw, Problem, Step};
 use crate::history::hashing::FastMap;
-use crate::history::recall::{AtomMap, OpRecord};
+use crate::history::recall::AtomMap;
 use crate::history::value::Atom;
 
 /// The reads that could have broken each guarantee.
@@ -61,7 +62,18 @@ pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -
             let contradicted = if value.is_null() {
                 (!known.is_null() && step.op.ret < first_deletion).then_some((latest, false))
             } else if let Some(put) = analysis.only_put(value) {
-                let left = session.past.get(&value).map(|left| (*left, is_tie(analysis, put, left)));
+                let is_replaced = |by: &Atom| overwritten.get(&(value, *by)) == Some(&false);
+                let is_excused = |left: &Step| match left.action {
+                    Action::Read(..) => {
+                        !session.past.keys().chain([&known]).any(is_replaced)
+                            && may_have_lost_sibling(analysis, value, left, step)
+                    }
+                    // Clocks may have put its own change before that value.
+                    Action::Put(_) | Action::Remove(_) => {
+                        excuses.clocks_may_reorder(put.ended_ns(), &left.op)
+                    }
+                };
+                let left = session.past.get(&value).map(|left| (*left, is_excused(left)));
                 left.or_else(|| Some((latest, *overwritten.get(&(value, known))?)))
             } else {
                 None
@@ -79,9 +91,18 @@ pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -
     flaws
 }
 
-/// Whether a session has left a value by a change of its own, which clocks may have put before that value.
-fn is_tie(analysis: &Analysis<'_>, put: &OpRecord, left: &Step) -> bool {
-    !matches!(left.action, Action::Read(..)) && analysis.excuses.clocks_may_reorder(put.ended_ns(), &left.op)
+/// Whether the read `left` may have shown a sibling of this value, which a third change had replaced by `read`.
+fn may_have_lost_sibling(analysis: &Analysis<'_>, value: Atom, left: &Step, read: &Step) -> bool {
+    let Some(&sibling) = analysis.object.answer(left).first() else { return false };
+    let Some(put) = analysis.only_put(sibling) else { return true };
+    analysis.object.steps.iter().any(|step| {
+        let is_third = match step.action {
+            Action::Put(new) => new != value && new != sibling,
+            Action::Remove(_) => true,
+            Action::Read(..) => false,
+        };
+        is_third && step.kind != EventKind::Fail && !step.op.precedes(put) && !read.op.precedes(&step.op)
+    })
 }
 
 impl<'o> Session<'o> {

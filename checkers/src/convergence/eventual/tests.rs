@@ -32,8 +32,11 @@ fn history(text: &str) -> History {
             ["restart", node] => {
                 events.push(HarnessEvent::NodeStarted { node: node.into(), version: None }.at(at_ns));
             }
-            ["skew"] => {
-                let report = FaultReport { fault: fault.clone(), proved: true, ..FaultReport::default() };
+            ["skew", ref offset_ms @ ..] => {
+                let installed =
+                    json!({ "offset_ms": offset_ms.first().map(|ms| ms.parse::<i64>().unwrap()) });
+                let report =
+                    FaultReport { fault: fault.clone(), proved: true, installed, ..FaultReport::default() };
                 events.push(HarnessEvent::Inject { fault, args: json!({}) }.at(at_ns));
                 events.push(HarnessEvent::Injected(report).at(at_ns));
             }
@@ -94,7 +97,9 @@ fn a_register_ends_with_any_value_that_was_not_replaced() {
         ("emptied-key", "1 write 1; 1 delete null; 1 read null; 1 write 2; final; 1 read null"),
         ("", "1 write 1; 2 delete null; 1 read null; 1 write 2; final; 1 read null"),
         ("", "1 delete null info; 1 read null; 1 write 2; final; 1 read null"),
-        ("", "1 write 1 info; 1 read 1; final; 1 read null"),
+        ("emptied-key", "1 write 1 info; 1 read 1; final; 1 read null"),
+        ("", "1 write 1 info; final; 1 read null"),
+        ("overwritten-value", "1 write 1; 1 read 1; 1 write 2 info; 2 read 2; 2 write 3; final; 1 read 1"),
         ("unwritten-value", "1 read 1; 1 write 1; final; 1 read 1"),
         ("unwritten-value", "1 write 1 fail; final; 1 read 1"),
     ];
@@ -110,10 +115,13 @@ fn an_element_may_end_either_way_unless_its_removal_is_certain_or_impossible() {
         ("", "1 add 1; 2 read [1]; 2 remove 1 info; final; 1 read [1]; 2 read []"),
         ("lost-element", "1 add 1; 1 add 2; 1 remove 2; 2 remove 1 fail; final; 1 read []"),
         ("", "1 add 1 info; final; 1 read []"),
+        ("lost-element", "1 add 1 info; 2 read [1]; final; 1 read []"),
         ("unexpected-element", "1 add 1 fail; final; 1 read [1]"),
         ("duplicate-element", "1 add 1; 1 add 2; final; 1 read [1,2,1]"),
     ];
     assert_anomalies(Eventual::new(Shape::Set), &cases);
+    let vanishing = Eventual { may_vanish: true, ..Eventual::new(Shape::Set) };
+    assert_anomalies(vanishing, &[("", "1 add 1 info; 2 read [1]; final; 1 read []")]);
 }
 
 #[test]
@@ -153,6 +161,12 @@ fn clocks_excuse_only_ties_and_what_follows_a_skew() {
         &[("overwritten-value", soon), ("emptied-key", emptied), ("overwritten-value", later)],
     );
     assert_anomalies(Eventual::new(Shape::Register), &[("overwritten-value", skewed)]);
+    for (offset_ms, expected) in [(30, ""), (-30, ""), (10, "overwritten-value"), (-10, "overwritten-value")]
+    {
+        assert_anomalies(by_clocks(1), &[(expected, &skewed.replace("skew", &format!("skew {offset_ms}")))]);
+    }
+    // A clock that falls behind after the change cannot have reordered it.
+    assert_anomalies(by_clocks(1), &[("overwritten-value", &later.replace("skew", "skew -500"))]);
     for (ms, text) in [(20, soon), (20, emptied), (1, skewed)] {
         let finding = check(&by_clocks(ms), text);
         assert_eq!(
@@ -174,6 +188,8 @@ fn a_session_sees_its_writes_and_never_goes_back() {
         ("read-your-writes", "1 write 1; 1 read 1; 1 delete null; 1 read 1; final; 3 read null"),
         ("monotonic-reads", "2 write 1; 3 write 2; 1 read 1; 1 read 2; 1 read 1; final; 3 read 1"),
         ("monotonic-reads", "2 write 1; 2 read 1; 2 write 2; 1 read 2; 1 read 1; final; 3 read 2"),
+        // The sibling that was shown is deleted.
+        ("", "2 write 1; 3 write 2; 1 read 1; 1 read 2; 3 read 2; 3 delete null; 1 read 1; final; 3 read 1"),
         ("", "1 write 1; 2 delete null info; 1 read null; final; 3 read 1"),
         ("", "1 write 1; 1b read null; final; 3 read 1"),
         ("", "2 write 1; 1 write 2; 1 read 1; final; 3 read 1"),
@@ -276,6 +292,21 @@ fn draw(rng: &mut Rng, shape: Shape) -> Vec<Drawn> {
     ops
 }
 
+/// The same operations, where a put of unknown outcome is done at the end of the first read that shows it.
+fn decided(shape: Shape, ops: &[Drawn]) -> Vec<Drawn> {
+    let decide = |op: &Drawn| {
+        let showing =
+            ops.iter().filter(|read| read.f == "read" && op.values.iter().any(|it| read.values.contains(it)));
+        match showing.map(|read| read.to).min() {
+            Some(to) if op.f == shape.put() && op.kind == EventKind::Info => {
+                Drawn { kind: EventKind::Ok, to, ..op.clone() }
+            }
+            _ => op.clone(),
+        }
+    };
+    ops.iter().map(decide).collect()
+}
+
 /// Whether the first change must take effect before the second.
 fn must_precede(ops: &[Drawn], first: &Drawn, second: &Drawn) -> bool {
     let reads = ops.iter().filter(|op| op.f == "read" && op.node == second.node && op.to < second.from);
@@ -339,9 +370,11 @@ fn the_verdict_equals_that_of_a_search_through_all_orders() {
             let ops = draw(rng, shape);
             let sent = ops.iter().filter(|op| op.f == shape.put()).map(|op| op.values[0]).collect();
             let end = some_of(rng, shape, sent);
+            let may_vanish = seed % 4 == 0;
+            let finding = Eventual { may_vanish, ..Eventual::new(shape) }.check(&recorded(shape, &ops, &end));
+            let ops = if may_vanish { ops } else { decided(shape, &ops) };
             let changes =
                 Vec::from_iter(ops.iter().filter(|op| op.f != "read" && op.kind != EventKind::Fail));
-            let finding = Eventual::new(shape).check(&recorded(shape, &ops, &end));
             let expected = can_end_with(shape, &ops, &[], &changes, &end);
             assert_eq!(finding.verdict == Verdict::Valid, expected, "{end:?} after {ops:#?}: {finding:#?}");
             let name = finding.anomalies.first().map_or("valid", |anomaly| &anomaly.name);
