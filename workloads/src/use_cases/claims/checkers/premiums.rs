@@ -4,25 +4,45 @@
 //! acknowledged ones, and a subset of those with an unknown outcome, which is the same for all policies. Amounts are
 //! drawn so that no two sums are equal by chance.
 
-use std::collections::BTreeMap;
+mod subsets;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Limits, Operation, judge_operations};
 
+use self::subsets::{GaveUp, Term};
 use super::{Adjusted, Policy, PolicyAt, argument, final_reads_begin};
 use crate::checking::report::{Report, anomaly_of, answered, name_of, place_at, result, which};
-use crate::checking::whole_history::Batch;
 use crate::use_cases::claims::op::{Adjustment, FIRST_PREMIUM};
 use crate::use_cases::parts::reasons::none_tested;
 
 const NAME: &str = "premiums";
-/// The most steps of the search for a subset of adjustments that explains the premiums.
-const STEPS_MAX: u64 = 5_000_000;
 /// The most adjustments of unknown outcome that are combined with another one to explain a wrong premium.
 const COMBINED_MAX: usize = 10;
 
-pub(in crate::use_cases::claims) const PREMIUMS: Batch = Batch::new(NAME, check);
+pub(in crate::use_cases::claims) const PREMIUMS: Premiums = Premiums { time_ms: None };
+
+pub(in crate::use_cases::claims) struct Premiums {
+    time_ms: Option<u64>,
+}
+
+impl Checker for Premiums {
+    fn name(&self) -> String {
+        NAME.to_owned()
+    }
+
+    fn limit(&mut self, limits: &Limits) {
+        self.time_ms = limits.time_ms;
+    }
+
+    fn check(&self, history: &History) -> Finding {
+        let deadline = self.time_ms.and_then(|ms| Instant::now().checked_add(Duration::from_millis(ms)));
+        judge_operations(NAME, history, |operations| check(history, &operations, deadline))
+    }
+}
 
 const KEPT: Rule = Rule {
     sentence: "An acknowledged adjustment is never lost",
@@ -60,6 +80,8 @@ struct Attempts<'a> {
     possible: bool,
     /// Whether there was more than one attempt.
     again: bool,
+    /// Whether the premiums that clients saw suggest that it took effect.
+    seems_applied: bool,
     first: &'a Operation<'a>,
 }
 
@@ -81,12 +103,16 @@ struct FinalRead<'a> {
     op: &'a Operation<'a>,
 }
 
-fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], deadline: Option<Instant>) -> Finding {
     let began = final_reads_begin(history).unwrap_or(u64::MAX);
     let mut adjustments: BTreeMap<String, Attempts<'_>> = BTreeMap::new();
     let mut seen: BTreeMap<String, Vec<FinalRead<'_>>> = BTreeMap::new();
     let (mut unread, mut before) = (Vec::new(), BTreeMap::new());
+    let mut premiums: BTreeMap<String, BTreeSet<i64>> = BTreeMap::new();
     for op in operations {
+        if let Some(premium) = op.output().and_then(|output| output["policy"]["premium"].as_i64()) {
+            premiums.entry(name_of(op)).or_default().insert(premium);
+        }
         let taken = match op.f() {
             "adjust" => take_attempt(&mut adjustments, op),
             "read-policy" if op.invoke.time >= began => take_seen(&mut seen, op),
@@ -98,6 +124,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         };
         unread.extend(taken.err());
     }
+    guess_outcomes(&mut adjustments, premiums);
     let done = adjustments.values().filter(|a| !a.done.is_empty()).count();
     let mut anomalies: Vec<Anomaly> = adjustments.values().flat_map(answers).collect();
     // No premium returns to an earlier value. So without versions, those that were read twice all held when the final
@@ -108,7 +135,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         let why = "no final reads of all policies at one moment";
         return none_tested(Report::of(anomalies, &unread).finding(NAME, why.to_owned(), true), &RULES, why);
     };
-    match sums(&adjustments, &seen, cut) {
+    match sums(&adjustments, &seen, cut, deadline) {
         Ok(wrong) => anomalies.extend(wrong),
         Err(why) => unread.push(why),
     }
@@ -129,7 +156,14 @@ fn take_attempt<'a>(
     op: &'a Operation<'a>,
 ) -> Result<(), String> {
     let wanted: Adjustment = argument(op)?;
-    let new = || Attempts { wanted: wanted.clone(), done: vec![], possible: false, again: false, first: op };
+    let new = || Attempts {
+        wanted: wanted.clone(),
+        done: vec![],
+        possible: false,
+        again: false,
+        seems_applied: false,
+        first: op,
+    };
     let attempts = adjustments.entry(wanted.id.clone()).or_insert_with(new);
     attempts.again = attempts.first.index() != op.index();
     attempts.possible |= op.kind() != EventKind::Fail;
@@ -198,6 +232,7 @@ fn sums(
     adjustments: &BTreeMap<String, Attempts<'_>>,
     seen: &BTreeMap<String, Vec<FinalRead<'_>>>,
     cut: u64,
+    deadline: Option<Instant>,
 ) -> Result<Vec<Anomaly>, String> {
     let mut rest: BTreeMap<&str, (i64, &Operation<'_>)> = BTreeMap::new();
     for (policy, reads) in seen {
@@ -226,14 +261,18 @@ fn sums(
     let mut explained = Vec::new();
     for (&policy, &(rest, op)) in &rest {
         let of_policy: Vec<&Attempts<'_>> = open.iter().filter(|a| a.changes(policy)).copied().collect();
-        match subset(&of_policy, &BTreeMap::from([(policy, rest)]))? {
+        match subset(&of_policy, &BTreeMap::from([(policy, rest)]), deadline)? {
             Some(applied) => explained.push(Explained { policy, applied, op }),
-            None => anomalies.push(unexplained(policy, rest, op, adjustments)),
+            None => anomalies.push(unexplained(policy, rest, op, adjustments, deadline)),
         }
     }
     let together: BTreeMap<&str, i64> = rest.iter().map(|(policy, (rest, _))| (*policy, *rest)).collect();
-    if anomalies.is_empty() && subset(&open, &together)?.is_none() {
-        anomalies.extend(partial(&explained));
+    // Other subsets may explain the premiums, and agree with each other.
+    if anomalies.is_empty()
+        && let Some(partial) = partial(&explained)
+        && subset(&open, &together, deadline)?.is_none()
+    {
+        anomalies.push(partial);
     }
     Ok(anomalies)
 }
@@ -273,13 +312,15 @@ fn unexplained(
     rest: i64,
     op: &Operation<'_>,
     adjustments: &BTreeMap<String, Attempts<'_>>,
+    deadline: Option<Instant>,
 ) -> Anomaly {
     let of = || adjustments.values().filter(|a| a.changes(policy));
     let lost = of().find(|a| !a.done.is_empty() && a.wanted.amount == -rest);
     let again = of().find(|a| !a.done.is_empty() && a.wanted.amount == rest);
     let open = Vec::from_iter(of().filter(|a| a.done.is_empty() && a.possible));
-    let adds_up =
-        |those: &[&Attempts<'_>], sum| matches!(subset(those, &BTreeMap::from([(policy, sum)])), Ok(Some(_)));
+    let adds_up = |those: &[&Attempts<'_>], sum| {
+        matches!(subset(those, &BTreeMap::from([(policy, sum)]), deadline), Ok(Some(_)))
+    };
     let with_retries = Vec::from_iter(open.iter().copied().chain(of().filter(|a| a.again)));
     let combined = if open.len() <= COMBINED_MAX { &open[..] } else { &[] };
     let refused = || of().find(|a| !a.possible && adds_up(combined, rest - a.wanted.amount));
@@ -316,49 +357,49 @@ fn unexplained(
 fn subset<'e, 'a>(
     open: &[&'e Attempts<'a>],
     rest: &BTreeMap<&str, i64>,
+    deadline: Option<Instant>,
 ) -> Result<Option<Vec<&'e Attempts<'a>>>, String> {
-    let mut steps = 0;
-    let mut chosen = Vec::new();
     // Large amounts rule out the most.
     let mut open = open.to_vec();
     sort_by_number(&mut open, |a| u64::MAX - a.wanted.amount.unsigned_abs());
-    let is_found = search(&open, rest, &mut chosen, &mut steps).ok_or_else(|| {
-        format!("{} adjustments have an unknown outcome, which are too many to decide", open.len())
-    })?;
-    Ok(is_found.then_some(chosen))
+    let term = |a: &&Attempts<'_>| Term {
+        amount: a.wanted.amount,
+        sums: (0..)
+            .zip(rest.keys())
+            .filter(|(_, policy)| a.changes(policy))
+            .map(|(place, _)| place)
+            .collect(),
+        is_likely: a.seems_applied,
+    };
+    let terms = Vec::from_iter(open.iter().map(term));
+    match subsets::find(&terms, &Vec::from_iter(rest.values().copied()), deadline) {
+        Ok(chosen) => Ok(chosen.map(|places| places.into_iter().map(|place| open[place]).collect())),
+        Err(GaveUp) => Err(format!(
+            "{} adjustments have an unknown outcome, which are too many to decide; run shorter, or raise `--time-limit` if it is set",
+            open.len()
+        )),
+    }
 }
 
-/// Whether there is such a subset, which is then added to `chosen`; `None` after too many steps.
-fn search<'e, 'a>(
-    open: &[&'e Attempts<'a>],
-    rest: &BTreeMap<&str, i64>,
-    chosen: &mut Vec<&'e Attempts<'a>>,
-    steps: &mut u64,
-) -> Option<bool> {
-    *steps += 1;
-    if *steps > STEPS_MAX {
-        return None;
-    }
-    // Every remaining sum must lie between those of the remaining reductions and increases.
-    let reach = |policy: &str| {
-        let amounts = open.iter().filter(|a| a.changes(policy)).map(|a| a.wanted.amount);
-        amounts.clone().map(|amount| amount.min(0)).sum::<i64>()..=amounts.map(|amount| amount.max(0)).sum()
-    };
-    if rest.iter().any(|(policy, rest)| !reach(policy).contains(rest)) {
-        return Some(false);
-    }
-    let Some((first, others)) = open.split_first() else {
-        return Some(true);
-    };
-    let mut taken = rest.clone();
-    for policy in &first.wanted.policies {
-        if let Some(rest) = taken.get_mut(policy.as_str()) {
-            *rest -= first.wanted.amount;
+/// Marks the adjustments of unknown outcome that fill a gap between the premiums that were seen of a policy.
+fn guess_outcomes(
+    adjustments: &mut BTreeMap<String, Attempts<'_>>,
+    mut seen: BTreeMap<String, BTreeSet<i64>>,
+) {
+    for attempts in adjustments.values() {
+        for (policy, premium) in attempts.done.iter().flat_map(|(adjusted, _)| &adjusted.premiums) {
+            seen.entry(policy.clone())
+                .or_default()
+                .extend([*premium, premium.wrapping_sub(attempts.wanted.amount)]);
         }
     }
-    if search(others, &taken, chosen, steps)? {
-        chosen.push(*first);
-        return Some(true);
+    let mut open = Vec::from_iter(adjustments.values_mut().filter(|a| a.done.is_empty() && a.possible));
+    for (policy, mut premiums) in seen {
+        premiums.insert(FIRST_PREMIUM);
+        let amounts = Vec::from_iter(open.iter().filter(|a| a.changes(&policy)).map(|a| a.wanted.amount));
+        let filling = subsets::filling_gaps(&premiums, &amounts);
+        for attempts in open.iter_mut().filter(|a| a.changes(&policy)) {
+            attempts.seems_applied |= filling.contains(&attempts.wanted.amount);
+        }
     }
-    search(others, rest, chosen, steps)
 }
