@@ -14,6 +14,14 @@ pub struct Budget {
     pub shrink_ms: u64,
 }
 
+impl Budget {
+    /// Takes the limits that the user has set.
+    pub(crate) fn limit(&mut self, limits: &ordeal_core::Limits) {
+        self.time_ms = limits.time_ms.unwrap_or(self.time_ms);
+        self.memory_bytes = limits.memory_bytes.unwrap_or(self.memory_bytes);
+    }
+}
+
 impl Default for Budget {
     fn default() -> Self {
         Budget { time_ms: 60_000, memory_bytes: 1 << 30, shrink_ms: 2_000 }

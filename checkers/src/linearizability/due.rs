@@ -6,6 +6,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::case::Case;
+use super::object::Object;
 use super::trial::{Change, Trials, Tried};
 use super::variants::Source;
 
@@ -17,12 +18,10 @@ const NAMED_MAX: usize = 3;
 /// What a correct object would have answered to a call.
 pub(super) struct Due {
     pub(super) call: u32,
-    /// States that the object can have had, and in which the answer is impossible; at least one.
-    pub(super) states: Vec<String>,
-    /// The right answers in these states, if the model tells them.
-    pub(super) answers: Vec<String>,
-    /// Whether no other state or answer was possible.
-    pub(super) is_complete: bool,
+    /// The kept states that the object can have had, and in which the answer is impossible; at least one.
+    states: Vec<u32>,
+    /// Whether no other state was possible.
+    is_complete: bool,
     /// Whether the call only reads, and its answer was right in an earlier state.
     pub(super) is_stale: bool,
     /// Whether its answer is that of a second execution.
@@ -33,11 +32,35 @@ pub(super) struct Due {
     pub(super) rivals: Vec<u32>,
 }
 
+/// Some states of a [`Due`] in words.
+pub(super) struct Named {
+    pub(super) states: Vec<String>,
+    /// The right answers in these states, if the model tells them.
+    pub(super) answers: Vec<String>,
+    /// Whether no other state or answer was possible.
+    pub(super) is_complete: bool,
+}
+
 impl Due {
     /// `None` if no such state is known.
     pub(super) fn of(case: &Case<'_>, call: u32) -> Option<Due> {
         // A model may panic at a step that never happened.
         catch_unwind(AssertUnwindSafe(|| find(case, call))).ok()?
+    }
+
+    /// The first few of the states that may be named.
+    pub(super) fn named(&self, object: &dyn Object, may_name: impl Fn(&String) -> bool) -> Named {
+        let mut named = Named { states: Vec::new(), answers: Vec::new(), is_complete: self.is_complete };
+        for &state in &self.states {
+            let text = object.kept(state);
+            if may_name(&text) && name(&mut named.states, text) {
+                let answers = object.due(state, self.call).into_iter().flatten();
+                answers.for_each(|answer| named.is_complete &= name(&mut named.answers, answer));
+            } else {
+                named.is_complete = false;
+            }
+        }
+        named
     }
 }
 
@@ -60,19 +83,9 @@ fn find(case: &Case<'_>, call: u32) -> Option<Due> {
     if is_failing {
         candidates.extend(&violation.states);
     }
-    let mut states = Vec::new();
-    let mut answers = Vec::new();
-    let mut is_complete = is_failing
+    let is_complete = is_failing
         && violation.states.len() == violation.states_total
         && !is_concurrent_with_write(case, call);
-    for &state in &candidates {
-        let Some(due) = object.due(state, call) else { continue };
-        if name(&mut states, object.kept(state)) {
-            due.into_iter().for_each(|answer| is_complete &= name(&mut answers, answer));
-        } else {
-            is_complete = false;
-        }
-    }
     let is_write = |place: &usize| !object.reads_only(order[*place]);
     let was_right_before = |place: &usize| variants.is_legal_after(along[*place], None, call);
     let replaced_at = if object.reads_only(call) {
@@ -87,11 +100,19 @@ fn find(case: &Case<'_>, call: u32) -> Option<Due> {
         && object.states().needs(call).is_some()
         && variants.is_legal_after(*candidates.first()?, Some(Source::Unanswered(call)), call);
     let source = replaced_at.or(left_at).map(|place| order[place]);
-    let is_stale = replaced_at.is_some();
+    // Of two overwrites that overlap, neither has the earlier value.
+    let is_certainly_later = |place: usize| {
+        let previous = (0..place).rfind(is_write).map(|place| order[place]);
+        let overwrite =
+            previous.filter(|&at| object.states().leaves(at).is_some() && !object.time(at).is_open());
+        overwrite.is_none_or(|at| object.time(at).end < object.time(order[place]).start)
+    };
+    let is_stale = replaced_at.is_some_and(is_certainly_later);
     let concurrent = places.iter().filter(|place| **place < order.len() && is_write(place));
     let rivals_max = if object.reads_only(call) { 0 } else { NAMED_MAX - 1 };
     let rivals = concurrent.take(rivals_max).map(|&place| order[place]).collect();
-    let due = Due { call, states, answers, is_complete, is_stale, is_doubled, source, rivals };
+    candidates.retain(|&state| object.due(state, call).is_some());
+    let due = Due { call, states: candidates, is_complete, is_stale, is_doubled, source, rivals };
     (!due.states.is_empty()).then_some(due)
 }
 

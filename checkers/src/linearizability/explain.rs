@@ -2,15 +2,15 @@
 
 use ordeal_core::Anomaly;
 use ordeal_core::internal::rules::Marked;
-use ordeal_core::sorting::sort_by_number;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};
 use super::cause::related;
 use super::due::Due;
 use super::headline::{headline, shown, story};
-use super::mark::{CORE_MAX, mark};
-use super::refused::{is_collection, refused_write};
+use super::mark::mark;
+use super::proof;
+use super::refused::refused_write;
 use super::rules::NAME;
 use super::suspects::Resent;
 use super::trial::Change;
@@ -120,71 +120,47 @@ impl Case<'_> {
         sentences.join(". ") + "."
     }
 
-    /// The indices of the events that the anomaly cites. An example has room for the first ones.
-    fn events(&self, change: Option<&Change<'_>>, gone: Option<&Gone>, due: Option<&Due>) -> Vec<u64> {
-        let failing = [self.violation.failing, self.cause.witness, self.cause.wrong_answer];
-        let mut cited = match (self.core(), gone) {
-            (Some(core), _) => core.to_vec(),
-            (None, Some(&Gone { needy, other })) => vec![other, needy],
-            (None, None) if due.is_some() => Vec::new(),
-            (None, None) => self.last().to_vec(),
-        };
-        if let Some(due) = due {
-            if cited.len() > CORE_MAX {
-                // The latest calls that can have influenced the answer come first.
-                let time = |at: u32| self.subject.object.time(at);
-                sort_by_number(&mut cited, |&at| {
-                    time(due.call).end.checked_sub(time(at).start).unwrap_or(u64::MAX)
-                });
-            }
-            cited.splice(..0, self.sources(due));
+    /// The calls of the example: those that prove the violation, and the few writes of what the blamed call found. If
+    /// that is impossible by itself, also those that tell what was due.
+    fn printed(&self, blamed: u32, due: Option<&Due>) -> Vec<u32> {
+        let last = self.cause.witness.or(self.violation.failing).unwrap_or(blamed);
+        let mut printed = proof::calls(self, last);
+        if printed.len() == 1 {
+            printed.extend(due.iter().flat_map(|due| due.rivals.iter().copied().chain(due.source)));
         }
-        let mut cited: Vec<u32> =
-            cited.into_iter().chain(failing.into_iter().flatten()).take(IN_DETAILS).collect();
-        if cited.is_empty() {
-            // All that is known is that there is no order: cite the first operation.
-            cited.push(0);
-        }
-        let mut events = Vec::new();
-        if let Some(change) = change {
-            events.extend(self.citations.events(self.changed(change).0));
-            if let Change::Twice(_, Some(resent)) = change {
-                events.extend([resent.index].into_iter().chain(resent.completed));
-            }
-        }
-        distinct(
-            events.into_iter().chain(cited.into_iter().flat_map(|at| self.citations.events(self.cite(at)))),
-        )
+        printed.extend(self.origins(blamed));
+        printed.push(blamed);
+        printed.sort_unstable();
+        printed.dedup();
+        printed
     }
 
-    /// The writes that explain what was due. An earlier one is left out if the core speaks for itself.
-    fn sources(&self, due: &Due) -> Vec<u32> {
-        let is_evident = self.core().is_some_and(|core| (2..=CORE_MAX).contains(&core.len()));
-        let is_needless = is_evident && (!due.is_stale || is_collection(self.subject.object));
-        let earlier = if is_needless { None } else { due.source };
-        due.rivals.iter().copied().chain(earlier).collect()
-    }
-
-    /// The requests that show where the answer of this call came from, each as the indices of its events: the writes
-    /// of what it found, if they are few, and a retry of one of these after its end.
-    fn origins(&self, blamed: u32) -> Vec<Vec<u64>> {
+    /// The writes of what this call found, if they are few.
+    fn origins(&self, blamed: u32) -> Vec<u32> {
         let object = self.subject.object;
-        let end = object.time(blamed).end;
         let mut writes = related(object, &[blamed]);
-        writes.retain(|&at| at != blamed && object.time(at).start <= end);
-        if writes.len() > ORIGINS_MAX {
-            return Vec::new();
-        }
-        let mut origins = Vec::new();
-        for at in writes {
-            origins.push(Vec::from_iter(self.citations.events(self.cite(at))));
-            let is_late_retry = |it: &&Resent| {
-                it.first == self.cite(at).index() && (object.time(at).end..end).contains(&it.start)
+        writes.retain(|&at| at != blamed && object.time(at).start <= object.time(blamed).end);
+        if writes.len() > ORIGINS_MAX { Vec::new() } else { writes }
+    }
+
+    /// The requests of the example, each as the indices of its events: the printed calls, the request of a change, and
+    /// the retries that may have repeated a write.
+    fn requests(&self, printed: &[u32], blamed: u32, change: Option<&Change<'_>>) -> Vec<Vec<u64>> {
+        let time = |at: u32| self.subject.object.time(at);
+        let late_retry = |at: u32| {
+            let is_late = |it: &&Resent| {
+                it.first == self.cite(at).index() && (time(at).end..time(blamed).end).contains(&it.start)
             };
-            let retry = self.suspects.resent.iter().filter(is_late_retry).max_by_key(|it| it.start);
-            origins.extend(retry.map(|it| Vec::from_iter([it.index].into_iter().chain(it.completed))));
+            self.suspects.resent.iter().filter(is_late).max_by_key(|it| it.start)
+        };
+        let mut retries = Vec::from_iter(self.origins(blamed).into_iter().filter_map(late_retry));
+        if let Some(&Change::Twice(_, resent)) = change {
+            retries.extend(resent);
         }
-        origins
+        let cites =
+            change.map(|it| self.changed(it).0).into_iter().chain(printed.iter().map(|&at| self.cite(at)));
+        let retries = retries.into_iter().map(|it| [it.index].into_iter().chain(it.completed).collect());
+        cites.map(|cite| self.citations.events(cite).collect()).chain(retries).collect()
     }
 
     /// Whether a change is only a guess: a write that nobody has sent again, while the proof has other ones.
@@ -230,7 +206,8 @@ impl Case<'_> {
             name: NAME.to_owned(),
             message: self.message(&lead, blamed, gone),
             key: self.key.cloned(),
-            events: self.events(change, gone, due),
+            // Without a blamed call, all that is known is that there is no order.
+            events: self.citations.events(self.cite(0)).collect(),
             details: json!({
                 "cannot_be_placed": violation.failing.map(|at| self.datum(at)),
                 "possible_states": self.states(),
@@ -239,7 +216,7 @@ impl Case<'_> {
                 "at_the_same_time": violation.failing.map(|at| self.data(self.around(at))),
                 "core": core,
                 "expected": self.expected(),
-                "due": due.map(|due| json!({ "states": due.states, "answers": due.answers })),
+                "due": due.map(|due| due.named(object, |_| true)).map(|it| json!({ "states": it.states, "answers": it.answers })),
                 "legal_with": Value::from_iter(self.cause.story.iter().map(|change| self.change(change))),
             }),
         };
@@ -247,18 +224,16 @@ impl Case<'_> {
             anomaly.details["failed_write"] = self.change(refused);
         }
         let Some(blamed) = blamed else { return anomaly };
-        let mut origins = self.origins(blamed);
-        let sources = due.into_iter().flat_map(|due| self.sources(due));
-        origins.extend(sources.map(|at| Vec::from_iter(self.citations.events(self.cite(at)))));
-        if !origins.is_empty() {
-            anomaly.details["origins"] =
-                origins.iter().map(|events| json!({ "invoked": events[0] })).collect();
-            anomaly.events = distinct(anomaly.events.iter().chain(origins.iter().flatten()).copied());
-        }
+        let printed = self.printed(blamed, due);
+        let requests = self.requests(&printed, blamed, change);
+        anomaly.details["example"] = distinct(requests.iter().map(|events| events[0])).into();
+        let others = self.core().unwrap_or_default().iter().copied().chain(violation.failing);
+        let others = others.flat_map(|at| self.citations.events(self.cite(at)));
+        anomaly.events = distinct(requests.into_iter().flatten().chain(others));
         let anomaly = anomaly.blaming(self.cite(blamed).index());
         // A change explains the answer that shows the violation, and no other.
         let change = if shown == Some(blamed) { change } else { None };
-        match mark(self, blamed, due, change) {
+        match mark(self, (blamed, &printed), due, change) {
             Some(mark) => anomaly.marking(mark),
             None => anomaly,
         }

@@ -1,7 +1,10 @@
 //! Says in a few words what is wrong with the blamed answer: what was due, and the simplest reading of what came.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use super::case::Case;
-use super::due::Due;
+use super::due::{Due, Named};
+use super::proof::{CORE_MAX, derivable_states};
 use super::refused::{is_collection, new_element};
 use super::trial::Change;
 use crate::finding::format::{cut, quoted};
@@ -11,22 +14,26 @@ const ELEMENT_CHARS: usize = 24;
 /// The most characters of the states together, and of the answers. The beginnings of longer states look alike.
 const STATES_CHARS: usize = 80;
 const ANSWERS_CHARS: usize = 160;
-/// The calls of a larger core do not speak for themselves.
-pub(super) const CORE_MAX: usize = 4;
 
-/// The mark of the call `blamed`. `change`: a change of effects that would explain its answer.
+/// The mark of the call `blamed`. It names only what follows from the `printed` calls. `change`: a change of effects
+/// that would explain its answer.
 pub(super) fn mark(
     case: &Case<'_>,
-    blamed: u32,
+    (blamed, printed): (u32, &[u32]),
     due: Option<&Due>,
     change: Option<&Change<'_>>,
 ) -> Option<String> {
     let core = case.core().filter(|core| core.len() <= CORE_MAX && core.contains(&blamed));
     let lacking = core.and_then(|core| lacking(case, core, blamed));
-    let fact = lacking.clone().or_else(|| in_words(case, due?));
+    let object = case.subject.object;
+    // A model may panic at a step that never happened.
+    let derivable =
+        catch_unwind(AssertUnwindSafe(|| derivable_states(object, printed, blamed))).unwrap_or_default();
+    let fact = lacking.clone().or_else(|| in_words(case, &due?.named(object, |it| derivable.contains(it))));
     if let Some(Due { is_stale: true, source: Some(replacer), .. }) = due {
-        let fact = fact.unwrap_or_else(|| format!("from before {}", quoted(case.describe(*replacer))));
-        return Some(format!("stale: {fact}"));
+        let before =
+            printed.contains(replacer).then(|| format!("from before {}", quoted(case.describe(*replacer))));
+        return Some(fact.or(before).map_or("stale".to_owned(), |fact| format!("stale: {fact}")));
     }
     let guess = match change {
         Some(Change::Despite(_)) => Some("as if the failed request took effect".to_owned()),
@@ -46,7 +53,10 @@ pub(super) fn mark(
 }
 
 /// `the level was 46, so 8720 was due`.
-fn in_words(case: &Case<'_>, due: &Due) -> Option<String> {
+fn in_words(case: &Case<'_>, due: &Named) -> Option<String> {
+    if due.states.is_empty() {
+        return None;
+    }
     let verb = if due.is_complete { "was" } else { "could be" };
     let states = alternatives(&due.states);
     let is_readable = states.chars().count() <= STATES_CHARS;

@@ -6,8 +6,8 @@
 //! distributes the objects to all cores, `decide` handles one object: by the model's monitor, whose answers `verify`
 //! checks, or by `search`, which races `frontier` (breadth-first) against `depth` (depth-first). Both follow the rules
 //! of `engine`. From `work` on nothing depends on the type of the model: `object` abstracts from it. `shrink`
-//! reduces a violation to a core, `cause` looks for its cause, `due` for the right answer, and `finding`, `explain`,
-//! `headline` and `mark` describe it. During a run, `window` checks the latest calls of an object and forgets the
+//! reduces a violation to a core, `cause` looks for its cause, `due` for the right answer, `proof` chooses the calls to
+//! print, and `finding`, `explain`, `headline` and `mark` describe it. During a run, `window` checks the latest calls of an object and forgets the
 //! others. `chances` counts the answers that could have shown a violation.
 
 mod bits;
@@ -37,6 +37,7 @@ mod order;
 mod outcome;
 mod pairing;
 mod problem;
+mod proof;
 mod refused;
 mod replay;
 pub(crate) mod rules;
@@ -126,9 +127,7 @@ impl<M: Model> Checker for Linearizable<M> {
     }
 
     fn limit(&mut self, limits: &ordeal_core::Limits) {
-        let budget = &mut self.settings.budget;
-        budget.time_ms = limits.time_ms.unwrap_or(budget.time_ms);
-        budget.memory_bytes = limits.memory_bytes.unwrap_or(budget.memory_bytes);
+        self.settings.budget.limit(limits);
         self.settings.all |= limits.all;
     }
 

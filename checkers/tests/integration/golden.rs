@@ -229,7 +229,7 @@ fn a_stale_read_is_explained() {
          took effect and when: `write 1` (client 0 on n1, 0.001000 to 0.002000 s); `write 2` (client 0 on \
          n1, 0.003000 to 0.004000 s); `read 1` (client 1 on n2, 0.005000 to 0.006000 s)."
     );
-    assert_eq!(anomaly.events, [2, 3, 0, 1, 4, 5]);
+    assert_eq!(anomaly.events, [0, 1, 2, 3, 4, 5]);
     assert_eq!(anomaly.details["longest_order"]["total"], 2);
 }
 

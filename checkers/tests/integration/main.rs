@@ -8,6 +8,7 @@ extern crate ordeal_testing;
 mod brute_force;
 mod causes;
 mod chances;
+mod examples;
 mod faults;
 mod following;
 mod fuzz;

@@ -2,6 +2,7 @@
 
 use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::STANDSTILLS;
+use ordeal_core::internal::suite::NOTES;
 use ordeal_core::{Finding, History, RunEvent, Verdict};
 
 use crate::findings::{Findings, Subject};
@@ -22,8 +23,19 @@ pub(crate) fn finding(history: &History, others: &Findings) -> Option<(Subject, 
         _ => None,
     });
     let verdict = if was_slow || refused_ms.is_some() { Verdict::Unknown } else { Verdict::Valid };
+    let waited_ms = events.iter().find_map(|event| match event {
+        RunEvent::Settled { after_ms, outstanding: 1.., .. } => Some(*after_ms),
+        _ => None,
+    });
     let parts = Vec::from_iter(events.into_iter().filter_map(describe));
     let mut finding = Finding::new(finding_names::END_STATE, verdict, parts.join("; "));
+    if let Some(ms) = waited_ms.filter(|_| others.iter().any(|(_, it)| it.verdict == Verdict::Invalid)) {
+        let note = format!(
+            "the final reads waited {} for replicas to catch up; if repairs take longer, raise `settle-ms` in the manifest",
+            seconds(ms)
+        );
+        finding = finding.with(NOTES, [note]);
+    }
     if let Some(ms) = refused_ms
         && !others.iter().any(|(_, it)| says_since_when_writes_fail(it))
     {

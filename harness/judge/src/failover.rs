@@ -271,9 +271,14 @@ impl Observed<'_> {
         let details =
             json!({ "node": absence.node, "from_ms": first.from_ns / MS, "to_ms": last.to_ns / MS });
         let anomaly = keyless_anomaly(LATE, message, vec![first.index, last.index], details);
-        let mut anomaly = anomaly.blaming(last.index).marking(format!("no write for {lasted}")).time_bound();
+        let mut anomaly = anomaly
+            .blaming(last.index)
+            .marking(format!("no write for {lasted}; the limit is {}", seconds(self.promised_ms)))
+            .time_bound();
         anomaly.add_alternative(
-            "If writes only take longer while a node is away, raise `--op-timeout`.".to_owned(),
+            "If writes only take longer while a node is away, raise `--op-timeout`. If their errors are right answers, \
+             such as \"sold out\", let the client report them as `ok`."
+                .to_owned(),
         );
         anomaly
     }

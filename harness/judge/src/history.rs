@@ -223,7 +223,8 @@ pub(crate) fn read_where(
             events.push(event.clone());
         }
     };
-    Reader::open(Box::new(File::open(path).ok()?), options).ok()?.events(&mut keep).ok()?;
+    // Values are shown as they came.
+    Reader::open(Box::new(File::open(path).ok()?), options).ok()?.keeping_floats().events(&mut keep).ok()?;
     Some(events)
 }
 

@@ -3,7 +3,7 @@
 use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::{CheckerRules, rule_results};
 use ordeal_core::{Finding, History, Judgement, Plan};
-use ordeal_report::internal::{RULE_RESULTS, SESSION, note_exchanges};
+use ordeal_report::internal::{MAIN_RULES, RULE_RESULTS, SESSION, note_exchanges};
 use ordeal_workloads::internal::{find_pattern, has_pattern, requests};
 
 use crate::doubts::detect;
@@ -101,4 +101,9 @@ fn note(finding: &mut Finding, rules: Option<&CheckerRules>) {
         _ => rule_results(finding, rules),
     };
     finding.measurements.insert(RULE_RESULTS.to_owned(), serde_json::json!(results));
+    let main =
+        Vec::from_iter(rules.into_iter().flat_map(|it| it.applied_main(finding)).map(|it| it.sentence));
+    if !main.is_empty() {
+        finding.measurements.insert(MAIN_RULES.to_owned(), main.into());
+    }
 }

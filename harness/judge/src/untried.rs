@@ -144,8 +144,8 @@ fn outages(topology: &Topology, injections: &[Injection]) -> Option<String> {
         return None;
     }
     Some(format!(
-        "a long outage of {} (no fault kept all its nodes away for {} s; that needs one without times in `--faults` \
-         and `survives`, and no short `--for`)",
+        "a long outage of {} (none lasted {} s; run without `--faults` and `--for`, and name no times in \
+         `survives`)",
         spared.join(" or "),
         LONG_FAULT_MS / 1_000
     ))

@@ -12,6 +12,10 @@ pub(crate) fn blamed(anomaly: &Anomaly) -> Option<u64> {
 /// Whether this operation is among those that prove or explain the violation. If the anomaly does not list these, every
 /// operation counts.
 pub(crate) fn is_proof(anomaly: &Anomaly, index: Option<u64>) -> bool {
+    if let Some(proof) = anomaly.details["example"].as_array() {
+        return proof.iter().any(|invoked| invoked.as_u64() == index);
+    }
+    // Verdicts of earlier versions.
     let core: Vec<&Value> = anomaly.details["core"]["operations"].as_array().into_iter().flatten().collect();
     let changed = anomaly.details["legal_with"].as_array().into_iter().flatten();
     let changed = changed.chain(anomaly.details.get("failed_write"));

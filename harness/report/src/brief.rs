@@ -7,15 +7,18 @@ use ordeal_core::{Anomaly, Finding, Verdict};
 
 use crate::escape::{line, shell_word, without_commands};
 use crate::layout::{Style, row, unbroken_row};
-use crate::rule_list::{self, RuleList};
+use crate::rule_list::{self, ListedRule, RuleList};
 use crate::rule_text::{Length, rule_text};
-use crate::{Judged, driver, format, outages, pairs, remarks, sentence, text};
+use crate::{Judged, driver, format, held_rules, outages, pairs, remarks, sentence, text};
 
 /// The verdict without the findings and proofs of [`text`](crate::text()), and with the same last line.
 pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
-    let mut brief = Brief { out: String::new(), judged, length, style };
+    let mut brief = Brief { out: String::new(), judged, length, style, is_folded: false };
+    let mut list = RuleList::of(judged);
+    let may_fold = length == Length::Short && !list.rules.iter().any(ListedRule::is_broken);
+    brief.is_folded = may_fold && held_rules::fold(&mut list, judged.judgement);
     // Writing to a string cannot fail.
-    let _ = brief.write(&RuleList::of(judged));
+    let _ = brief.write(&list);
     without_commands(brief.out.into()).into_owned()
 }
 
@@ -24,6 +27,8 @@ struct Brief<'a> {
     judged: &'a Judged<'a>,
     length: Length,
     style: Style,
+    /// Whether some rules that held are only counted.
+    is_folded: bool,
 }
 
 impl Brief<'_> {
@@ -114,8 +119,9 @@ impl Brief<'_> {
         let Judged { dir: Some(dir), judgement, .. } = *self.judged else { return Ok(()) };
         let path = dir.to_string_lossy();
         self.unbroken_row("report", &format!("{path}/report.html"))?;
+        let show = format!("ordeal show {}", shell_word(&path));
         if judgement.verdict == Verdict::Valid {
-            return Ok(());
+            return if self.is_folded { self.unbroken_row("all rules", &show) } else { Ok(()) };
         }
         if let Some(file) = driver::output(self.judged) {
             self.unbroken_row("output", &format!("{path}/{file}"))?;
@@ -123,7 +129,7 @@ impl Brief<'_> {
         let mut examples = list.rules.iter().flat_map(|rule| &rule.examples);
         if let Some(key) = examples.find_map(|example| example.key.as_ref()) {
             let key = shell_word(key);
-            self.unbroken_row("history", &format!("ordeal show {} --key {key}", shell_word(&path)))?;
+            self.unbroken_row("history", &format!("{show} --key {key}"))?;
         }
         self.unbroken_row(driver::run_again_label(judgement), &driver::run_again(self.judged, dir))?;
         if let Some(flags) = self.known_flags() {
@@ -134,9 +140,9 @@ impl Brief<'_> {
             self.unbroken_row("find cause", &format!("ordeal shrink {}", shell_word(&path)))?;
         }
         if self.length == Length::Short {
-            self.unbroken_row("all rules", &format!("ordeal show {}", shell_word(&path)))
+            self.unbroken_row("all rules", &show)
         } else {
-            self.unbroken_row("proofs", &format!("ordeal show {} --verbose", shell_word(&path)))
+            self.unbroken_row("proofs", &format!("{show} --verbose"))
         }
     }
 }
@@ -187,7 +193,7 @@ mod tests {
   ✓ The check `bank` passes                                                                     fine
 
   not tested  other faults, such as `--faults clock,disk`
-              pause (it never took effect)
+              pause (it never took effect; `--verbose` says why)
               partition (one node)
   warning     This run has tested little: no failover.
   report      a run/report.html

@@ -4,7 +4,6 @@ use ordeal_core::Verdict;
 
 use crate::escape::line;
 use crate::exchange::Exchange;
-use crate::gist::Detail;
 use crate::layout::{Style, columns, wrap};
 
 /// The place of an operation.
@@ -31,7 +30,6 @@ pub(crate) fn arrow(wrong: Option<&str>) -> String {
 pub(crate) fn lines(
     exchange: &Exchange,
     mark: &str,
-    detail: Detail,
     Margins { indent, indent_min, room }: Margins,
     style: Style,
 ) -> (String, Vec<String>) {
@@ -40,7 +38,7 @@ pub(crate) fn lines(
     let with_mark =
         |text: &str| if mark.is_empty() { text.to_owned() } else { format!("{text}  {}", paint(&mark)) };
     let mark_columns = if mark.is_empty() { 0 } else { columns(&mark) + 2 };
-    let beside = line(&exchange.uncut(room.saturating_sub(mark_columns), detail));
+    let beside = line(&exchange.uncut(room.saturating_sub(mark_columns)));
     if columns(&beside) + mark_columns <= room {
         return (with_mark(&beside), Vec::new());
     }
@@ -50,10 +48,10 @@ pub(crate) fn lines(
     };
     // In a log, a text stays in one line, where it can be searched for.
     let wrapped = |text: &str| if style.width.is_some() { wrap(text, wide) } else { vec![text.to_owned()] };
-    let mut first = line(&exchange.uncut(room, detail));
+    let mut first = line(&exchange.uncut(room));
     let mut more = Vec::new();
     if columns(&first) > room && style.width.is_some() {
-        let (request, result) = exchange.halves(room, detail);
+        let (request, result) = exchange.halves(room);
         let mut parts = wrap(&line(&request), room);
         parts.push(line(&result));
         first = parts.remove(0);

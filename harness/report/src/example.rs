@@ -1,4 +1,4 @@
-//! The example of a broken rule: the few requests that show it, what is wrong with them, and the faults of that time.
+//! The example of a broken rule: all requests that prove it, what is wrong with them, and the faults of that time.
 
 use ordeal_core::internal::rules::Marked;
 use ordeal_core::internal::{Alternatives, EXPLANATION};
@@ -15,9 +15,9 @@ use crate::keys::ids_in;
 use crate::request::Terms;
 use crate::{Judged, decisive_fault, driver, format, pairs, scripts, sentence};
 
-/// The most requests of an example.
-const REQUESTS_MAX: usize = 4;
-/// The most operations of its picture.
+/// An example with at most this many requests is read at a glance.
+const SHORT_REQUESTS_MAX: usize = 6;
+/// The most operations of a picture.
 pub(crate) const DRAWN_MAX: usize = 16;
 /// The field of an anomaly's details with the [`Exchange`] of each of these, by the index of its invocation.
 const EXCHANGES: &str = "exchanges";
@@ -32,7 +32,7 @@ pub struct Example {
     pub key: Option<String>,
     /// In the order of their starts.
     pub requests: Vec<CitedRequest>,
-    /// How many more the anomaly cites.
+    /// Always 0, because an example has all its requests. It is a field of the JSON output.
     pub more_requests: usize,
     /// What is wrong, unless a request has a mark that says so, and what else would explain it.
     pub explanation: Vec<String>,
@@ -57,22 +57,6 @@ pub struct CitedRequest {
     /// If its result is the wrong one: what is wrong with it, or an empty string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wrong: Option<String>,
-    /// The least of these belongs to the most important request.
-    #[serde(default)]
-    rank: u64,
-}
-
-impl Example {
-    /// Leaves out the least important request. Returns false if only two are left.
-    pub(crate) fn drop_request(&mut self) -> bool {
-        if self.requests.len() <= 2 {
-            return false;
-        }
-        let last = (0..self.requests.len()).max_by_key(|&at| self.requests[at].rank).unwrap_or(0);
-        self.requests.remove(last);
-        self.more_requests += 1;
-        true
-    }
 }
 
 /// How much faults may have to do with a violation.
@@ -102,7 +86,7 @@ impl<'j> Examples<'j> {
     /// The least of these belongs to the simplest example: it has no fault, few requests, and comes early.
     pub(crate) fn complexity(&self, anomaly: &Anomaly) -> impl Ord + use<> {
         let requests = evidence(&self.known, anomaly, self.judged.history).len();
-        let is_short = (1..=REQUESTS_MAX).contains(&requests);
+        let is_short = (1..=SHORT_REQUESTS_MAX).contains(&requests);
         (!is_short, self.disturbance(anomaly), requests, self.end_ns(anomaly))
     }
 
@@ -125,8 +109,7 @@ impl<'j> Examples<'j> {
     }
 
     pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
-        let operations = evidence(&self.known, anomaly, self.judged.history);
-        let shown = shown(&operations, anomaly);
+        let shown = evidence(&self.known, anomaly, self.judged.history);
         let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op, &shown)));
         let has_mark = anomaly.mark().is_some() && requests.iter().any(|request| request.wrong.is_some());
         let mut explanation = Vec::new();
@@ -145,7 +128,7 @@ impl<'j> Examples<'j> {
         Example {
             anomaly: anomaly.name.clone(),
             key: anomaly.key.as_ref().map(ToString::to_string),
-            more_requests: operations.len() - requests.len(),
+            more_requests: 0,
             faults: match (self.faults_in_words(anomaly, &shown, &requests), self.stage(anomaly, &shown)) {
                 (Some(faults), Some(stage)) => Some(format!("{faults} (stage {stage})")),
                 (faults, _) => faults,
@@ -215,13 +198,12 @@ impl<'j> Examples<'j> {
             span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
             place,
             exchange: exchange.with_names(&names),
-            rank: rank(op, anomaly),
             wrong: is_blamed.then(|| names.in_message(anomaly.mark().unwrap_or_default())),
         }
     }
 }
 
-/// The operations that show the violation.
+/// The operations that show the violation, in the order of their starts.
 fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
     let mut operations = pairs::cited(known, anomaly, history);
     operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
@@ -230,16 +212,8 @@ fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History
         let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
         operations.retain(|op| place(Some(op.index())) <= place(blamed(anomaly)));
     }
+    sort_by_number(&mut operations, |op| op.call);
     operations
-}
-
-/// The blamed one of these operations, and those that the anomaly cites first.
-fn shown<'h>(operations: &[Operation<'h>], anomaly: &Anomaly) -> Vec<Operation<'h>> {
-    let mut shown = operations.to_vec();
-    sort_by_number(&mut shown, |op| rank(op, anomaly));
-    shown.truncate(REQUESTS_MAX);
-    sort_by_number(&mut shown, |op| op.call);
-    shown
 }
 
 fn rank(op: &Operation<'_>, anomaly: &Anomaly) -> u64 {
@@ -288,7 +262,7 @@ pub(crate) fn by_rank<'h>(
     anomaly: &Anomaly,
     history: &'h History,
 ) -> Vec<Operation<'h>> {
-    let shown = shown(&evidence(known, anomaly, history), anomaly);
+    let shown = evidence(known, anomaly, history);
     let mut cited = pairs::cited(known, anomaly, history);
     let is_shown = |op: &Operation<'_>| shown.iter().any(|it| it.index() == op.index());
     ordeal_core::sorting::sort_by_key(&mut cited, |op| (!is_shown(op), rank(op, anomaly)));
@@ -296,7 +270,7 @@ pub(crate) fn by_rank<'h>(
 }
 
 /// What [`note_exchanges`] has noted about an operation.
-fn noted_exchange(anomaly: &Anomaly, op: &Operation<'_>) -> Option<Exchange> {
+pub(crate) fn noted_exchange(anomaly: &Anomaly, op: &Operation<'_>) -> Option<Exchange> {
     Exchange::deserialize(&anomaly.details[EXCHANGES][op.index().to_string()]).ok()
 }
 
@@ -305,7 +279,7 @@ pub fn note_exchanges(judgement: &mut Judgement, history: &History, terms: Terms
     let known = pairs::known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
         let mut exchanges = serde_json::Map::new();
-        let shown = shown(&evidence(&known, anomaly, history), anomaly);
+        let shown = evidence(&known, anomaly, history);
         for op in &shown {
             exchanges.insert(op.index().to_string(), serde_json::json!(exchange(anomaly, op, &shown, terms)));
         }

@@ -84,15 +84,15 @@ impl Exchange {
         }
     }
 
-    /// With all fields of this detail, and as many others as fit into this many columns.
-    pub(crate) fn uncut(&self, room: usize, detail: Detail) -> String {
-        let (request, result) = self.halves(room, detail);
+    /// With all evidence, and as many others as fit into this many columns.
+    pub(crate) fn uncut(&self, room: usize) -> String {
+        let (request, result) = self.halves(room);
         format!("{request} {result}")
     }
 
     /// The same as the request, and the result with its arrow.
-    pub(crate) fn halves(&self, room: usize, detail: Detail) -> (String, String) {
-        let (input, result) = self.fitted(room, detail);
+    pub(crate) fn halves(&self, room: usize) -> (String, String) {
+        let (input, result) = self.fitted(room, Detail::Full);
         (self.with_input(&input), format!("→ {result}"))
     }
 

@@ -32,9 +32,7 @@ pub struct Focus<'a> {
 pub(crate) enum Detail {
     /// The most telling one.
     Least,
-    /// Those that the violation is known to depend on.
-    Evidence,
-    /// These, and all values of a small record.
+    /// Those that the violation is known to depend on, and all values of a small record.
     Full,
 }
 
@@ -43,9 +41,7 @@ pub(crate) enum Detail {
 pub(crate) struct Gist {
     fields: Vec<String>,
     pub(crate) is_object: bool,
-    /// The number of fields of [`Detail::Evidence`], and of [`Detail::Full`].
-    #[serde(default)]
-    evidence: usize,
+    /// The number of fields of [`Detail::Full`].
     #[serde(default)]
     full: usize,
 }
@@ -55,7 +51,7 @@ impl Gist {
         Gist { fields: vec![cut(text, FIELD_CHARS_MAX)], ..Gist::default() }
     }
 
-    /// An input. Its first number is evidence, and so is the id of a request that is cited twice.
+    /// An input. Its first number is evidence, and so is the id of a request that is cited twice or named.
     pub(crate) fn of_input(value: &Value, focus: Focus<'_>, is_repeated: bool) -> Gist {
         if !has_fields(value, focus) {
             return if value.is_null() { Gist::default() } else { Gist::text(&written(value, focus)) };
@@ -64,7 +60,9 @@ impl Gist {
         if let Some(amount) = fields.iter_mut().find(|field| field.value.is_number()) {
             amount.is_evidence = true;
         }
-        fields.iter_mut().filter(|it| it.path == REQUEST_ID).for_each(|id| id.is_evidence = is_repeated);
+        for id in fields.iter_mut().filter(|it| it.path == REQUEST_ID) {
+            id.is_evidence = is_repeated || id.value.as_str().is_some_and(|id| shows(focus.text, id));
+        }
         Gist::of_fields(fields)
     }
 
@@ -91,7 +89,7 @@ impl Gist {
         ordeal_core::sorting::sort_by_key(&mut fields, |field| !field.is_evidence);
         let text = |field: &Ranked<'_>| cut(&format!("{}: {}", field.path, field.text), FIELD_CHARS_MAX);
         let full = if values <= SMALL_RECORD { values } else { evidence };
-        Gist { fields: fields.iter().map(text).collect(), is_object: true, evidence, full }
+        Gist { fields: fields.iter().map(text).collect(), is_object: true, full }
     }
 
     pub(crate) fn name_nodes(&mut self, names: &NodeNames) {
@@ -110,7 +108,6 @@ impl Gist {
     pub(crate) fn kept(&self, detail: Detail) -> usize {
         match detail {
             Detail::Least => 1,
-            Detail::Evidence => self.evidence.max(1),
             Detail::Full => self.full.max(1),
         }
     }
@@ -234,16 +231,23 @@ struct Ranked<'v> {
 fn ranked<'v>(value: &'v Value, focus: Focus<'_>) -> Vec<Ranked<'v>> {
     let mut fields = Vec::new();
     flatten(Field { path: String::new(), value, id: None }, focus, &mut fields);
+    let named =
+        fields.iter().filter_map(|it| it.path.rsplit_once('.')).filter(|(_, name)| shows(focus.text, name));
+    let picked = Vec::from_iter(named.map(|(record, _)| record.to_owned()));
+    let is_picked =
+        |path: &str| path.rsplit_once('.').is_some_and(|(record, _)| picked.iter().any(|it| it == record));
     let mut ranked = Vec::new();
     for Field { path, value, id } in fields {
-        let name = path.rsplit('.').next().unwrap_or_default();
+        // The name of a record stands for all its fields, unless the focus picks some of them.
+        let names = || path.rsplit('.').take(if id.is_none() && !is_picked(&path) { 2 } else { 1 });
         let word = value.as_str().filter(|word| !word.is_empty() && !focus.ids.contains(word));
         let is_label = path == REQUEST_ID || path.ends_with(".id");
-        let is_named = !is_label && (shows(focus.text, name) || word.is_some_and(|it| shows(focus.text, it)));
+        let is_named = !is_label && names().chain(word).any(|it| shows(focus.text, it));
+        let is_evidence = is_named || (id.is_some() && relevance(value, focus) == Relevance::NumberInFocus);
         let text = written(value, focus);
         let rank =
             (is_label, !is_named, id.unwrap_or(usize::MAX), relevance(value, focus), path.len() + text.len());
-        ranked.push((rank, Ranked { path, value, text, is_evidence: is_named }));
+        ranked.push((rank, Ranked { path, value, text, is_evidence }));
     }
     ranked.sort_unstable_by(|(one, first), (other, second)| (one, &first.path).cmp(&(other, &second.path)));
     ranked.into_iter().map(|(_, field)| field).collect()

@@ -27,6 +27,7 @@ mod fields;
 mod format;
 mod gist;
 mod grid;
+mod held_rules;
 mod index;
 mod index_link;
 mod judged;
@@ -97,7 +98,7 @@ pub mod internal {
     pub use crate::release::RELEASE;
     pub use crate::remarks::not_tested;
     pub use crate::request::{Request, Terms, Wording};
-    pub use crate::rule_list::{ListedRule, RULE_RESULTS, RuleList, results as rule_results_of};
+    pub use crate::rule_list::{ListedRule, MAIN_RULES, RULE_RESULTS, RuleList, results as rule_results_of};
     pub use crate::rule_text::{Length, rule_text};
     pub use crate::scripts::scripts;
     pub use crate::sentence::{STAGES, UNTRIED, UNTRIED_LONG_FAULTS, left_out, phrases};

@@ -6,7 +6,6 @@ use ordeal_core::Verdict;
 use ordeal_core::internal::rules::RuleOutcome;
 
 use crate::campaign::CampaignPage;
-use crate::gist::Detail;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period};
 use crate::{Judged, driver, format, pairs, remarks, sentence, text};
@@ -94,7 +93,7 @@ fn examples(rule: &ListedRule) -> Vec<String> {
     let mut lines = Vec::new();
     for (nth, example) in rule.examples.iter().enumerate() {
         for request in &example.requests {
-            let exchange = request.exchange.uncut(REQUEST_COLUMNS, Detail::Full);
+            let exchange = request.exchange.uncut(REQUEST_COLUMNS);
             lines.push(code(
                 format!("{} {} {exchange} {}", period(request), request.place, mark(request)).trim_end(),
             ));

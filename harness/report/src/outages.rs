@@ -26,12 +26,15 @@ const OUTAGE_MS_MIN: f64 = 1_000.0;
 /// The longest outage while most nodes were healthy, if no limit judges it.
 pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {
     let plan = judged.plan.filter(|plan| plan.max_outage_ms.is_none())?;
-    let outage = judged.judgement.findings.iter().find(|finding| finding.checker == finding_names::OUTAGE)?;
+    let finding = |name: &str| judged.judgement.findings.iter().find(|finding| finding.checker == name);
+    if finding(finding_names::SERVING).is_some() {
+        return None;
+    }
+    let outage = finding(finding_names::OUTAGE)?;
     let longest_ms =
         outage.measurements.get("longest_not_forced_ms")?.as_f64().filter(|ms| *ms >= OUTAGE_MS_MIN)?;
     Some(format!(
-        "reads or writes failed or were slow for {:.1} s while {} healthy; to demand availability, set \
-         --max-outage{}",
+        "requests failed or were slow for {:.1} s while {} healthy; to forbid that, set --max-outage{}",
         longest_ms / 1e3,
         if plan.all_nodes() == 1 { "the node was" } else { "most nodes were" },
         if plan.speed() > 1 { " and --speed 1" } else { "" }

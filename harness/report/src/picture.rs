@@ -10,9 +10,9 @@ use ordeal_core::internal::NodeNames;
 use ordeal_core::{Anomaly, EventKind, FaultWindow, History, Operation};
 use serde_json::Value;
 
-use crate::blamed::blamed;
+use crate::blamed::{blamed, is_proof};
 use crate::during::Faults;
-use crate::example::DRAWN_MAX;
+use crate::example::{DRAWN_MAX, noted_exchange};
 use crate::format::seconds;
 use crate::layout::wrap;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
@@ -106,6 +106,7 @@ impl<'h> Scene<'h> {
 /// The picture, if the anomaly cites operations.
 pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     let mut operations = cited(&scene.operations, anomaly, scene.history);
+    operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
     if operations.is_empty() {
         return html! {};
     }
@@ -213,10 +214,12 @@ fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
 
 /// The text above an operation. `lacks`: the values that it should have read.
 fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
-    // The picture shows the timing. The values of requests stand in the example above it.
     let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.request);
     if let Some(lacks) = lacks {
         return format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()));
+    }
+    if let Some(exchange) = noted_exchange(anomaly, op) {
+        return exchange.uncut(BROAD.line_chars);
     }
     // The key of the anomaly is in its title.
     let in_history = || if op.key() == anomaly.key.as_ref() { in_words(op) } else { with_key(op) };

@@ -15,14 +15,15 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
         let faults = format::faults(judged);
         let groups = phrases(judgement, UNTRIED);
         if faults.is_empty() {
-            lacking.push("any fault".to_owned());
+            lacking.push("any fault (give `--faults all`)".to_owned());
         } else if !groups.is_empty() {
             lacking.push(format!("other faults, such as `--faults {}`", groups.join(",")));
         }
         let has_reason =
             |kind: &str| left_out(judgement).iter().any(|it| it.starts_with(&format!("{kind} (")));
         let missed = faults.iter().filter(|(kind, (_, proved))| *proved == 0 && !has_reason(kind));
-        lacking.extend(missed.map(|(kind, _)| format!("{kind} (it never took effect)")));
+        lacking
+            .extend(missed.map(|(kind, _)| format!("{kind} (it never took effect; `--verbose` says why)")));
         lacking.extend(phrases(judgement, UNTRIED_LONG_FAULTS));
     }
     let rules = rule_list::results(judgement);

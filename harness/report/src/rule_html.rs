@@ -5,7 +5,6 @@ use ordeal_core::internal::rules::RuleOutcome;
 
 use crate::example::Example;
 use crate::format::{capitalised, with_code};
-use crate::gist::Detail;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, others_in_words, period};
 
@@ -98,7 +97,7 @@ fn requests(example: &Example) -> Markup {
             ol.requests {
                 @for request in &example.requests {
                     li {
-                        span { (period(request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS, Detail::Full))
+                        span { (period(request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS))
                         @if request.wrong.is_some() { " " mark { (mark(request)) } }
                     }
                 }

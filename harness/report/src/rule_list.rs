@@ -11,6 +11,8 @@ use crate::{Judged, sentence};
 
 /// The measurement in which the judge notes the [`RuleResult`]s of a finding.
 pub const RULE_RESULTS: &str = "rules";
+/// The measurement with the sentences of those among them for which the workload exists.
+pub const MAIN_RULES: &str = "main_rules";
 
 /// The rules of a run or a campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -104,6 +106,12 @@ pub(crate) fn is_left_out(rule: &RuleResult, left_out: &[String]) -> bool {
 pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResult, Vec<&'j Anomaly>)> {
     let examples = Examples::of(judged);
     let is_suite = sentence::is_of_suite(judged.judgement);
+    let all = Vec::from_iter(judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies));
+    let is_consequence = |anomaly: &Anomaly| {
+        let mut of_key = all.iter().filter(|other| other.key.is_some() && other.key == anomaly.key);
+        let end_ns = examples.end_ns(anomaly);
+        of_key.any(|other| examples.end_ns(other).is_some_and(|other_ns| Some(other_ns) < end_ns))
+    };
     let mut broken = Vec::new();
     let mut others = Vec::new();
     for result in merged(judged.judgement, EarlyEnd::of_run(judged)) {
@@ -118,7 +126,9 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             let distinct = sentence::anomalies(judged.judgement);
             anomalies.retain(|anomaly| distinct.contains(anomaly));
         } else if anomalies.iter().any(|anomaly| !anomaly.details[KNOWN_AS].is_string()) {
-            anomalies = Vec::from_iter(anomalies.into_iter().min_by_key(|it| examples.complexity(it)));
+            let simplest =
+                anomalies.into_iter().min_by_key(|it| (is_consequence(it), examples.complexity(it)));
+            anomalies = Vec::from_iter(simplest);
         }
         broken.push((first_ns, (result, anomalies)));
     }

@@ -7,7 +7,6 @@ use crate::cited_lines::{self, Margins};
 use crate::escape::line;
 use crate::example::{CitedRequest, Example};
 use crate::format::{self, count, thousands};
-use crate::gist::Detail;
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
@@ -15,8 +14,6 @@ use crate::rule_list::{ListedRule, RuleList, by_reason};
 /// The columns where the sentence of a rule begins, and what belongs to it.
 const RULE_INDENT: usize = 4;
 const DETAIL_INDENT: usize = 6;
-/// The lines of a broken rule with one example, unless its explanation is longer.
-const LINES_MAX: usize = 8;
 /// The broken rules that have an example in the short form.
 const EXAMPLES_MAX: usize = 5;
 /// The longest evidence or reason, and the longest line of an explanation, in characters.
@@ -28,7 +25,7 @@ pub(crate) const REQUEST_COLUMNS: usize = 130;
 /// How much of a list is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Length {
-    /// At the end of a run. Beside violations, the other rules are only counted.
+    /// At the end of a run. Beside violations, the other rules are only counted, and a key has one example.
     Short,
     /// Every rule, and an example of each broken one.
     Full,
@@ -44,13 +41,19 @@ pub fn rule_text(list: &RuleList, length: Length, style: Style) -> String {
         out.title('!', Verdict::Unknown, &format::capitalised(standstill), "");
         out.gap();
     }
-    for (nth, rule) in broken.iter().enumerate() {
+    let mut shown_keys = Vec::new();
+    for rule in &broken {
+        let key = rule.examples.first().and_then(|example| example.key.as_ref());
+        let is_consequence = key.is_some() && shown_keys.contains(&key);
         let has_examples = match length {
             // The causes of a suite are all different.
-            Length::Short => nth < EXAMPLES_MAX || rule.examples.len() > 1,
+            Length::Short => (shown_keys.len() < EXAMPLES_MAX && !is_consequence) || rule.examples.len() > 1,
             Length::Full => true,
             Length::WithoutExamples => false,
         };
+        if has_examples {
+            shown_keys.push(key);
+        }
         out.broken(rule, has_examples);
     }
     if length == Length::Short && !broken.is_empty() && !others.is_empty() {
@@ -87,9 +90,6 @@ pub(crate) fn others_in_words(rules: &[&ListedRule]) -> String {
 /// The faults of an example, and the usual cause of its rule, in sentences.
 pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     let mut sentences = Vec::new();
-    if example.more_requests > 0 {
-        sentences.push(format!("The report has {}.", count(example.more_requests as u64, "more request")));
-    }
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
@@ -156,49 +156,19 @@ impl Lines {
     fn broken(&mut self, rule: &ListedRule, has_examples: bool) {
         let sentence = &rule.result.rule;
         let mut label = label(rule);
-        if let [Example { key: Some(key), .. }] = &rule.examples[..]
-            && has_examples
-        {
+        if let [Example { key: Some(key), .. }] = &rule.examples[..] {
             label += &format!(", key {key}");
         }
-        let start = self.text.len();
         self.title('✗', Verdict::Invalid, sentence, &label);
-        let lines_max = LINES_MAX.saturating_sub(self.text[start..].lines().count());
         for (nth, example) in rule.examples.iter().enumerate() {
             if has_examples {
-                self.text +=
-                    &self.fitted(example.clone(), if nth == 0 { rule.cause() } else { "" }, lines_max);
+                self.example(example, if nth == 0 { rule.cause() } else { "" });
                 self.gap();
             }
         }
     }
 
-    /// An example in this many lines. It first loses the fields that are no evidence, then the usual cause, then the
-    /// least important requests, down to two, and at last its faults.
-    fn fitted(&self, mut example: Example, cause: &str, lines_max: usize) -> String {
-        use Detail::{Evidence, Full};
-        loop {
-            let forms = [
-                (Full, Full, cause),
-                (Full, Evidence, cause),
-                (Full, Evidence, ""),
-                (Evidence, Evidence, ""),
-            ];
-            let texts = forms.map(|(of_wrong, of_others, cause)| {
-                let mut out = Lines { text: String::new(), style: self.style };
-                out.example(&example, cause, [of_wrong, of_others]);
-                out.text
-            });
-            if let Some(text) = texts.iter().find(|text| text.lines().count() <= lines_max) {
-                return text.clone();
-            }
-            if !example.drop_request() && example.faults.take().is_none() {
-                return texts.into_iter().min_by_key(|text| text.lines().count()).unwrap_or_default();
-            }
-        }
-    }
-
-    fn example(&mut self, example: &Example, cause: &str, [of_wrong, of_others]: [Detail; 2]) {
+    fn example(&mut self, example: &Example, cause: &str) {
         let widest = |text: &dyn Fn(&CitedRequest) -> String| {
             example.requests.iter().map(|request| columns(&text(request))).max().unwrap_or(0)
         };
@@ -209,9 +179,7 @@ impl Lines {
                 format!("{:>period_columns$}  {:place_columns$}  ", period(request), line(&request.place));
             let indent = DETAIL_INDENT + columns(&start);
             let margins = Margins { indent, indent_min: DETAIL_INDENT + 2, room: self.style.room(indent) };
-            let detail = if request.wrong.is_some() { of_wrong } else { of_others };
-            let (first, more) =
-                cited_lines::lines(&request.exchange, &mark(request), detail, margins, self.style);
+            let (first, more) = cited_lines::lines(&request.exchange, &mark(request), margins, self.style);
             self.push(DETAIL_INDENT, &(start + &first));
             more.iter().for_each(|text| self.push(0, text));
         }

@@ -18,7 +18,7 @@ use self::never_done::NeverDone;
 use crate::checking::report::Report;
 
 /// The name of the checker.
-pub const NAME: &str = "probes";
+pub const NAME: &str = ordeal_core::internal::finding_names::PROBES;
 
 /// What a probe demands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

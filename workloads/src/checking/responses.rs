@@ -15,7 +15,7 @@ use crate::checking::mismatch::{Mismatch, wrapped_result};
 use crate::checking::probes::ProbeResults;
 use crate::checking::report::{Report, anomaly, answered, which};
 
-const NAME: &str = "responses";
+const NAME: &str = ordeal_core::internal::finding_names::RESPONSES;
 /// The most wrong fields that keep an example each.
 const FIELDS_MAX: usize = 50;
 /// The most characters of a value in a mark, and of what it is or had to be.

@@ -256,7 +256,7 @@ impl Workload for Custom {
                 let none =
                     Finding::new(NO_MODEL, Verdict::Valid, "the manifest has none, so no result was checked");
                 Box::new(Fixed(
-                    none.with(LEFT_OUT, ["the results of the operations (the manifest has no `model`)"]),
+                    none.with(LEFT_OUT, ["the results of the operations (add a `model` to the manifest)"]),
                 ))
             }
         };

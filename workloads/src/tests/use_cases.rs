@@ -124,7 +124,7 @@ fn exactly_the_cores_say_that_they_leave_out_the_pattern() {
         let scopes = workload.checkers(plan).into_iter().filter(|checker| checker.name() == "scope");
         let says_so = scopes
             .filter_map(|scope| scope.check(&history(&[], Vec::new())).measurements.remove(LEFT_OUT))
-            .any(|left_out| left_out.to_string().contains("pattern=false"));
+            .any(|left_out| left_out.to_string().contains("(pattern=false)"));
         (says_so != core_of(plan).is_some()).then(|| "the finding `scope` is missing or wrong".to_owned())
     });
 }

@@ -3,7 +3,7 @@
 use ordeal_core::{Event, Op};
 use serde_json::{Value, json};
 
-use crate::checking::mismatch::wrapped_result;
+use crate::checking::mismatch::{VERSION, wrapped_result};
 use crate::checking::probes::{WholeRequest, requests_of};
 use crate::http::forward::Contract;
 use crate::objects::{OP_PATH, wire};
@@ -59,7 +59,11 @@ pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> 
     }
     let use_case = find_pattern(workload)?.use_case;
     let op = op_of(invoke);
-    let exchange = use_case.exchange(&op, output.map(|output| wrapped_result(output).unwrap_or(output)))?;
+    let mut exchange =
+        use_case.exchange(&op, output.map(|output| wrapped_result(output).unwrap_or(output)))?;
+    if let Some(version) = output.filter(|it| wrapped_result(it).is_some()).and_then(|it| it.get(VERSION)) {
+        exchange.response.get_or_insert(json!({}))[VERSION] = version.clone();
+    }
     let Value::Object(mut fields) = exchange.request else { return None };
     let (method, url) = Contract::of(workload)?.request_line(exchange.operation, &mut fields)?;
     Some(HttpExchange {

@@ -80,6 +80,7 @@ impl Checker for ListAppend {
 
     fn limit(&mut self, limits: &Limits) {
         self.memory_bytes = limits.memory_bytes;
+        self.budget.limit(limits);
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {

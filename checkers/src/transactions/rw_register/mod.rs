@@ -29,7 +29,7 @@ mod textbook;
 use std::time::{Duration, Instant};
 
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
+use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::Level;
 use super::chances::Chances;
@@ -120,6 +120,10 @@ impl RwRegister {
 impl Checker for RwRegister {
     fn name(&self) -> String {
         self.about.name.to_owned()
+    }
+
+    fn limit(&mut self, limits: &Limits) {
+        self.budget.limit(limits);
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {

@@ -51,7 +51,7 @@ fn a_stale_read_has_requests_and_no_tuples() {
     assert!(text.contains("invoke goal: PUT /matches/m1 {away: 0, home: 2}"), "{text}");
     assert!(!text.contains('[') && !text.contains("write"), "{text}");
     let page = ordeal_report::page(&judged, &Operations::of(history));
-    assert!(page.contains("GET /matches/m1</text>"), "{page}");
+    assert!(page.contains("GET /matches/m1 → {away: 0, home: 1}</text>"), "{page}");
     assert!(page.contains("<td><code>goal {away: 0, home: 2}</code>"), "{page}");
 }
 

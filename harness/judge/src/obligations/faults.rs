@@ -113,7 +113,11 @@ fn without_traffic(
             Some(why) if port.is_some() || is_named(kind) => {
                 unmet.push(Unmet::NoTraffic { what: kind.to_owned(), why });
             }
-            missed => tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection)"))),
+            missed => tally
+                .left_out
+                .extend(missed.map(|_| {
+                    format!("{kind} (it hit no connection; raise `--rate`, or let it last longer)")
+                })),
         }
         for reason in [|reach: Reach| reach.unused, |reach: Reach| reach.left_out] {
             let of_clause =

@@ -7,7 +7,6 @@ use crate::cited_lines::{self, Margins, arrow};
 use crate::escape::{line, without_commands};
 use crate::exchange::Exchange;
 use crate::format::{self, seconds, thousands};
-use crate::gist::Detail;
 use crate::layout::{Style, columns, wrap};
 use crate::pairs::cut;
 
@@ -72,7 +71,7 @@ impl Columns {
             {
                 let margins = Margins { indent: 0, indent_min: 0, room };
                 let (first, more) =
-                    cited_lines::lines(exchange, &arrow(wrong.as_deref()), Detail::Full, margins, self.style);
+                    cited_lines::lines(exchange, &arrow(wrong.as_deref()), margins, self.style);
                 [vec![first], more].concat()
             }
             Content::Operation { exchange, times, .. } => {

@@ -32,6 +32,7 @@ impl Hindsight<Asking> for OfProgram {
 #[cfg(test)]
 mod tests {
     use ordeal_checkers::{Budget, Options};
+    use ordeal_core::internal::rules::Marked;
     use ordeal_core::{Finding, Verdict};
     use serde_json::{Value, json};
 
@@ -70,11 +71,12 @@ mod tests {
         for part in ["`look: 83`", "the model expected `82`", "request `r7`", "had taken effect twice"] {
             assert!(sentence.contains(part), "{sentence}");
         }
-        let mark = ordeal_core::internal::rules::Marked::mark(&finding.anomalies[0]).unwrap();
-        assert!(
-            mark.starts_with("82 was due; as if the retried") && mark.ends_with("took effect twice"),
-            "{mark}"
-        );
+        // The mark has the sum only if its terms are few enough to be printed.
+        let mark = |finding: &Finding| finding.anomalies[0].mark().unwrap().to_owned();
+        assert_eq!(mark(&finding), "as if the retried `tick` took effect twice");
+        lines.drain(..74);
+        lines[9] = Line::new(0, "look", Value::Null, json!(9));
+        assert_eq!(mark(&explained(&lines)), "8 was due; as if the retried `tick` took effect twice");
     }
 
     #[test]

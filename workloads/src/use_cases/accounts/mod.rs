@@ -139,7 +139,7 @@ impl Workload for Accounts {
         let mut checkers = with_shared_checkers(own, &[], |_, _| Vec::new());
         checkers.extend(moves::checker(&Accounts, plan, serving::PLACEMENT));
         checkers
-            .push(untested("transfers that compete for the same funds (only the business core sends them)"));
+            .push(untested("transfers that compete for the same funds (run with `--promise pattern=false`)"));
         checkers
     }
 

@@ -29,7 +29,7 @@ use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};
 use crate::load::final_reads::on_every_node;
 use crate::load::retries::Retries;
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, untested};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::catching_up::{Progress, end_state};
 use crate::use_cases::parts::serving::SERVE_MS;
 use crate::use_cases::parts::serving::absences::Absences;
@@ -104,7 +104,6 @@ impl Workload for Claims {
         let mut checkers = with_shared_checkers(own, MERGED, checkers::constants);
         checkers.extend([Box::new(checkers::REFUSALS), checkers::absences()]);
         checkers.extend(Absences::of(&Claims, plan, serving::WITHOUT_ONE).map(Absences::boxed));
-        checkers.push(untested("the speed of the core"));
         checkers
     }
 

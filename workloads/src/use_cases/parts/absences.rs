@@ -14,7 +14,7 @@ use crate::checking::report::{Report, anomaly, which};
 use crate::checking::whole_history::Batch;
 use crate::use_cases::parts::refusals::{is_refused_with, request};
 
-const NAME: &str = "absences";
+const NAME: &str = ordeal_core::internal::finding_names::ABSENCES;
 
 const FOUND: Rule = Rule {
     sentence: "A write gets 404 only if it refers to a missing record",

@@ -14,7 +14,7 @@ use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, which};
 use crate::http::by_contract::is_plain_conflict;
 
-pub(crate) const NAME: &str = "refusals";
+pub(crate) const NAME: &str = ordeal_core::internal::finding_names::REFUSALS;
 
 const FOUNDED: Rule = Rule {
     sentence: "A refusal with 409 has a reason that the contract gives",

@@ -27,7 +27,7 @@ use crate::promises::{positive, stated};
 use crate::use_cases::parts::refusals::request;
 
 /// The name of the checker.
-pub const SERVING: &str = "serving";
+pub const SERVING: &str = ordeal_core::internal::finding_names::SERVING;
 
 pub(crate) const SERVE_MS: Promise = Promise {
     name: AvailabilityRequirement::PROMISE,
@@ -155,8 +155,9 @@ impl Gap<'_> {
         );
         let mut found = anomaly(rule.anomalies[0], None, &[&self.first, &self.overdue], message)
             .marking(format!(
-                "still not served after {}",
-                seconds(self.overdue.invoke.time - self.first.invoke.time)
+                "still not served after {}; the limit is {}",
+                seconds(self.overdue.invoke.time - self.first.invoke.time),
+                seconds(limit_ms * NS_PER_MS)
             ))
             .time_bound();
         let error = self.overdue.complete.and_then(|end| end.error.as_deref());

@@ -27,7 +27,7 @@ use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::load::retries::Retries;
 use crate::load::typed_op::NotMine;
 use crate::objects::{convergence, register, set};
-use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, untested};
+use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES};
 use crate::use_cases::parts::refusals::Refusals;
 use crate::use_cases::parts::serving::absences::{Absences, WITHOUT_A_MINORITY};
 use crate::use_cases::parts::serving::{SERVE_MS, requirement};
@@ -150,7 +150,6 @@ impl Workload for Patients {
         let mut checkers = checkers(plan);
         checkers.push(Box::new(copies::OwnCopies));
         checkers.extend(Absences::of(&Patients, plan, WITHOUT_A_MINORITY).map(Absences::boxed));
-        checkers.push(untested("the sizes and the speed of quorums"));
         checkers
     }
 

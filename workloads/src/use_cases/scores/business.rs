@@ -14,13 +14,13 @@ use ordeal_core::{Checker, Client, EndState, Event, EventKind, Generator, Op, Ou
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::checkers::{FEEDS, LINEARIZABLE_RULES, RESPONSES, UNNUMBERED_FEED_RULES, constants};
+use super::checkers::{FEEDS, LINEARIZABLE_RULES, UNNUMBERED_FEED_RULES, constants};
 use super::faults::LEASE;
 use super::http::{PAGES_MAX, Page, ScoreBody, put_goal};
 use super::load::Load;
 use super::op::{Score, ScoreOp, match_name};
 use super::{ABOUT, NAME, RETRIES, Scores};
-use crate::checking::responses::with_shared_checkers;
+use crate::checking::responses::{self, with_shared_checkers};
 use crate::http::body::{parse, parse_nullable};
 use crate::http::by_contract::{judge, outcome};
 use crate::http::{Effect, HttpClient, endless, result};
@@ -30,6 +30,9 @@ use crate::load::typed_op::{client_with, perform};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::adapter::Adapter;
 use crate::use_cases::parts::refusals::Refusals;
+
+const RESPONSES: CheckerRules =
+    responses::RULES.with_optional(&responses::with_constants("A goal keeps its score"));
 
 pub(super) const RULES: &[CheckerRules] = &[UNNUMBERED_FEED_RULES, LINEARIZABLE_RULES, RESPONSES];
 

@@ -49,7 +49,6 @@ info:
     - The stream only has goals that were sent and not refused: `refused-goal`, `unknown-goal`
     - Every node answers from the latest score: `nonlinearizable`, `score-went-back`, `stale-score`
     - A response has the form that the contract gives for its request: `wrong-field`
-    - A goal keeps its score, and a retry gets its first `sequence`: `contradictory-responses`
     - A request that the contract refuses has no effect: `forbidden-effect`
     - A request beyond a limit of the contract has no effect: `limit-ignored`
     - A valid request is carried out, even at a limit of the contract: `valid-mishandled`, `valid-refused`
@@ -59,6 +58,11 @@ info:
 
     - Events are numbered without gaps: `event-gap`
     - In the end, all nodes show the same scores and events: `divergence`
+    - A goal keeps its score, and a retry gets its first `sequence`: `contradictory-responses`
+
+    With `pattern=false`, it adds these rules or anomalies:
+
+    - A goal keeps its score: `contradictory-responses`
 
     <!-- rules: end -->
 servers:

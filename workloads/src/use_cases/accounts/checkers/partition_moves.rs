@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
-use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
@@ -138,7 +137,7 @@ fn check(history: &History, operations: &[Operation<'_>], nodes: usize) -> Findi
     let is_shared = last.is_some_and(|(map, _)| map.nodes.len() > 1);
     let finding = with_maps(finding, &answers).tested(&BALANCED, if is_shared { partitions } else { 0 });
     if joined > 0 {
-        return finding.tested(&FEW_MOVES, joined).with(LEFT_OUT, ["performance as the cluster grows"]);
+        return finding.tested(&FEW_MOVES, joined);
     }
     let remedy = if has_injected(history, Effect::Joins) { None } else { Some("`--faults join` tests them") };
     left_out(finding, &FEW_MOVES, "moves of partitions (no node joined)", remedy)

@@ -124,7 +124,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         return finding.tested(&AVAILABLE, chances);
     }
     let why = if has_partition(&injections) {
-        "no warehouse got updates in a partition for 1 s without another fault"
+        "no warehouse got updates in a partition for 1 s without another fault; run the stage `split`"
     } else {
         "`--faults partition` tests them"
     };

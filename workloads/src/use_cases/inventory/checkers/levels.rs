@@ -4,10 +4,13 @@
 //! numbers are updates of unknown outcome: there must be enough of these, and the level is then a range. Right after a
 //! stock-take, the level is the count; after a movement, it is what a read would return.
 
+mod terms;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::EXPLANATION;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
@@ -16,7 +19,7 @@ use super::siblings::{SIBLING_KEPT, SIBLING_REPLACED, StockTakes, TRUE_SIBLING};
 use super::updates::{AllUpdates, Update, Updates};
 use crate::checking::report::{Report, anomaly, answered};
 use crate::checking::whole_history::Batch;
-use crate::use_cases::inventory::answers::{Dot, Resolution, Stock, Vector, contains, number_of};
+use crate::use_cases::inventory::answers::{Dot, Resolution, Sibling, Stock, Vector, contains, number_of};
 use crate::use_cases::inventory::op::{PRIORITY_WAREHOUSE, rule, with_quantity};
 
 const NAME: &str = "levels";
@@ -180,6 +183,14 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         .tested(&SIBLING_REPLACED, chances.reads_after_successive)
 }
 
+/// The siblings of which the lowest gives the level: that of the warehouse with priority, or else all.
+fn deciding(stock: &Stock) -> impl Iterator<Item = &Sibling> {
+    let named = stock.siblings.iter().position(
+        |sibling| matches!(&stock.rule, Resolution::Priority { warehouse } if *warehouse == sibling.warehouse),
+    );
+    named.map_or(&stock.siblings[..], |place| &stock.siblings[place..=place]).iter()
+}
+
 /// The observations that could have broken the rules.
 #[derive(Default)]
 struct Chances {
@@ -332,7 +343,13 @@ impl<'g, 'h> Sku<'g, 'h> {
                 stock.level
             );
             let mark = format!("level {}, but its vector makes {due}", stock.level);
-            report.add(anomaly("wrong-level", Some(self.key), &[op], message).marking(mark));
+            let (terms, stock_take) = self.terms(stock);
+            let (how, culprit) = if least == most { self.culprit(stock, least) } else { None }.unzip();
+            let cited = Vec::from_iter(stock_take.iter().chain(&culprit).chain([op]));
+            let mut found =
+                anomaly("wrong-level", Some(self.key), &cited, message).blaming(op.index()).marking(mark);
+            found.details[EXPLANATION] = [terms].into_iter().chain(how).collect();
+            report.add(found);
         }
         least != most
     }
@@ -388,20 +405,22 @@ impl<'g, 'h> Sku<'g, 'h> {
 
     /// The lowest and the highest level that may follow from the vector and the siblings.
     fn level(&self, stock: &Stock) -> (i64, i64) {
-        let since = |counted: i64, seen: &Vector| {
-            let moved = self.warehouses.iter().map(|(warehouse, of_warehouse)| {
-                of_warehouse.moved(number_of(seen, warehouse), number_of(&stock.vector, warehouse))
-            });
-            moved.fold((counted, counted), |(a, b), (least, most)| (a + least, b + most))
-        };
-        if let Resolution::Priority { warehouse } = &stock.rule
-            && let Some(named) = stock.siblings.iter().find(|sibling| sibling.warehouse == *warehouse)
-        {
-            return since(named.counted, &named.vector);
-        }
-        let levels = stock.siblings.iter().map(|sibling| since(sibling.counted, &sibling.vector));
+        let levels = deciding(stock).map(|sibling| self.since(sibling.counted, &sibling.vector, stock));
         let lowest = levels.reduce(|a, b| (a.0.min(b.0), a.1.min(b.1)));
-        lowest.unwrap_or_else(|| since(0, &Vector::new()))
+        lowest.unwrap_or_else(|| self.since(0, &Vector::new(), stock))
+    }
+
+    /// The stock-take from which that level follows.
+    fn base<'s>(&self, stock: &'s Stock) -> Option<&'s Sibling> {
+        deciding(stock).min_by_key(|sibling| self.since(sibling.counted, &sibling.vector, stock))
+    }
+
+    /// The range of levels after a count, and the movements of a stock that it has not `seen`.
+    fn since(&self, counted: i64, seen: &Vector, stock: &Stock) -> (i64, i64) {
+        let moved = self.warehouses.iter().map(|(warehouse, of_warehouse)| {
+            of_warehouse.moved(number_of(seen, warehouse), number_of(&stock.vector, warehouse))
+        });
+        moved.fold((counted, counted), |(a, b), (least, most)| (a + least, b + most))
     }
 
     fn nothing_is_lost(&self, op: &Operation<'h>, stock: &Stock, report: &mut Report) {

@@ -91,11 +91,10 @@ impl<'g, 'h> StockTakes<'g, 'h> {
                     with_quantity(&update.op)
                 );
                 let found = anomaly("sibling-missing", Some(self.key), &[op, &update.op], message);
-                report.add(
-                    found
-                        .blaming(op.index())
-                        .marking(format!("siblings lack {}", request_id(update.request))),
-                );
+                report.add(found.blaming(op.index()).marking(format!(
+                    "siblings lack {}, which the vector includes",
+                    request_id(update.request)
+                )));
             }
             let is_outlived = |other: &&Sibling| other.dot() != *dot && contains(&done.vector, &other.dot());
             if let Some(Sibling { warehouse, number, request_id: old, .. }) =

@@ -49,7 +49,7 @@ fn check(history: &History, _: &[Operation<'_>]) -> Finding {
         return finding.tested(&REPORTED, reported + silent);
     }
     let remedy = if has_injected(history, Effect::DataDamaged) {
-        "a fault has damaged files, but no replay was seen to fail"
+        "a fault has damaged files, but no replay was seen to fail; try another `--seed`"
     } else {
         "`--faults 'truncate(one) at 5s'` damages a log"
     };

@@ -132,8 +132,8 @@ impl<'a> Absences<'a> {
                 finding.not_tested(&self.rule, &format!("{why}; a longer one would decide it"))
             }
             None if chances == 0 => {
-                let why = format!("no fault alone took {} away", count(away_max, "node"));
-                finding.not_tested(&self.rule, &format!("{why}; the stage `availability` does"))
+                let why = format!("no single fault stopped or cut off {}", count(away_max, "node"));
+                finding.not_tested(&self.rule, &format!("{why}; run the stage `availability`"))
             }
             None => finding.tested(&self.rule, chances).independent(&self.rule, &[LEASE_EXPIRES]),
         };

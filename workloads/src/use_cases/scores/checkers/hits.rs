@@ -1,7 +1,6 @@
 //! The cache hits: how often caches answer reads on their own, and how much faster. Without any hit, the verdict is
 //! vacuous.
 
-use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::internal::rules::CheckerRules;
 use ordeal_core::{Finding, History, Operation, Verdict};
 use serde_json::{Value, json};
@@ -44,10 +43,6 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
     }
     let ratio = answered as f64 / reads as f64;
     Finding::new(NAME, Verdict::Valid, format!("{answered} of {reads} reads were answered from a copy"))
-        .with(
-            LEFT_OUT,
-            ["the speed of cached reads (only measured)", "ingestion from a broker (goals are requests)"],
-        )
         .with("hits", answered)
         .with("hit_ratio", (ratio * 1000.0).round() / 1000.0)
         .with("hit_latency_ms", quantiles(hits))

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 pub(super) use feeds::{FEEDS, UNNUMBERED_FEED_RULES};
 pub(super) use hits::HITS;
-pub(super) use rules::{LINEARIZABLE_RULES, RESPONSES, RULES};
+pub(super) use rules::{LINEARIZABLE_RULES, RULES};
 pub(super) use viewers::VIEWERS;
 
 use crate::checking::responses::Constant;

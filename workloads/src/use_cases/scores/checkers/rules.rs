@@ -16,9 +16,9 @@ const AGREEMENT: Rule = Rule {
 pub(in crate::use_cases::scores) const LINEARIZABLE_RULES: CheckerRules =
     CheckerRules::new("linearizable", &[LINEARIZABLE]).with_main(&[LINEARIZABLE]);
 
-pub(in crate::use_cases::scores) const RESPONSES: CheckerRules = responses::RULES.with_optional(
-    &responses::with_constants("A goal keeps its score, and a retry gets its first `sequence`"),
-);
+const RESPONSES: CheckerRules = responses::RULES.with_optional(&responses::with_constants(
+    "A goal keeps its score, and a retry gets its first `sequence`",
+));
 
 pub(in crate::use_cases::scores) const RULES: &[CheckerRules] = &[
     feeds::RULES,

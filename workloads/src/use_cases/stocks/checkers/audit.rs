@@ -100,7 +100,10 @@ fn check(history: &History, operations: &[Operation<'_>], price_nodes: usize) ->
     if undeclared.is_empty() {
         return total.conclude();
     }
-    let left_out = format!("prices on {} (status 421, so taken for coordinators)", undeclared.join(", "));
+    let left_out = format!(
+        "prices on {} (status 421, so taken for coordinators; promise `coordinators` to say so)",
+        undeclared.join(", ")
+    );
     total.conclude().with(LEFT_OUT, [left_out])
 }
 

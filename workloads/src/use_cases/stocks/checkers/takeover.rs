@@ -194,12 +194,12 @@ impl Takeover {
     fn untested(&self, outages: &Outages) -> Vec<String> {
         if outages.took_ms.is_empty() {
             let why = match (outages.down_ms_max, self.lease_ms) {
-                _ if self.price_nodes < 2 => "one price node".to_owned(),
-                (None, _) => "no holder was down".to_owned(),
+                _ if self.price_nodes < 2 => "one price node; raise `--nodes`".to_owned(),
+                (None, _) => "no holder was down; run without `--faults`".to_owned(),
                 (Some(ms), Some(lease_ms)) => {
-                    format!("none in {ms} ms without the holder; lease-ms={lease_ms}")
+                    format!("none in {ms} ms without the holder; lease-ms={lease_ms} needs a longer fault")
                 }
-                (Some(ms), None) => format!("none in {ms} ms without the holder; no `--promise lease-ms=N`"),
+                (Some(ms), None) => format!("none in {ms} ms without the holder; add `--promise lease-ms=N`"),
             };
             return vec![format!(
                 "takeover of a lease from a killed or paused holder, and fencing after it ({why})"
@@ -208,7 +208,7 @@ impl Takeover {
         if outages.has_resumed_holder {
             return Vec::new();
         }
-        vec!["fencing of a holder that resumes (no response showed a new holder during a pause)".to_owned()]
+        vec!["fencing of a holder that resumes (no response showed a new holder during a pause; pause it for longer)".to_owned()]
     }
 
     /// Records how many takeovers had a time limit, or why none had.

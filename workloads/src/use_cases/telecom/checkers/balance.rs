@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
+use ordeal_core::internal::TimeBound;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{LEFT_OUT, TimeBound};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::Value;
@@ -45,10 +45,7 @@ pub(in crate::use_cases::telecom) fn balance_checker(
     imbalance_percent: u64,
     balance_ms: u64,
 ) -> impl Checker {
-    Batch::new(NAME, move |history, operations| {
-        let finding = check(history, operations, imbalance_percent, balance_ms);
-        finding.with(LEFT_OUT, ["the trigger at 90 % of capacity, DNS, a time limit for handovers"])
-    })
+    Batch::new(NAME, move |history, operations| check(history, operations, imbalance_percent, balance_ms))
 }
 
 fn check(
