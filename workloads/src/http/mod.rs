@@ -161,13 +161,10 @@ impl HttpClient {
         service: Option<&Service>,
     ) -> Result<(Reply, Option<String>), HttpError> {
         let mut request = Request::builder().method(method).uri(path);
-        if !body.is_empty() {
+        if !body.is_empty() && !service.is_some_and(|service| service.headers.contains_key(CONTENT_TYPE)) {
             request = request.header(CONTENT_TYPE, self.json.clone());
         }
-        let mut request = request.body(body.clone()).map_err(|e| HttpError::NotSent(e.to_string()))?;
-        if let Some(service) = service {
-            request.headers_mut().extend(service.headers.clone());
-        }
+        let request = request.body(body.clone()).map_err(|e| HttpError::NotSent(e.to_string()))?;
         let (reply, headers) = self.exchange(request).await?;
         let location = headers.get(LOCATION).filter(|_| (300..400).contains(&reply.status));
         Ok((reply, location.map(|goal| String::from_utf8_lossy(goal.as_bytes()).into_owned())))

@@ -64,17 +64,17 @@ impl TypedFault for CutOffClients {
 
     async fn apply(&self, site: &Site<'_>, _: Request<NoArgs>, injection: &mut HitConnections) -> Installed {
         let pids = site.cluster.hold_clients().await;
-        let programs = pids.len();
+        if pids.is_empty() {
+            site.cluster.release_clients();
+            return Err(FaultError::NoTarget("no client program was between two operations".to_owned()));
+        }
         let links = Links::from_iter((0..site.cluster.joined()).map(|node| (End::Clients, End::Node(node))));
-        let installed = json!({ "programs": programs, "links": names(&links) });
+        let installed = json!({ "programs": pids.len(), "links": names(&links) });
         let openers: Arc<dyn Openers> = Arc::new(Programs(pids));
         let rule = ConnectionRule { openers: Some(openers), ..ConnectionRule::new(Mishap::Hold, links) };
         let begun = injection.begin(site, rule, None);
         site.cluster.release_clients();
         begun?;
-        if programs == 0 {
-            return Err(FaultError::NoTarget("no client program was between two operations".to_owned()));
-        }
         Ok(installed)
     }
 }
