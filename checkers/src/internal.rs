@@ -14,6 +14,7 @@ use crate::objects::set_full::SetFull;
 pub use crate::objects::set_full::{SetPromises, SetReads};
 pub use crate::objects::total_queue::with_explained_repeats;
 pub use crate::registry::rules::RULES;
+pub use crate::run::crashes::EXCUSED_EXITS;
 pub use crate::run::crashes::describe::{
     ChangeOfFiles, LogCause, crash_with_cause, last_change_of_files, restart_policy,
 };

@@ -1,6 +1,6 @@
 //! Shared test helpers: random small histories, and comparisons with a brute-force search.
 
-mod histories;
+pub(crate) mod histories;
 mod reference;
 mod rules;
 

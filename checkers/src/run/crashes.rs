@@ -1,22 +1,25 @@
 //! Crashes: nodes that exited although no fault ended them, and panics in node logs.
 //!
-//! [`Crashes`] reads the process exits that the harness recorded. [`panics_in_log`] searches a node's own log, which
+//! [`Crashes`] reads the process exits that the harness recorded. One that a restart policy covers is still a crash, so
+//! the rule is not held; it is a violation only if nothing but the ordinary load can have caused it.
+//!
+//! [`panics_in_log`] searches a node's own log, which
 //! may show a panic that the process survived.
 
 pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
+use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::internal::suite::SuiteEvent;
-use ordeal_core::internal::{NodeNames, finding_names};
 use ordeal_core::{
-    Anomaly, Checker, Effect, Event, Finding, HarnessEvent, Injection, Intake, NodeExit, Operation, Phase,
-    RunEvent, Timeline, Topology, Verdict, names,
+    Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, NodeExit,
+    Operation, Phase, Restart, RunEvent, Timeline, Verdict, names,
 };
 use serde_json::json;
 
-use self::describe::{LogCause, Stops, is_fatal_signal, name_with_role};
+use self::describe::{LogCause, Stops, is_fatal_signal};
 use crate::finding::about::About;
 use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::{count, cut, listed};
@@ -34,6 +37,9 @@ const STAYS_UP: Rule = Rule {
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);
+
+/// The measurement with the indices of the exits that a restart policy excuses.
+pub const EXCUSED_EXITS: &str = "exits_restarted";
 
 /// The harness records SIGKILL as the exit status 128 + 9.
 const SIGKILLED: &str = "137";
@@ -64,55 +70,82 @@ struct CrashReports {
     any: bool,
     /// With the requests of a test suite.
     operations: usize,
-    /// The unexpected exits, each with the name of its node.
-    crashes: Vec<(String, NodeExit, Event)>,
+    /// The unexpected exits.
+    crashes: Vec<(NodeExit, Event)>,
     /// Nodes that exited for a reason outside the system, with that reason.
     excused: Vec<String>,
-    topology: Topology,
     stops: Stops,
-    /// How often a restart policy has started each node again.
-    restarts: BTreeMap<String, usize>,
+    /// The exits after which a restart policy has started the node again.
+    restarts: Vec<(NodeExit, Event)>,
+    /// When the first fault or burst began.
+    disturbed_ns: Option<u64>,
+    /// The starts of each node before that, each with whether its process has served a client.
+    lives: BTreeMap<String, Vec<(u64, bool)>>,
+}
+
+impl CrashReports {
+    /// Whether a process had served, and then ended with an error before any fault or burst.
+    fn has_failed_by_itself(&self, exit: &NodeExit, event: &Event) -> bool {
+        let life = self.lives.get(&exit.node).and_then(|lives| lives.iter().rfind(|it| it.0 <= event.time));
+        life.is_some_and(|(_, has_served)| *has_served)
+            && Restart::OnFailure.covers(exit.status.as_deref().unwrap_or_default())
+            && self.disturbed_ns.is_none_or(|disturbed_ns| event.time < disturbed_ns)
+    }
 }
 
 impl Intake for CrashReports {
-    fn take(&mut self, _: &Operation<'_>) {
+    fn take(&mut self, op: &Operation<'_>) {
         self.any = true;
         self.operations += 1;
+        if op.kind() == EventKind::Ok
+            && self.disturbed_ns.is_none_or(|disturbed_ns| op.invoke.time < disturbed_ns)
+            && let Some(lives) = op.node().and_then(|node| self.lives.get_mut(node))
+            && let Some((_, has_served)) = lives.iter_mut().rfind(|it| it.0 <= op.invoke.time)
+        {
+            *has_served = true;
+        }
     }
 
     fn mark(&mut self, event: &Event) {
         self.any = true;
-        if let Some(RunEvent::Topology(topology)) = RunEvent::of(event) {
-            self.topology = topology;
+        match (RunEvent::of(event), HarnessEvent::of(event)) {
+            _ if self.disturbed_ns.is_some() => {}
+            (Some(RunEvent::Burst { .. }), _) | (_, Some(HarnessEvent::Inject { .. })) => {
+                self.disturbed_ns = Some(event.time);
+            }
+            (_, Some(HarnessEvent::NodeStarted { node, .. })) => {
+                self.lives.entry(node).or_default().push((event.time, false));
+            }
+            _ => {}
         }
         if let Some(SuiteEvent::Repetition(repetition)) = SuiteEvent::of(event) {
             self.operations = self.operations.saturating_add(repetition.requests as usize);
         }
         self.stops.take(event);
         let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { return };
-        let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
+        let role = names::index(&exit.node).and_then(|node| self.stops.topology.role_of(node));
         let status = exit.status.as_deref().unwrap_or_default();
         let is_restarted = role.is_some_and(|role| role.restart.covers(status));
-        let name = name_with_role(&self.topology, &exit.node);
         if exit.disk_full {
             self.excused.push(format!("{} exited when the disk of this machine was full", exit.node));
         } else if exit.status.as_ref().is_some_and(|status| status.contains(SIGKILLED)) {
             // No program sends itself SIGKILL: it came from the kernel (out of memory) or from outside.
             self.excused.push(format!("{} was killed from outside the run (out of memory?)", exit.node));
         } else if is_restarted && !is_fatal_signal(status) {
-            *self.restarts.entry(name).or_default() += 1;
+            self.restarts.push((exit, event.clone()));
         } else {
-            self.crashes.push((name, exit, event.clone()));
+            self.crashes.push((exit, event.clone()));
         }
     }
 
-    fn finish(self: Box<Self>) -> Finding {
-        let CrashReports { any, operations, crashes, stops, excused, restarts, topology } = *self;
-        let all = NodeNames::of(&topology);
+    fn finish(mut self: Box<Self>) -> Finding {
+        let restarts = std::mem::take(&mut self.restarts).into_iter();
+        let (failures, restarts): (Vec<_>, Vec<_>) =
+            restarts.partition(|(exit, event)| self.has_failed_by_itself(exit, event));
+        let CrashReports { any, operations, mut crashes, stops, excused, .. } = *self;
+        crashes.splice(..0, failures);
         let anomalies = Vec::from_iter(
-            crashes
-                .iter()
-                .map(|(name, exit, event)| stops.crash(name, exit, event, &all, &LogCause::default())),
+            crashes.iter().map(|(exit, event)| stops.crash(exit, event, &LogCause::default())),
         );
         let (verdict, summary) = if !anomalies.is_empty() {
             (Verdict::Invalid, format!("{} of nodes", count(anomalies.len(), "unexpected exit")))
@@ -123,23 +156,23 @@ impl Intake for CrashReports {
         } else if restarts.is_empty() {
             (Verdict::Valid, "no node exited unexpectedly".to_owned())
         } else {
-            (Verdict::Valid, "no node crashed".to_owned())
-        };
-        let restarted = restarts.values().sum();
-        let by_node = Vec::from_iter(restarts.iter().map(|(node, times)| format!("{times} of {node}")));
-        let summary = match restarted {
-            0 => summary,
-            _ => format!(
-                "{summary}; {} by the restart policy: {}",
-                count(restarted, "restart"),
-                listed(&by_node, 5, ", ")
-            ),
+            (Verdict::Valid, format!("{} by the restart policy", count(restarts.len(), "restart")))
         };
         let exits = anomalies.len() + excused.len();
-        let finding = Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary)
             .tested(&STAYS_UP, operations)
             .with("exits_unexpected", exits);
-        Finding { anomalies, ..if restarted > 0 { finding.with("restarts", restarted) } else { finding } }
+        if !restarts.is_empty() {
+            let reason = format!(
+                "`restart` excuses {}; remove it from the manifest to make each a violation",
+                count(restarts.len(), "exit")
+            );
+            finding = finding
+                .not_tested(&STAYS_UP, &reason)
+                .with("restarts", restarts.len())
+                .with(EXCUSED_EXITS, Vec::from_iter(restarts.iter().map(|(_, event)| event.index)));
+        }
+        Finding { anomalies, ..finding }
     }
 }
 
@@ -229,10 +262,11 @@ pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::FaultReport;
     use ordeal_core::internal::rules::{RuleOutcome, rule_results};
+    use ordeal_core::{FaultReport, Topology};
 
     use super::*;
+    use crate::testing::histories;
 
     #[test]
     fn a_runtime_error_differs_from_a_refusal() {
@@ -268,7 +302,7 @@ mod tests {
     fn a_restart_policy_excuses_exits_but_not_crashes() {
         let check = |node: &str, code: u8| {
             let mut worker = ordeal_core::Role::new("worker", [1]);
-            worker.restart = ordeal_core::Restart::OnFailure;
+            worker.restart = Restart::OnFailure;
             let topology = Topology::new(vec![ordeal_core::Role::new("db", [0]), worker]);
             let exit = NodeExit {
                 node: node.to_owned(),
@@ -278,13 +312,51 @@ mod tests {
             let events = vec![RunEvent::Topology(topology).at(0), HarnessEvent::NodeExited(exit).at(1)];
             Crashes.check(&ordeal_core::History { events, truncated: None })
         };
-        assert_eq!(
-            check("n2", 1).summary,
-            "no node crashed; 1 restart by the restart policy: 1 of n2 (worker)"
-        );
+        let outcome = rule_results(&check("n2", 1), Some(&RULES)).remove(0).outcome;
+        assert!(matches!(outcome, RuleOutcome::NotTested { reason } if reason.contains("excuses 1 exit")));
         assert_eq!(check("n2", 1).verdict, Verdict::Valid);
         assert_eq!([check("n2", 0).verdict, check("n2", 139).verdict], [Verdict::Invalid; 2]);
         assert!(check("n1", 1).anomalies[0].message.starts_with("n1 (db) ended by itself"));
+    }
+
+    #[test]
+    fn a_restart_is_a_violation_only_after_service_with_an_error_and_before_any_disturbance() {
+        let verdict = |steps: &str| {
+            let mut role = ordeal_core::Role::new("api", [0]);
+            role.restart = Restart::Always;
+            let mut events = vec![RunEvent::Topology(Topology::new(vec![role])).at(0)];
+            let node = "n1".to_owned();
+            for (time, step) in (1..).zip(steps.split(' ')) {
+                let read = |kind| Event {
+                    node: Some("n1".into()),
+                    ..histories::event(time, 0, kind, "read", json!(1))
+                };
+                events.extend(match step {
+                    "start" => vec![HarnessEvent::NodeStarted { node: node.clone(), version: None }.at(time)],
+                    "serve" => vec![read(EventKind::Invoke), read(EventKind::Ok)],
+                    "burst" => vec![RunEvent::Burst { node: node.clone(), clients: 9 }.at(time)],
+                    "fault" => {
+                        vec![HarnessEvent::Inject { fault: "kill".to_owned(), args: json!({}) }.at(time)]
+                    }
+                    code => {
+                        let status = Some(format!("exit status: {code}"));
+                        vec![
+                            HarnessEvent::NodeExited(NodeExit {
+                                node: node.clone(),
+                                status,
+                                ..NodeExit::default()
+                            })
+                            .at(time),
+                        ]
+                    }
+                });
+            }
+            Crashes.check(&histories::numbered(events)).verdict
+        };
+        assert_eq!(["start serve 1", "start 1 start serve 1 fault"].map(verdict), [Verdict::Invalid; 2]);
+        let excused =
+            ["start 1 start serve", "start serve 0 start 1", "start serve burst 1", "start serve fault 1"];
+        assert_eq!(excused.map(verdict), [Verdict::Valid; 4]);
     }
 
     #[test]

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::finding_names;
 use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::internal::{HttpStatus, finding_names};
 use ordeal_core::{
     CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
 };
@@ -255,7 +255,12 @@ fn error_of<'h>(op: &Operation<'h>) -> &'h str {
 /// The most frequent error, for the end of a sentence; nothing if there is none.
 fn commonest(errors: &BTreeMap<String, u64>) -> String {
     let most = errors.iter().max_by_key(|(error, count)| (**count, std::cmp::Reverse(*error)));
-    most.map_or_else(String::new, |(error, count)| format!(" ({count} times: {})", cut(error, QUOTED_CHARS)))
+    let Some((error, count)) = most else { return String::new() };
+    let remedy = match HttpStatus::of_error(error) {
+        Some(HttpStatus(401 | 403)) => format!("; {}", HttpStatus::UNAUTHORIZED_REMEDY),
+        _ => String::new(),
+    };
+    format!(" ({count} times: {}{remedy})", cut(error, QUOTED_CHARS))
 }
 
 /// The most frequent errors.

@@ -51,6 +51,11 @@ impl Excerpt {
         *self != Excerpt::default()
     }
 
+    /// Whether `--key` is the only one.
+    pub(crate) fn is_only_key(&self) -> bool {
+        self.key.is_some() && *self == Excerpt { key: self.key.clone(), ..Excerpt::default() }
+    }
+
     /// Whether operations are sought, and not only events of the harness.
     pub(crate) fn is_for_operations(&self) -> bool {
         let client = self.process.as_ref().is_some_and(|process| process.parse::<u64>().is_ok());

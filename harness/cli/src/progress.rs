@@ -34,11 +34,13 @@ impl Watcher {
     /// Starts to show the progress of a run.
     pub(crate) fn start(progress: Arc<Progress>) -> Self {
         Watcher::spawn(move |done| {
+            progress.watch();
             if is_live() {
                 let mut rate = Rate::default();
                 let line = || {
                     print_warnings(&progress);
-                    live_line(&progress, &mut rate, columns().saturating_sub(MARGIN))
+                    let room = columns().saturating_sub(MARGIN);
+                    broken_line(&progress).unwrap_or_else(|| live_line(&progress, &mut rate, room))
                 };
                 on_terminal("{spinner} {wide_msg}", line, done);
             } else {
@@ -169,8 +171,13 @@ fn in_intervals(line: impl Fn() -> Option<String>, done: &AtomicBool) {
 fn in_lines(progress: &Progress, done: &AtomicBool) {
     let start = Instant::now();
     let mut shown = None;
+    let mut has_shown_broken = false;
     while !done.load(Ordering::Relaxed) {
         print_warnings(progress);
+        if !has_shown_broken && let Some(broken) = broken_line(progress) {
+            has_shown_broken = true;
+            eprint(&format!("{:>6.1} s  {broken}", start.elapsed().as_secs_f64()));
+        }
         let now = (progress.phase(), progress.stage(), progress.waiting());
         if now != (None, None, None) && shown.as_ref() != Some(&now) {
             shown = Some(now);
@@ -197,6 +204,22 @@ fn line(progress: &Progress) -> String {
     format!("{phase:<11} {stage}{}", progress.waiting().unwrap_or_else(state)).trim_end().to_owned()
 }
 
+/// The line once a rule is certainly broken.
+fn broken_line(progress: &Progress) -> Option<String> {
+    let rule = progress.broken().get()?;
+    Some(format!(
+        "{}{}  Ctrl-C gives the verdict: ✗ {rule}",
+        progress.phase().map_or("", Phase::as_str),
+        time_left(progress)
+    ))
+}
+
+fn time_left(progress: &Progress) -> String {
+    progress.elapsed().map_or_else(String::new, |(so_far, all)| {
+        format!(", {:.0} s left", all.saturating_sub(so_far).as_secs_f64().ceil())
+    })
+}
+
 /// What happens in a phase whose name does not tell.
 fn meaning(phase: Option<Phase>) -> &'static str {
     match phase {
@@ -213,9 +236,7 @@ fn meaning(phase: Option<Phase>) -> &'static str {
 fn live_line(progress: &Progress, rate: &mut Rate, room: usize) -> String {
     let stage = progress.stage().map(|name| format!(" ({name})")).unwrap_or_default();
     let phase = format!("{}{stage}", progress.phase().map_or("", Phase::as_str));
-    let left = progress.elapsed().map_or_else(String::new, |(so_far, all)| {
-        format!(", {:.0} s left", all.saturating_sub(so_far).as_secs_f64().ceil())
-    });
+    let left = time_left(progress);
     let totals = progress.totals();
     let per_s = rate.now(&totals).map_or_else(String::new, |per_s| format!("  {} op/s", short(per_s)));
     if let Some(waiting) = progress.waiting() {

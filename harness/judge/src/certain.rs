@@ -105,15 +105,22 @@ async fn needless_wait(config: &Arc<RunConfig>, wanted: &[String]) -> String {
 
 /// Checks the whole history. An error is reported when that is done again at the end.
 async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
-    let own = own_anomalies(&config.plan);
-    // Their time has already run out.
-    let unserved = anomalies_of(rules_of(Some(&config.plan.workload), true, SERVING).into_iter());
-    let found = threads::blocking(move || violations_so_far(&config).unwrap_or_default());
-    let is_irrevocable = |anomaly: &Anomaly| {
-        let is_own = if anomaly.is_time_bound() { &unserved } else { &own }.contains(&&*anomaly.name);
-        is_own || IRREVOCABLE.iter().any(|start| anomaly.name.starts_with(start))
+    let found = threads::blocking(move || {
+        let found = violations_so_far(&config).unwrap_or_default().into_iter();
+        found.filter(|anomaly| is_irrevocable(&config.plan, anomaly)).map(|anomaly| anomaly.name).collect()
+    });
+    found.await.unwrap_or_default()
+}
+
+/// Whether no later event can explain this anomaly.
+pub(crate) fn is_irrevocable(plan: &Plan, anomaly: &Anomaly) -> bool {
+    let own = if anomaly.is_time_bound() {
+        // Their time has already run out.
+        anomalies_of(rules_of(Some(&plan.workload), true, SERVING).into_iter())
+    } else {
+        own_anomalies(plan)
     };
-    found.await.unwrap_or_default().into_iter().filter(is_irrevocable).map(|anomaly| anomaly.name).collect()
+    own.contains(&&*anomaly.name) || IRREVOCABLE.iter().any(|start| anomaly.name.starts_with(start))
 }
 
 /// The anomalies of a use case's own checkers. These judge what a node still lacks only in the final reads, so what they

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Anomaly, Phase};
+use ordeal_core::{Anomaly, Finding, Phase};
 use ordeal_formats::{ReadError, Reader};
 use ordeal_os::threads;
 use ordeal_runner::{Checked, Progress, RunConfig};
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::history::OPTIONS;
-use crate::run::violations_in;
+use crate::run::{findings_in, violations};
 
 /// The least time between two readings of the history. It is shorter for runs without final reads, because `shrink` has short loads.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -31,9 +31,13 @@ const STEP: Duration = Duration::from_millis(20);
 /// # Errors
 /// When the history cannot be read.
 pub fn violations_so_far(config: &RunConfig) -> Result<Vec<Anomaly>, ReadError> {
+    findings_so_far(config).map(violations)
+}
+
+pub(crate) fn findings_so_far(config: &RunConfig) -> Result<Vec<Finding>, ReadError> {
     let file = File::open(config.dir.history()).map_err(|e| ReadError { line: 1, why: e.to_string() })?;
     let reader = Reader::open(Box::new(file), &OPTIONS)?;
-    violations_in(&config.dir, &config.plan, &*config.workload, reader)
+    findings_in(&config.dir, &config.plan, &*config.workload, reader)
 }
 
 /// Which runs end without final reads.

@@ -31,6 +31,7 @@ mod recovery;
 mod rules;
 mod run;
 mod session;
+mod so_far;
 mod speed;
 mod stages;
 mod stalls;
@@ -68,5 +69,6 @@ pub mod internal {
     pub use crate::recovery::{RECOVERY, STUCK};
     pub use crate::rules::{RULES, conclude_file, note_rules_of_run, rules_of};
     pub use crate::session::is_undecided;
+    pub use crate::so_far::show_findings_so_far;
     pub use crate::timing::is_about_time;
 }

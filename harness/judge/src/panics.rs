@@ -4,12 +4,16 @@ use std::cell::LazyCell;
 use std::io;
 
 use ordeal_campaign::internal::Impact;
-use ordeal_checkers::format::count;
-use ordeal_checkers::internal::{LogCause, crash_with_cause};
+use ordeal_checkers::format::{count, cut, listed, quoted};
+use ordeal_checkers::internal::{EXCUSED_EXITS, LogCause, crash_with_cause};
 use ordeal_core::internal::rules::{CheckerRules, Rule};
-use ordeal_core::internal::{Damage, Settings, TypedPlan, finding_names};
-use ordeal_core::{Effect, Finding, HarnessEvent, History, Phase, Promise, Timeline, Verdict, names};
+use ordeal_core::internal::suite::NOTES;
+use ordeal_core::internal::{Damage, NodeNames, Settings, TypedPlan, finding_names};
+use ordeal_core::{
+    Effect, Finding, HarnessEvent, History, NodeExit, Phase, Promise, Timeline, Topology, Verdict, names,
+};
 use ordeal_runner::{LogTimes, RunDir};
+use serde_json::{Value, json};
 
 use crate::exceptions::{self, FATAL_LINE};
 use crate::findings::{Findings, Subject};
@@ -17,6 +21,9 @@ use crate::node_logs::{self, LOG_BYTES, Life};
 
 /// The most crashes of a run for which the logs are read.
 const CAUSES_MAX: usize = 100;
+/// The most last errors in a note, and the most characters of each.
+const ERRORS_MAX: usize = 5;
+const ERROR_CHARS: usize = 160;
 
 /// It is only listed if it is broken, because a log does not tell whether its program can panic.
 const NO_PANIC: Rule = Rule {
@@ -114,26 +121,59 @@ fn must_handle(plan: &TypedPlan, history: &History, node: &str, at_ns: u64) -> b
     allowing.all(|fault| Impact::of(fault) == Some(Impact::DiskRefuses))
 }
 
-/// Describes each crash anew, with the line of its node's log that best tells the cause.
+/// Describes each crash anew, with the line of its node's log that best tells the cause, and notes the last errors of
+/// those that a restart policy excuses.
 pub(crate) fn note_causes(dir: &RunDir, history: &History, findings: &mut Findings) {
     let times = LazyCell::new(|| LogTimes::read(dir));
-    let crashes = findings.iter_mut().filter(|(subject, _)| *subject == Subject::Crashes);
-    for crash in crashes.flat_map(|(_, finding)| &mut finding.anomalies).take(CAUSES_MAX) {
-        let Some(event) = crash.events.first().and_then(|index| history.event(*index)) else { continue };
-        let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { continue };
-        let Some(life) = Life::last(&history.events, &exit.node, event.index) else {
-            continue;
-        };
-        let printed = life.printed(dir, &times);
-        let cause = LogCause {
-            exception: exceptions::ended_process(&printed),
-            last_line: exceptions::last_line(&printed),
-        };
-        *crash = crash_with_cause(&history.events, &exit, event, &cause);
-        if let Some(line) = cause.line(&exit) {
-            crash.details[FATAL_LINE] = line.into();
+    let exit_at = |index: u64| {
+        let event = history.event(index)?;
+        let HarnessEvent::NodeExited(exit) = HarnessEvent::of(event)? else { return None };
+        let printed = Life::last(&history.events, &exit.node, index)?.printed(dir, &times);
+        let exception = exceptions::ended_process(&printed);
+        Some((event, exit, LogCause { exception, last_line: exceptions::last_line(&printed) }))
+    };
+    for (_, finding) in findings.iter_mut().filter(|(subject, _)| *subject == Subject::Crashes) {
+        for crash in finding.anomalies.iter_mut().take(CAUSES_MAX) {
+            let Some((event, exit, cause)) = crash.events.first().copied().and_then(exit_at) else {
+                continue;
+            };
+            *crash = crash_with_cause(&history.events, &exit, event, &cause);
+            if let Some(line) = cause.line(&exit) {
+                crash.details[FATAL_LINE] = line.into();
+            }
+        }
+        let Some(Value::Array(excused)) = finding.measurements.remove(EXCUSED_EXITS) else { continue };
+        let exits = excused.iter().filter_map(Value::as_u64).take(CAUSES_MAX).filter_map(exit_at);
+        let note = restarts_in_words(history, excused.len(), exits.map(|(_, exit, cause)| (exit, cause)));
+        finding.measurements.insert(NOTES.to_owned(), json!([note]));
+    }
+}
+
+/// How often processes were restarted, with their distinct last errors.
+fn restarts_in_words(
+    history: &History,
+    all: usize,
+    exits: impl Iterator<Item = (NodeExit, LogCause)>,
+) -> String {
+    let names = NodeNames::of(&Topology::of(&history.events));
+    let mut errors: Vec<(String, usize)> = Vec::new();
+    for (exit, cause) in exits {
+        let line = cause.line(&exit).map(|line| quoted(cut(line, ERROR_CHARS)));
+        let error = format!("{}: {}", names.get(&exit.node), line.or(exit.status).unwrap_or_default());
+        // Times and ids differ from one crash to the next.
+        let words = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+        match errors.iter_mut().find(|(known, _)| words(known) == words(&error)) {
+            Some((_, times)) => *times += 1,
+            None => errors.push((error, 1)),
         }
     }
+    let errors =
+        Vec::from_iter(errors.iter().map(|(error, times)| format!("{error} ({})", count(*times, "time"))));
+    format!(
+        "processes crashed and were restarted {}; their last errors: {}",
+        count(all, "time"),
+        listed(&errors, ERRORS_MAX, "; ")
+    )
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! It may only be slow, or waiting for an operator, so that alone leaves a run undecided. It is a violation if an
 //! exception has ended one of the node's threads, if the system promises a time for its recovery, or if a member is
 //! stuck in a second run of the plan; and only after faults that the system claims to survive. A node that is making
-//! progress can only break a promise.
+//! progress can only break a promise. One that has never served has not recovered either, and leaves the run undecided.
 
 mod decision;
 mod symptoms;
@@ -30,6 +30,8 @@ use crate::checking::streaming;
 pub const RECOVERY: &str = finding_names::RECOVERY;
 /// Its measurement that is set if a member was stuck for the first time.
 pub const STUCK: &str = "stuck";
+/// The one with the number of nodes that clients have addressed, and that have never served them.
+pub(crate) const NEVER_SERVED: &str = "nodes_never_serving";
 
 const RECOVERS: Rule = Rule {
     sentence: "After healing, every node serves requests again",
@@ -96,7 +98,8 @@ impl Intake for Observed<'_> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Observed { ref dir, ref plan, ref topology, ref events, readiness, service, .. } = *self;
+        let Observed { ref dir, ref plan, ref topology, ref events, workload, readiness, service, .. } =
+            *self;
         let is_interrupted =
             events.iter().any(|event| HarnessEvent::of(event) == Some(HarnessEvent::Interrupted));
         let healed_ns = if is_interrupted { None } else { service.healed_ns };
@@ -117,7 +120,17 @@ impl Intake for Observed<'_> {
             }
         }
         let symptoms = &service.symptoms(plan, events);
-        let (Some(healed_ns), [_, ..]) = (healed_ns, &symptoms[..]) else { return finding };
+        let (Some(healed_ns), [_, ..]) = (healed_ns, &symptoms[..]) else {
+            let properties = workload.properties(&topology.workload_plan(plan));
+            let unserved = service.never_served(&properties.conditional);
+            if unserved.is_empty() || properties.may_refuse {
+                return finding;
+            }
+            let remedy = "see the logs, or promise `answers=primary` if only a primary answers";
+            let summary = format!("{}; {remedy}", listed(&unserved, 3, "; "));
+            return Finding { verdict: Verdict::Unknown, summary, ..finding }
+                .with(NEVER_SERVED, unserved.len());
+        };
         let times = LogTimes::read(dir);
         let healed = Healed { dir, plan, topology, events, timeline, times, healed_ns, symptoms };
         finding.summary = listed(&Vec::from_iter(symptoms.iter().map(ToString::to_string)), 5, "; ");

@@ -13,7 +13,7 @@ use ordeal_core::{
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::{PROBES, derived_availability, find_pattern, requests, unraced_writes};
+use ordeal_workloads::internal::{PROBES, derived_availability, find_pattern, unraced_writes};
 
 use crate::checking::streaming;
 use crate::client_exits::{self, ClientExits};
@@ -84,8 +84,8 @@ pub(crate) fn conclude(
 ) -> RunJudged {
     let mut judgement = decide(dir, checkers, &mut file, Stage::Ended);
     // From here on, the verdict is only explained.
-    // The contract of a use case says which of its errors are definite, and so do the replays of requests.
-    if find_pattern(&plan.workload).is_none() && plan.workload != requests::NAME {
+    // The contract of a use case says which of its errors are definite, and so do replays.
+    if find_pattern(&plan.workload).is_none() && !checkers.workload.properties(&plan).judges_by_replay {
         wrong_failures::note(dir, checkers.workload, &checkers.workload_plan, &mut judgement.findings);
     }
     add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);
@@ -184,24 +184,32 @@ pub fn anomalies_so_far(
     workload: &dyn Workload,
     reader: Reader,
 ) -> Result<Vec<String>, ReadError> {
-    Ok(violations_in(dir, plan, workload, reader)?.into_iter().map(|anomaly| anomaly.name).collect())
+    Ok(violations(findings_in(dir, plan, workload, reader)?)
+        .into_iter()
+        .map(|anomaly| anomaly.name)
+        .collect())
 }
 
-/// The anomalies of the findings that are invalid so far.
-pub(crate) fn violations_in(
+/// The findings so far.
+pub(crate) fn findings_in(
     dir: &RunDir,
     plan: &Plan,
     workload: &dyn Workload,
     reader: Reader,
-) -> Result<Vec<Anomaly>, ReadError> {
+) -> Result<Vec<Finding>, ReadError> {
     let checkers = RunCheckers::of(dir, plan, workload, &dir.topology(), &usual_limits());
     let mut file = judge_with(reader, &checkers.all, false)?;
     let mut findings = decide(dir, &checkers, &mut file, Stage::InProgress).findings;
     name_nodes(dir, plan, &mut findings);
+    Ok(findings)
+}
+
+/// The anomalies among them at which a load may end.
+pub(crate) fn violations(mut findings: Vec<Finding>) -> Vec<Anomaly> {
     // A probe does not end the load, so that a missing check hides no flaw that only faults reveal.
     findings.retain(|finding| finding.checker != PROBES);
     let violations = findings.into_iter().filter(|finding| finding.verdict == Verdict::Invalid);
-    Ok(violations.flat_map(|finding| finding.anomalies).collect())
+    violations.flat_map(|finding| finding.anomalies).collect()
 }
 
 /// The workload's checkers and the general ones (faults, outages, crashes, recovery, obligations).

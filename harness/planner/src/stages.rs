@@ -9,6 +9,7 @@ mod dependencies;
 mod dependency_faults;
 mod failover;
 mod hang;
+mod interrupted_writes;
 mod jitter;
 pub(crate) mod layout;
 mod lock_holders;

@@ -56,6 +56,8 @@ use crate::{Journal, Progress, RunConfig, RunDir};
 /// Timeout for a node's shims to report that it was started. It covers the node's own preparations, such as `initdb`,
 /// and a busy disk.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(120);
+/// What is left of it after an interrupt.
+const INTERRUPTED_REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for all processes to end after the run.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -86,6 +88,7 @@ pub(crate) struct LocalCluster {
     changes: Mutex<BTreeMap<(usize, &'static str), LaunchChange>>,
     shared: Arc<SharedState>,
     progress: Arc<Progress>,
+    interrupt: watch::Receiver<bool>,
     warnings: Mutex<Vec<String>>,
     host_names: HostNames,
     seeds: Seeds,
@@ -120,6 +123,7 @@ impl LocalCluster {
         let cluster = Arc::new(LocalCluster {
             host_names: HostNames::of(&spec, &topology, &containers),
             seeds: Seeds::of(&containers),
+            interrupt: config.interrupt.clone(),
             spec,
             versions: NodeVersions::new(Arc::clone(&config.target)),
             target: Arc::clone(&config.target),
@@ -169,6 +173,16 @@ impl LocalCluster {
     /// Starts the node's process and a task that waits for its end.
     async fn spawn(self: &Arc<Self>, index: usize) -> Result<(), String> {
         self.spawn_locked(index, self.nodes[index].starting.lock().await).await
+    }
+
+    /// Ends when a start has taken too long. That is soon if the run is interrupted.
+    async fn start_is_overdue(&self) {
+        let mut interrupt = self.interrupt.clone();
+        let interrupted = async { interrupt.wait_for(|is_interrupted| *is_interrupted).await.is_ok() };
+        tokio::select! {
+            () = tokio::time::sleep(in_real_time(REPORT_TIMEOUT)) => {}
+            true = interrupted => tokio::time::sleep(in_real_time(INTERRUPTED_REPORT_TIMEOUT)).await,
+        }
     }
 
     async fn spawn_locked(
@@ -252,8 +266,10 @@ impl LocalCluster {
         drop(child_end);
         let report = pipe::Receiver::from_owned_fd(report.into()).map_err(|e| fail("read a pipe", e))?;
         let warn = |text: &str| self.warn_once(text);
-        let reported = tokio::time::timeout(in_real_time(REPORT_TIMEOUT), read_report(report, warn)).await;
-        let reported = reported.map_err(|_| format!("{}: its init process did not report", node.id))?;
+        let reported = tokio::select! {
+            reported = read_report(report, warn) => reported,
+            () = self.start_is_overdue() => return Err(format!("{}: its init process did not report", node.id)),
+        };
         let init = reported.map_err(|why| {
             let mut logs = [("stderr", stderr_bytes), ("stdout", stdout_bytes)].into_iter();
             let printed = logs.find_map(|(log, bytes)| last_line_after(&self.log_file(index, log), bytes));

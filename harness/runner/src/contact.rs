@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use ordeal_core::internal::HttpStatus;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{EventKind, Op};
 use tokio::sync::watch;
@@ -48,13 +49,14 @@ impl Attempts {
 }
 
 /// What to do if all operations fail for this cause, in parentheses.
-fn remedy(cause: Option<Cause>, has_program: bool) -> &'static str {
-    match (cause, has_program) {
-        (Some(Cause::Timeout), true) => " (does the client flush its output after every line?)",
-        (Some(Cause::Unauthorized), false) => " (to send credentials, set `headers` in the manifest)",
-        (Some(Cause::Closed), false) => " (if the port has TLS, serve plain HTTP, or write a `client`)",
-        _ => "",
-    }
+fn remedy(cause: Option<Cause>, has_program: bool) -> String {
+    let remedy = match (cause, has_program) {
+        (Some(Cause::Timeout), true) => "does the client flush its output after every line?",
+        (Some(Cause::Unauthorized), false) => HttpStatus::UNAUTHORIZED_REMEDY,
+        (Some(Cause::Closed), false) => "if the port has TLS, serve plain HTTP, or write a `client`",
+        _ => return String::new(),
+    };
+    format!(" ({remedy})")
 }
 
 impl Clients {

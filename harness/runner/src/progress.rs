@@ -29,6 +29,8 @@ pub struct Progress {
     pub(crate) is_load_cut: watch::Sender<bool>,
     checked: Mutex<Option<Checked>>,
     warnings: Mutex<Vec<String>>,
+    is_watched: AtomicBool,
+    broken: OnceLock<&'static str>,
     pub(crate) names: OnceLock<NodeNames>,
 }
 
@@ -122,8 +124,28 @@ impl Progress {
         };
     }
 
-    pub(crate) fn warn(&self, text: String) {
+    /// Adds a warning for the display.
+    #[doc(hidden)]
+    pub fn warn(&self, text: String) {
         lock(&self.warnings).push(text);
+    }
+
+    /// Says that somebody sees the progress, so that findings are worth their time before the end.
+    #[doc(hidden)]
+    pub fn watch(&self) {
+        self.is_watched.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`Progress::watch`] was called.
+    #[doc(hidden)]
+    pub fn is_watched(&self) -> bool {
+        self.is_watched.load(Ordering::Relaxed)
+    }
+
+    /// The sentence of the first rule that is certainly broken.
+    #[doc(hidden)]
+    pub fn broken(&self) -> &OnceLock<&'static str> {
+        &self.broken
     }
 
     fn named(&self, message: &str) -> String {

@@ -130,7 +130,14 @@ impl Workload for Requests {
     }
 
     fn properties(&self, _plan: &Plan) -> Properties {
-        Properties { conditional: self.functions(), races_while_idle: true, ..Properties::default() }
+        let writes = self.file.of_kind(Kind::Write).into_iter();
+        Properties {
+            conditional: self.functions(),
+            races_while_idle: true,
+            judges_by_replay: true,
+            writes_to_interrupt: writes.map(|write| self.file.requests[write].name.clone()).collect(),
+            ..Properties::default()
+        }
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {

@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashMap};
 
 use ordeal_core::internal::{Alternatives, NodeNames};
 use ordeal_core::{
-    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Restart, Topology,
-    names,
+    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Restart, RunEvent,
+    Topology, names,
 };
 use serde_json::json;
 
@@ -44,12 +44,11 @@ impl LogCause {
 pub fn crash_with_cause(events: &[Event], exit: &NodeExit, event: &Event, cause: &LogCause) -> Anomaly {
     let mut stops = Stops::default();
     events.iter().for_each(|event| stops.take(event));
-    let topology = Topology::of(events);
-    stops.crash(&name_with_role(&topology, &exit.node), exit, event, &NodeNames::of(&topology), cause)
+    stops.crash(exit, event, cause)
 }
 
 /// The name of a node, with its role if there are several.
-pub(super) fn name_with_role(topology: &Topology, node: &str) -> String {
+fn name_with_role(topology: &Topology, node: &str) -> String {
     match names::index(node).and_then(|node| topology.role_of(node)) {
         Some(role) if topology.roles().len() > 1 => format!("{node} ({})", role.name),
         _ => node.to_owned(),
@@ -62,6 +61,7 @@ pub(super) struct Stops {
     /// When the injections began that are not reported yet. A node that one of them restarts may crash before that.
     begun_ns: HashMap<(String, Option<InjectionId>), u64>,
     stops: Vec<Stop>,
+    pub(super) topology: Topology,
 }
 
 struct Stop {
@@ -127,6 +127,9 @@ impl Stops {
     }
 
     pub(super) fn take(&mut self, event: &Event) {
+        if let Some(RunEvent::Topology(topology)) = RunEvent::of(event) {
+            self.topology = topology;
+        }
         match HarnessEvent::of(event) {
             Some(HarnessEvent::Inject { fault, .. }) => {
                 self.begun_ns.insert((fault, InjectionId::of(event)), event.time);
@@ -143,15 +146,10 @@ impl Stops {
         }
     }
 
-    /// The anomaly for an unexpected exit of the node with this name.
-    pub(super) fn crash(
-        &self,
-        name: &str,
-        exit: &NodeExit,
-        event: &Event,
-        all: &NodeNames,
-        cause: &LogCause,
-    ) -> Anomaly {
+    /// The anomaly for an unexpected exit of a node.
+    pub(super) fn crash(&self, exit: &NodeExit, event: &Event, cause: &LogCause) -> Anomaly {
+        let name = &name_with_role(&self.topology, &exit.node);
+        let all = NodeNames::of(&self.topology);
         let status = exit.status.as_deref().unwrap_or("status unknown");
         let mut sentence = format!("{name} ended by itself{} ({status})", at_time(event.time));
         let mut rest = String::new();
@@ -204,8 +202,11 @@ impl Stops {
             rest += &format!("\nThe likely cause: {line}");
         }
         let mut crash = keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details);
+        let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
         if let Some(change) = self.last_change(&exit.node, event.time) {
             crash.add_alternative(format!("Before that, {}; {}.", change.in_words(name), change.remedy()));
+        } else if role.is_some_and(|role| role.restart.covers(status)) && !is_fatal_signal(status) {
+            crash.add_alternative("`restart` does not excuse an error before any fault or burst.".to_owned());
         } else if let Some(policy) = restart_policy(status) {
             crash.add_alternative(format!(
                 "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."

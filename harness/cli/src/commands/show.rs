@@ -1,5 +1,6 @@
 //! `ordeal show`: prints the verdict or the history of a stored run, or the result of a campaign.
 
+use std::io::IsTerminal;
 use std::path::Path;
 
 use ordeal_commands::recent::Stored;
@@ -28,8 +29,9 @@ pub(crate) fn main(args: &ShowArgs) -> anyhow::Result<Exit> {
     if is_filtered || args.logs {
         let dir = named.run()?;
         // A run without a verdict has no violation.
-        let periods =
-            if is_filtered { None } else { Run::read(&dir).ok().and_then(|run| run.first_violation()) };
+        let is_around_key = !args.history && args.excerpt.is_only_key() && std::io::stdout().is_terminal();
+        let run = if is_around_key || !is_filtered { Run::read(&dir).ok() } else { None };
+        let periods = run.and_then(|run| run.first_violation(args.excerpt.key.as_deref()));
         if let Some(periods) = &periods {
             let periods = periods.in_words();
             eprint(&format!(
@@ -111,13 +113,17 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// The times of the requests in the verdict's first example, or else of the first anomaly that cites events.
-    fn first_violation(&self) -> Option<Periods> {
+    /// The times of the requests in the verdict's first example, or else of the first anomaly that cites events. With a
+    /// key, only those of that key count.
+    fn first_violation(&self, key: Option<&str>) -> Option<Periods> {
         let list = RuleList::of(&self.judged());
-        let example = list.rules.iter().flat_map(|rule| &rule.examples).next()?;
-        let mut spans = Vec::from_iter(example.requests.iter().filter_map(|request| request.span_ns));
+        let is_wanted = |own: Option<String>| key.is_none() || own.as_deref() == key;
+        let example = list.rules.iter().flat_map(|rule| &rule.examples).find(|it| is_wanted(it.key.clone()));
+        let mut spans =
+            Vec::from_iter(example.iter().flat_map(|it| &it.requests).filter_map(|it| it.span_ns));
         if spans.is_empty() {
-            let mut anomalies = self.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+            let anomalies = self.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+            let mut anomalies = anomalies.filter(|it| is_wanted(it.key.as_ref().map(ToString::to_string)));
             let cited = &anomalies.find(|anomaly| !anomaly.events.is_empty())?.events;
             spans.extend(
                 cited.iter().filter_map(|index| self.history.event(*index)).map(|it| (it.time, it.time)),

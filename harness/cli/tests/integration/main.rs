@@ -33,6 +33,7 @@ mod obligations;
 mod pace;
 mod platforms;
 mod programs;
+mod progress;
 mod promises;
 mod quorums;
 mod record;

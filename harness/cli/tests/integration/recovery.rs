@@ -43,7 +43,7 @@ elif is_restarted != (fate == "died-before"):
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        self.send_response(503 if is_restarted and fate != "works" else 200)
+        self.send_response(503 if is_restarted and fate not in ("works", "exits-soon") else 200)
         self.end_headers()
 
     def log_message(self, *_):
@@ -55,6 +55,10 @@ if fate == "exits":
     time.sleep(1)
     print("FATAL: no entry")
     sys.exit(1)
+if fate == "exits-soon":
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    time.sleep(2)
+    sys.exit("FATAL: no entry")
 server.serve_forever()
 "#;
 
@@ -116,4 +120,17 @@ fn a_crash_names_the_line_that_was_printed_last() {
     let arguments = format!("--load '{load}' --faults none --ready-timeout 6s -o fate=exits");
     let found = finding(MANIFEST, &arguments, "crashes");
     assert_eq!(found["anomalies"][0]["details"]["fatal_line"], "FATAL: no entry", "{found}");
+}
+
+#[test]
+#[ignore = "long"]
+fn crashes_that_a_restart_policy_covers_are_noted_with_their_last_error() {
+    let load = crate::common::until_recorded(2, "node-exited");
+    let arguments = format!("--load '{load}' --faults none --ready-timeout 6s -o fate=exits-soon");
+    let found = finding(&format!("{MANIFEST}restart = 'always'"), &arguments, "crashes");
+    assert_eq!(found["measurements"]["rules"][0]["status"], "not-tested", "{found}");
+    assert!(
+        found["measurements"]["notes"][0].as_str().unwrap().contains("n1: `FATAL: no entry` ("),
+        "{found}"
+    );
 }

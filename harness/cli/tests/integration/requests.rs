@@ -111,6 +111,29 @@ fn a_known_pair_is_left_out() {
 }
 
 #[test]
+#[ignore = "long"]
+fn an_answer_that_fits_no_order_is_a_violation_only_if_it_is_strict() {
+    let folder = folder();
+    beside(&folder, "bug-late-answer", &format!("{RUN} --out lenient")).exits(0).prints("`# @strict`");
+    folder.replace("cards.http", "### load\n", "### load\n# @strict\n");
+    beside(&folder, "bug-late-answer", &format!("{RUN} --out strict")).exits(1);
+    assert_eq!(anomalies(&folder, "strict"), ["wrong-answer `load` with `load`"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn each_write_meets_a_kill_that_shows_whether_it_is_atomic() {
+    let folder = folder();
+    folder.replace("cards.http", "{{request_id}}", "{{$uuid}}");
+    let run = |traits: &str| {
+        folder.call(&format!("run --target . -o traits={traits} --stages interrupted-writes,random --faults kill --out {traits}"))
+    };
+    assert!(!run("noisy").exits(0).both().contains("a kill that interrupts"));
+    run("bug-two-commits").exits(1);
+    assert_eq!(anomalies(&folder, "bug-two-commits"), ["half-applied"]);
+}
+
+#[test]
 fn a_service_that_is_no_specification_leaves_the_run_undecided() {
     beside(&folder(), "quota", RUN).exits(3).prints("`load` gets 200 or 402");
     beside(&folder(), "no-effect", RUN).exits(3).prints("`close` had no effect");

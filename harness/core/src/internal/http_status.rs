@@ -17,6 +17,8 @@ pub struct HttpStatus(pub u16);
 impl HttpStatus {
     /// The server says that it lacks the operation.
     pub const NOT_IMPLEMENTED: HttpStatus = HttpStatus(501);
+    /// What to do about 401 and 403.
+    pub const UNAUTHORIZED_REMEDY: &str = "to send credentials, set `headers` in the manifest";
 
     /// The status at the beginning of an error.
     pub fn of_error(error: &str) -> Option<Self> {

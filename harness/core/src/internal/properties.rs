@@ -20,6 +20,10 @@ pub struct Properties {
     pub races_while_idle: bool,
     /// The lease of a lock whose holder renews it, in milliseconds.
     pub renewed_lease_ms: Option<u64>,
+    /// Whether it judges the load by sending its requests again after the healing, and so finds nothing before.
+    pub judges_by_replay: bool,
+    /// The names of the writes that must each meet a kill and a lost response.
+    pub writes_to_interrupt: Vec<String>,
     /// Whether it only stores data, so that a single node has nothing left to do once it answers.
     pub only_stores: bool,
     /// Whether its final write can be repeated, and changes nothing but its own key.

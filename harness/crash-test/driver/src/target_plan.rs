@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use ordeal_core::internal::Settings;
-use ordeal_core::{CheckTime, FaultStep, Phase, Plan};
+use ordeal_core::{CheckTime, FaultStep, Plan};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::event::Events;
 use ordeal_engine::pool::run_backend::RunCommand;
@@ -119,7 +119,7 @@ fn expect_crashable(resolved: &Resolved) -> Result<()> {
             "a crash test of a target needs a workload, which tells what was acknowledged: leave out --load",
         );
     }
-    if resolved.workload.undisturbed_load(plan, Phase::FinalReads).is_some() {
+    if resolved.workload.properties(plan).judges_by_replay {
         return usage(
             "a crash test cannot judge a file of requests, because one state cannot show that a finding recurs; use \
              `ordeal run --faults kill,power-loss`",

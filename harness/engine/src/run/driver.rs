@@ -4,8 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordeal_control::{Endpoint, Server};
-use ordeal_core::Phase;
-use ordeal_judge::internal::stop_waiting_when_certain;
+use ordeal_judge::internal::{show_findings_so_far, stop_waiting_when_certain};
 use ordeal_judge::{Following, SkipFinalReads};
 use ordeal_nemesis::internal::scheduler_for;
 use ordeal_planner::Resolved;
@@ -62,6 +61,8 @@ impl ClusterDriver for PlanDriver<'_> {
             if let Some(stop) = self.stop {
                 wanted.clone_from(&stop.anomalies);
                 stop_early(&mut config, stop.clone(), self.events.clone());
+            } else {
+                tokio::spawn(show_findings_so_far(config.clone()));
             }
             stop_waiting_when_certain(&mut config, wanted);
             tokio::spawn(deadline::obey(config.dir.path().to_owned(), Arc::clone(&config.progress)));
@@ -73,8 +74,7 @@ impl ClusterDriver for PlanDriver<'_> {
 /// Must be called in the runtime of the run.
 fn stop_early(config: &mut RunConfig, stop: EarlyStop, events: Events) {
     let EarlyStop { anomalies, mut skip_final_reads } = stop;
-    // Such a workload finds nothing before the healing.
-    if config.workload.undisturbed_load(&config.plan, Phase::FinalReads).is_some() {
+    if config.workload.properties(&config.plan).judges_by_replay {
         skip_final_reads = SkipFinalReads::Never;
     }
     ordeal_judge::stop_at_violation(config, anomalies.clone(), skip_final_reads, move |found| {

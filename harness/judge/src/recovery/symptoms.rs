@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_checkers::format::cut;
 use ordeal_core::internal::TypedPlan;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, RunEvent};
@@ -11,6 +12,9 @@ use ordeal_workloads::internal::find_pattern;
 use crate::node_logs::Life;
 
 const MS: u64 = 1_000_000;
+/// So many requests must fail to show that a node does not serve.
+const FAILURES_MIN: usize = 5;
+const ERROR_CHARS: usize = 200;
 
 /// A node or the system was unusable.
 pub(super) struct Symptom {
@@ -52,6 +56,8 @@ pub(super) struct Service {
 #[derive(Default)]
 struct NodeService {
     has_served: bool,
+    /// While it has not: how often each function has failed, and its last error.
+    errors: BTreeMap<String, (usize, String)>,
     /// The operations that failed after the healing, before any succeeded: when the first began, and how the last ended.
     failing: Option<(u64, Event)>,
     /// Whether the first success after the healing was a repetition of the last of them.
@@ -76,6 +82,10 @@ impl Service {
             Some(known) => known,
             None => self.nodes.entry(node.to_owned()).or_default(),
         };
+        if let Some(error) = end.error.as_ref().filter(|error| !node.has_served && !is_of_client(error)) {
+            let known = node.errors.entry(op.f().to_owned()).or_default();
+            *known = (known.0 + 1, error.clone());
+        }
         if end.kind == EventKind::Ok {
             if !self.working.iter().any(|f| f == op.f()) {
                 self.working.push(op.f().to_owned());
@@ -91,6 +101,25 @@ impl Service {
             node.failing = Some((since_ns, end.clone()));
             node.asked_ns.insert(asked.to_owned(), op.invoke.time);
         }
+    }
+
+    /// A sentence about each node that has served no request, although it was often sent some that others have served.
+    /// The `conditional` functions may fail rightly.
+    pub(super) fn never_served(&self, conditional: &[&str]) -> Vec<String> {
+        let in_words = |(name, node): (&String, &NodeService)| {
+            let errors =
+                node.errors.iter().filter(|(f, _)| self.working.contains(f) && !conditional.contains(&&***f));
+            let failed: usize = errors.clone().map(|(_, (times, _))| times).sum();
+            let (f, (_, error)) = errors.max_by_key(|(_, (times, _))| *times)?;
+            (failed >= FAILURES_MIN).then(|| {
+                format!("{name} has served none of {failed} requests (`{f}`: {})", cut(error, ERROR_CHARS))
+            })
+        };
+        self.nodes
+            .iter()
+            .filter(|(name, node)| !name.is_empty() && !node.has_served)
+            .filter_map(in_words)
+            .collect()
     }
 
     /// The symptoms, at most one for each node and then one for the system. `events`: those of the harness.

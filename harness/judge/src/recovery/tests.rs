@@ -353,3 +353,19 @@ fn a_longer_wait_is_only_advised_after_an_error_that_may_pass() {
         }
     }
 }
+
+#[test]
+fn a_node_that_has_never_served_leaves_the_run_undecided_unless_only_a_primary_answers() {
+    let failing =
+        |f: &str, times: u64| (0..times).fold(Run::new(), |run, _| run.op(3, "n4", f, Some("HTTP 503")));
+    let summary = failing("read", 5).is(UNDECIDED).summary;
+    assert!(summary.starts_with("n4 has served none of 5 requests (`read`: HTTP 503)"), "{summary}");
+    for run in [
+        failing("read", 4),
+        failing("read", 5).op(4, "n4", "read", None),
+        failing("cas", 5).op(4, "n1", "cas", None),
+        failing("read", 5).promise(Plan::ANSWERS, "primary"),
+    ] {
+        run.is((Verdict::Valid, None));
+    }
+}

@@ -58,7 +58,8 @@ impl Dependencies {
         Some(slow)
     }
 
-    fn links(&self, is_wanted: impl Fn(usize) -> bool) -> String {
+    /// The links between some servers and their stores, as arguments of a fault.
+    pub(super) fn links(&self, is_wanted: impl Fn(usize) -> bool) -> String {
         let mut links = BTreeSet::new();
         for Dependency { servers, store, .. } in &self.all {
             for &server in servers.iter().filter(|server| is_wanted(**server)) {

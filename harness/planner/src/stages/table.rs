@@ -2,8 +2,8 @@
 
 use super::stage::Stage;
 use super::{
-    availability, broken_connections, burst, dependency_faults, failover, hang, jitter, lock_holders,
-    long_partition, outage, partial_partition, power_loss, random, slow_calls, split, standbys,
+    availability, broken_connections, burst, dependency_faults, failover, hang, interrupted_writes, jitter,
+    lock_holders, long_partition, outage, partial_partition, power_loss, random, slow_calls, split, standbys,
 };
 
 /// All stages in the order of time, each with its priority. A budget is spent on the lowest number first.
@@ -11,19 +11,20 @@ use super::{
 /// Restarts come early, because one may repair the damage that another stage has left in the memory of a process.
 pub static STAGES: &[(Stage, u8)] = &[
     (burst::STAGE, 1),
-    (lock_holders::STAGE, 16),
-    (availability::STAGE, 6),
+    (lock_holders::STAGE, 17),
+    (availability::STAGE, 7),
     (failover::STAGE, 2),
     (random::STAGE, 3),
-    (power_loss::STAGE, 11),
+    (power_loss::STAGE, 12),
     (dependency_faults::STAGE, 4),
-    (outage::STAGE, 8),
-    (hang::STAGE, 14),
-    (split::STAGE, 10),
-    (partial_partition::STAGE, 15),
-    (jitter::STAGE, 12),
-    (slow_calls::STAGE, 13),
-    (standbys::STAGE, 5),
-    (long_partition::STAGE, 9),
-    (broken_connections::STAGE, 7),
+    (interrupted_writes::STAGE, 5),
+    (outage::STAGE, 9),
+    (hang::STAGE, 15),
+    (split::STAGE, 11),
+    (partial_partition::STAGE, 16),
+    (jitter::STAGE, 13),
+    (slow_calls::STAGE, 14),
+    (standbys::STAGE, 6),
+    (long_partition::STAGE, 10),
+    (broken_connections::STAGE, 8),
 ];

@@ -1,6 +1,5 @@
 //! Which crashes of all its nodes a system claims to survive, judging by the faults of its search.
 
-use ordeal_core::Phase;
 use ordeal_core::internal::{DiskModel, Settings};
 use ordeal_crash_test::CrashKind;
 use ordeal_nemesis::{Clause, When};
@@ -23,9 +22,7 @@ impl CrashClaim {
     /// `sample` is a run with these clauses. Returns `None` if a crash test does not apply.
     pub(crate) fn of(sample: &Resolved, clauses: &[Clause]) -> Option<CrashClaim> {
         let plan = &sample.plan;
-        if plan.load_command().is_some()
-            || sample.workload.undisturbed_load(plan, Phase::FinalReads).is_some()
-        {
+        if plan.load_command().is_some() || sample.workload.properties(plan).judges_by_replay {
             return None;
         }
         let unclaimed = Settings::of(plan).unclaimed.unwrap_or_default();

@@ -8,7 +8,8 @@ use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::internal::suite::NOTES;
 use ordeal_core::internal::{Alternatives, EXPLANATION, KNOWN_AS, LEFT_OUT, SCRIPT, TABLE, TimeBound};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Key, Operation, RunEvent, Timeline, Verdict,
+    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, RunEvent, Timeline,
+    Verdict,
 };
 use serde::Deserialize;
 use serde_json::json;
@@ -125,10 +126,11 @@ impl Intake for Observed<'_> {
         }
         let spec = Specification::of(&checker.file, &trials);
         let analysis = Analysis::of(&spec, &trials, checker.has_faults);
-        let faults = Vec::from_iter(Timeline::of(&events).faults.iter().map(|it| (it.from_ns, it.to_ns)));
+        let windows = Timeline::of(&events).faults;
+        let faults = Vec::from_iter(windows.iter().map(|it| (it.from_ns, it.to_ns)));
         let (violations, unconfirmed) = analysis.conclude(&faults);
         let url = checker.url.clone().or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
-        Report { checker, analysis: &analysis, violations, unconfirmed, faults, url }.finding()
+        Report { checker, analysis: &analysis, violations, unconfirmed, windows, url }.finding()
     }
 }
 
@@ -143,7 +145,7 @@ struct Report<'a, 't> {
     analysis: &'a Analysis<'t>,
     violations: Vec<Violation<'a, 't>>,
     unconfirmed: Vec<&'a Suspect<'t>>,
-    faults: Vec<(u64, u64)>,
+    windows: Vec<FaultWindow>,
     url: String,
 }
 
@@ -274,7 +276,7 @@ impl<'t> Report<'_, 't> {
         if !file.requests.iter().any(|it| it.kind == Kind::Write && it.may_repeat()) {
             finding = finding.not_tested(&ONCE, "no write has a {{request_id}}");
         }
-        let Some(last_ns) = self.faults.iter().map(|(from_ns, _)| *from_ns).max() else {
+        let Some(last_ns) = self.windows.iter().map(|it| it.from_ns).max() else {
             let why = match self.checker.url {
                 Some(_) => {
                     "faults need a service that Ordeal starts; give `--target` with its Compose file or manifest in place of `--url`"
@@ -290,12 +292,24 @@ impl<'t> Report<'_, 't> {
             .tested(&WHOLE, self.interrupted().count())
     }
 
-    /// The request of each write that got no decision.
-    fn interrupted(&self) -> impl Iterator<Item = usize> {
-        self.cases()
-            .flat_map(|case| &case.trial.writes)
-            .filter(|it| !it.is_decided())
-            .map(|it| it.step.request)
+    /// The writes that got no decision.
+    fn interrupted(&self) -> impl Iterator<Item = &Exchange> {
+        self.cases().flat_map(|case| &case.trial.writes).filter(|it| !it.is_decided())
+    }
+
+    /// Names the writes that no fault of this kind has interrupted, if the run had such a fault.
+    fn spared(&self, kind: &str, noun: &str) -> Option<String> {
+        let file = &self.checker.file;
+        let windows = Vec::from_iter(self.windows.iter().filter(|window| window.fault == kind));
+        let was_hit = |it: &Exchange| {
+            windows.iter().any(|window| window.from_ns <= it.ended_ns && it.began_ns <= window.to_ns)
+        };
+        let mut spared = file.of_kind(Kind::Write);
+        spared.retain(|&write| !self.interrupted().any(|it| it.step.request == write && was_hit(it)));
+        let names = Vec::from_iter(spared.iter().map(|&write| format!("`{}`", file.requests[write].name)));
+        (!names.is_empty() && !windows.is_empty()).then(|| {
+            format!("{noun} that interrupts {} (try a higher `--rate`)", listed(&names, NAMED_MAX, ", "))
+        })
     }
 
     /// What is no violation, but may interest the owner of the service.
@@ -303,7 +317,7 @@ impl<'t> Report<'_, 't> {
         let spec = self.analysis.spec;
         let mut notes = Vec::from_iter(words::not_compared(spec));
         let mut errors = BTreeMap::new();
-        let is_calm = |it: &&Exchange| self.faults.iter().all(|(from_ns, _)| it.ended_ns < *from_ns);
+        let is_calm = |it: &&Exchange| self.windows.iter().all(|window| it.ended_ns < window.from_ns);
         let is_unusual = |it: &&Exchange| !it.is_success() && !spec.is_usual(it);
         for write in self.cases().flat_map(|case| &case.trial.writes).filter(is_calm).filter(is_unusual) {
             *errors.entry((&spec.file.requests[write.step.request].name, write.status)).or_insert(0) += 1;
@@ -345,12 +359,9 @@ impl<'t> Report<'_, 't> {
         if let Some(known) = pairs.named(Outcome::Known) {
             left_out.push(format!("races of {known} (accepted by `--known`)"));
         }
-        let spared =
-            file.of_kind(Kind::Write).into_iter().filter(|write| !self.interrupted().any(|it| it == *write));
-        let spared = Vec::from_iter(spared.map(|write| format!("`{}`", file.requests[write].name)));
-        if !spared.is_empty() && !self.faults.is_empty() {
-            left_out.push(format!("a fault during {} (run longer)", listed(&spared, NAMED_MAX, ", ")));
-        }
+        left_out.extend(
+            self.spared("kill", "a kill").into_iter().chain(self.spared("lose-response", "a lost response")),
+        );
         finding.with(TABLE, pairs.table()).with(NOTES, notes).with(LEFT_OUT, left_out)
     }
 }

@@ -78,7 +78,11 @@ def write(name: str, action: str, body: Any, request_id: str) -> Answer:
     if "no-effect" in TRAITS and action == "close":
         return 202, {}
     with nullcontext() if f"bug-unlocked-{action}" in TRAITS else lock:
-        return change(name, action, body, request_id)
+        answer = change(name, action, body, request_id)
+    if "bug-late-answer" in TRAITS and action == "load":
+        time.sleep(0.05)
+        return 200, {"credit": load(name)["credit"]}
+    return answer
 
 
 class Handler(BaseHTTPRequestHandler):
