@@ -3,8 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
+use ordeal_core::internal::URL_TARGET;
 use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError, Workload};
-use ordeal_workloads::internal::requests::{NAME as REQUESTS, URL_TARGET};
+use ordeal_workloads::internal::requests::NAME as REQUESTS;
 
 use crate::config::Config;
 use crate::entry::{Entry, Kind, OptionSpec};

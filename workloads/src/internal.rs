@@ -58,5 +58,5 @@ pub const WIDENING: [&str; 2] = [RESTING_KEYS, crate::objects::watch::STARTS.pro
 
 pub mod requests {
     //! The workload of a `.http` file.
-    pub use crate::requests::{ENTRY, FileError, NAME, Requests, URL_TARGET};
+    pub use crate::requests::{ENTRY, FileError, NAME, Requests};
 }

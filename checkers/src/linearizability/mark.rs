@@ -83,15 +83,21 @@ fn alternatives(texts: &[impl AsRef<str>]) -> String {
     Vec::from_iter(texts.iter().map(|text| shown(text.as_ref()))).join(" or ")
 }
 
-/// A read of a set or a list misses an element that had been acknowledged, or shown by another read.
+/// A read of a set or a list misses an element that had been acknowledged, or shown by another read. Or it
+/// excludes a concurrent read.
 fn lacking(case: &Case<'_>, core: &[u32], blamed: u32) -> Option<String> {
     let object = case.subject.object;
     if !is_collection(object) || !object.reads_only(blamed) {
         return None;
     }
+    let excludes =
+        |&at: &u32| object.reads_only(at) && object.contradict(at, blamed) && object.contradict(blamed, at);
     let is_contradicted =
         |&at: &u32| object.time(at).end < object.time(blamed).start && object.contradict(at, blamed);
-    let first = core.iter().copied().filter(is_contradicted).max_by_key(|&at| object.time(at).end)?;
+    let Some(first) = core.iter().copied().filter(is_contradicted).max_by_key(|&at| object.time(at).end)
+    else {
+        return core.iter().any(excludes).then(|| "neither of the two reads can follow the other".to_owned());
+    };
     let is_shown_then_missed =
         |&at: &u32| !object.reads_only(at) && !object.contradict(at, first) && object.contradict(at, blamed);
     let addition = if object.reads_only(first) {

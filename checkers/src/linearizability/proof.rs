@@ -6,13 +6,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::case::{Case, READABLE};
+use super::case::Case;
 use super::cause::related;
 use super::object::{Object, States};
 use super::refused::is_collection;
 
 /// The calls of a larger core do not speak for themselves.
 pub(super) const CORE_MAX: usize = 4;
+/// The most calls that are printed as the terms of a sum, if one call is proof enough.
+const TERMS_MAX: usize = 12;
 /// The most partial orders of the printed calls that are explored.
 const WAYS_MAX: usize = 5_000;
 
@@ -23,7 +25,7 @@ pub(super) fn calls(case: &Case<'_>, last: u32) -> Vec<u32> {
         Some(core @ [_]) if related(object, core).len() > CORE_MAX && !is_collection(object) => {
             // No choice of the writes makes this sum. A reader can see that if they are not too many.
             let terms = window(object, last, Some(core));
-            if terms.len() <= READABLE { terms } else { core.to_vec() }
+            if terms.len() <= TERMS_MAX { terms } else { core.to_vec() }
         }
         Some(core) if core.len() <= CORE_MAX => core.to_vec(),
         Some(core) => {

@@ -71,3 +71,6 @@ pub use crate::nodes::DATA_MOUNT;
 pub use crate::obligations::{LEFT_OUT, Obligation};
 pub use crate::scheduler::{Expectation, Outage, StepFacts, outage_ms_min, scheduler_with};
 pub use crate::settings::{Availability, Damage, SettingError, Settings, TIME_MS_MAX};
+
+/// The name of the target that is a service which is running already, and so gets no faults.
+pub const URL_TARGET: &str = "url";

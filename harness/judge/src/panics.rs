@@ -161,8 +161,13 @@ fn restarts_in_words(
         let line = cause.line(&exit).map(|line| quoted(cut(line, ERROR_CHARS)));
         let error = format!("{}: {}", names.get(&exit.node), line.or(exit.status).unwrap_or_default());
         // Times and ids differ from one crash to the next.
-        let words = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
-        match errors.iter_mut().find(|(known, _)| words(known) == words(&error)) {
+        let words = |text: &str| {
+            String::from_iter(text.split(' ').skip(1).filter(|it| !it.contains(char::is_numeric)))
+        };
+        match errors
+            .iter_mut()
+            .find(|(known, _)| known.starts_with(names.get(&exit.node)) && words(known) == words(&error))
+        {
             Some((_, times)) => *times += 1,
             None => errors.push((error, 1)),
         }

@@ -5,7 +5,7 @@ use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::internal::rules::Evidence;
 use ordeal_core::internal::suite::{self, is_suite};
-use ordeal_core::internal::{NodeNames, TypedPlan};
+use ordeal_core::internal::{NodeNames, TypedPlan, URL_TARGET};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, Checker, Finding, History, Judgement, Limits, Plan, Timeline, Topology, Verdict, Workload,
@@ -269,7 +269,10 @@ impl<'a> RunCheckers<'a> {
         }
         let faults = Faults::new(kinds).one_suffices(plan.has_scenarios()).with_optional(extra_kinds(plan));
         checkers.push((Subject::Faults, Box::new(faults)));
-        checkers.push((Subject::Crashes, Box::new(Crashes)));
+        // Ordeal does not see the processes of a service that it has not started.
+        if plan.target != URL_TARGET {
+            checkers.push((Subject::Crashes, Box::new(Crashes)));
+        }
         checkers.push((Subject::Recovery, recovery::checker(dir, plan, topology, workload)));
         checkers.push((Subject::Other, streaming(client_exits::NAME, ClientExits::default)));
         checkers.push((Subject::Obligations, obligations::checker(dir, plan, workload)));

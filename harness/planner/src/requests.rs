@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
+use ordeal_core::internal::URL_TARGET;
 use ordeal_targets::internal::{requests_file, set_requests};
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::internal::requests::{NAME, Requests, URL_TARGET};
+use ordeal_workloads::internal::requests::{NAME, Requests};
 
 use crate::RunRequest;
 use crate::error::{PlanError, invalid};

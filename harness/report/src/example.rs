@@ -243,8 +243,8 @@ fn exchange(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], term
     let own_key = op.key().map(ToString::to_string);
     let key = anomaly.key.as_ref().map(ToString::to_string);
     ids.extend(key.as_deref());
-    // The ids in a quoted response are all its ids.
-    if !anomaly.sentence().contains('→') {
+    // The ids in a quoted response are all its ids. Others would pick an element in place of one that is missing.
+    if !anomaly.sentence().contains('→') && ids_in(text).is_empty() {
         ids.extend(ids_in(anomaly.sentence()));
     }
     ids.retain(|id| Some(*id) != own_key.as_deref());

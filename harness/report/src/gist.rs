@@ -175,6 +175,15 @@ fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) 
                 flatten(Field { path, value, id: first(own) }, focus, fields);
             }
         }
+        list if !named_records(list, focus).is_empty() => {
+            for (place, value) in named_records(list, focus) {
+                flatten(
+                    Field { path: format!("{}[{place}]", field.path), value, id: Some(0) },
+                    focus,
+                    fields,
+                );
+            }
+        }
         container => match element(container, focus) {
             Some((at, value)) if value.is_object() || container.is_object() => {
                 let path = format!("{}[{}]", field.path, focus.ids[at]);
@@ -192,6 +201,29 @@ fn element<'v>(container: &'v Value, focus: Focus<'_>) -> Option<(usize, &'v Val
         Value::Object(map) => Some((at, map.get(*id)?)),
         _ => None,
     })
+}
+
+/// What a text is about: its ids among those of the focus, or else its whole numbers.
+fn subjects<'f>(focus: Focus<'f>) -> Vec<&'f str> {
+    let ids = Vec::from_iter(focus.ids.iter().copied().filter(|id| shows(focus.text, id)));
+    let numbers = focus.text.split([' ', ',', ':']).filter(|word| word.parse::<i64>().is_ok());
+    if ids.is_empty() { numbers.collect() } else { ids }
+}
+
+/// The records of a list that one id does not pick, each with its place: the few with the same id of the focus's text,
+/// or those that alone have one of its numbers.
+fn named_records<'v>(list: &'v Value, focus: Focus<'_>) -> Vec<(usize, &'v Value)> {
+    let mut named = Vec::new();
+    let records = list.as_array().filter(|items| items.len() > 1 && items[0].is_object());
+    for subject in subjects(focus) {
+        let items = records.into_iter().flatten().enumerate();
+        let found = Vec::from_iter(items.filter(|(_, item)| mentions(item, subject)));
+        let counts = if subject.parse::<i64>().is_ok() { 1..2 } else { 2..ITEMS_MAX };
+        named.extend(found.iter().filter(|_| counts.contains(&found.len())));
+    }
+    named.sort_unstable_by_key(|(place, _)| *place);
+    named.dedup();
+    named
 }
 
 /// How much a value tells by itself, in descending order.
@@ -243,7 +275,9 @@ fn ranked<'v>(value: &'v Value, focus: Focus<'_>) -> Vec<Ranked<'v>> {
         let word = value.as_str().filter(|word| !word.is_empty() && !focus.ids.contains(word));
         let is_label = path == REQUEST_ID || path.ends_with(".id");
         let is_named = !is_label && names().chain(word).any(|it| shows(focus.text, it));
-        let is_evidence = is_named || (id.is_some() && relevance(value, focus) == Relevance::NumberInFocus);
+        let is_named_id = path.contains('[') && value.as_str().is_some_and(|it| shows(focus.text, it));
+        let is_evidence = is_named
+            || (id.is_some() && (is_named_id || relevance(value, focus) == Relevance::NumberInFocus));
         let text = written(value, focus);
         let rank =
             (is_label, !is_named, id.unwrap_or(usize::MAX), relevance(value, focus), path.len() + text.len());
@@ -260,7 +294,10 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
         }
         Value::Array(items) => match element(value, focus) {
             Some((_, item)) => format!("[{} among {} items]", written(item, focus), items.len()),
-            None => format!("[{} items]", items.len()),
+            None => match subjects(focus).first().filter(|it| !mentions(value, it)) {
+                Some(id) => format!("[{} items, none with {id}]", items.len()),
+                None => format!("[{} items]", items.len()),
+            },
         },
         _ if has_fields(value, focus) => {
             let fields = ranked(value, focus).into_iter().map(|it| format!("{}: {}", it.path, it.text));

@@ -95,7 +95,8 @@ fn examples(rule: &ListedRule) -> Vec<String> {
         for request in &example.requests {
             let exchange = request.exchange.uncut(REQUEST_COLUMNS);
             lines.push(code(
-                format!("{} {} {exchange} {}", period(request), request.place, mark(request)).trim_end(),
+                format!("{} {} {exchange} {}", period(example, request), request.place, mark(request))
+                    .trim_end(),
             ));
         }
         lines.extend(example.explanation.iter().map(|line| code(line)));

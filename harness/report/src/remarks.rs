@@ -1,7 +1,7 @@
 //! What stands below the list of rules: the limits of the verdict.
 
 use ordeal_core::internal::suite::{NOTES, WORKLOAD};
-use ordeal_core::internal::{POWER_LOSS_STAGE, StageSpan};
+use ordeal_core::internal::{POWER_LOSS_STAGE, StageSpan, URL_TARGET};
 use ordeal_core::{Anomaly, Verdict};
 
 use crate::sentence::{UNTRIED, UNTRIED_LONG_FAULTS, caveats, left_out, not_counted, phrases, stages};
@@ -15,7 +15,9 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
         let faults = format::faults(judged);
         let groups = phrases(judgement, UNTRIED);
         if faults.is_empty() {
-            lacking.push("any fault (give `--faults all`)".to_owned());
+            let is_running = judged.plan.is_some_and(|plan| plan.target == URL_TARGET);
+            lacking
+                .push(format!("any fault (give `{}`)", if is_running { "--target" } else { "--faults all" }));
         } else if !groups.is_empty() {
             lacking.push(format!("other faults, such as `--faults {}`", groups.join(",")));
         }

@@ -97,7 +97,7 @@ fn requests(example: &Example) -> Markup {
             ol.requests {
                 @for request in &example.requests {
                     li {
-                        span { (period(request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS))
+                        span { (period(example, request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS))
                         @if request.wrong.is_some() { " " mark { (mark(request)) } }
                     }
                 }

@@ -99,10 +99,20 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     sentences.join(" ")
 }
 
-/// When a request was in progress, or else its place in the history.
-pub(crate) fn period(request: &CitedRequest) -> String {
+/// When a request was in progress, or else its place in the history. The times have more digits if the example would
+/// otherwise hide that one request ended before another began.
+pub(crate) fn period(example: &Example, request: &CitedRequest) -> String {
+    let seconds = |ns: u64, digits: usize| format!("{:.digits$}", ns as f64 / 1e6 / 1e3);
+    let spans = || example.requests.iter().filter_map(|request| request.span_ns);
+    let shows_order = |&digits: &usize| {
+        let looks_equal = |end_ns: u64, start_ns: u64| seconds(end_ns, digits) == seconds(start_ns, digits);
+        !spans().any(|(_, end_ns)| {
+            spans().any(|(start_ns, _)| end_ns < start_ns && looks_equal(end_ns, start_ns))
+        })
+    };
+    let digits = (3..6).find(shows_order).unwrap_or(6);
     match request.span_ns {
-        Some((from_ns, to_ns)) => format!("{}–{} s", format::seconds(from_ns), format::seconds(to_ns)),
+        Some((from_ns, to_ns)) => format!("{}–{} s", seconds(from_ns, digits), seconds(to_ns, digits)),
         None => format!("#{}", request.event),
     }
 }
@@ -172,6 +182,7 @@ impl Lines {
         let widest = |text: &dyn Fn(&CitedRequest) -> String| {
             example.requests.iter().map(|request| columns(&text(request))).max().unwrap_or(0)
         };
+        let period = |request: &CitedRequest| period(example, request);
         let period_columns = widest(&period);
         let place_columns = widest(&|request| line(&request.place));
         for request in &example.requests {
@@ -278,6 +289,20 @@ mod tests {
     1 other rule held.
 ";
         assert_eq!(text(vec![found.clone(), found], Length::Short), expected);
+    }
+
+    #[test]
+    fn times_have_the_digits_that_show_their_order() {
+        let events = [
+            (1_000_000, 0, "invoke", "write"),
+            (2_010_000, 0, "ok", "write"),
+            (2_020_000, 1, "invoke", "read"),
+            (3_000_000, 1, "ok", "read"),
+        ];
+        let judgement = Judgement::of(vec![invalid(vec![stale(0)])]);
+        let list = RuleList::of(&Judged::of_file(&history(&events), &judgement));
+        let text = rule_text(&list, Length::Short, Style::default());
+        assert!(text.contains("0.00100–0.00201 s") && text.contains("0.00202–0.00300 s"), "{text}");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_core::internal::{Properties, Settings};
+use ordeal_core::internal::{Properties, Settings, URL_TARGET};
 use ordeal_core::{Checker, Client, Event, Generator, Key, Op, Phase, Plan, Sequence, Workload};
 use ordeal_os::mutex::lock;
 use serde::Deserialize;
@@ -29,7 +29,6 @@ use self::live::client::RequestClient;
 use self::live::rounds::Run;
 use self::live::session::Session;
 use self::trial::Invocation;
-pub use self::trial::URL_TARGET;
 use crate::load::races::pairs_of;
 use crate::registry::Entry;
 

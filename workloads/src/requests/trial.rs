@@ -11,8 +11,6 @@ use serde_json::{Value, json};
 
 use super::file::{Kind, RequestFile};
 
-/// The name of the target that is a service which is running already.
-pub const URL_TARGET: &str = "url";
 /// What stands for the key, and for a date, in an answer that is compared.
 pub(super) const ANY_KEY: &str = "{key}";
 pub(super) const ANY_TIME: &str = "{time}";

@@ -7,8 +7,8 @@ use ordeal_core::EventKind;
 use super::OpTiming;
 use super::figures::SLOW_NS_MIN;
 
-/// Marks the operations that may include the start of a client, and deducts that time from them: everything before the
-/// first fault, or later as much as a first operation took then. The operations are sorted by their start.
+/// Marks the operations that may include the start of a client, and deducts that time from them: all of a first
+/// operation that began before the first fault, or later as much as those took. The operations are sorted by their start.
 pub(super) fn deduct(operations: &mut [OpTiming], first_fault_ns: u64) {
     // By process, whether its last operation may have timed out.
     let mut timed_out: BTreeMap<u32, bool> = BTreeMap::new();
@@ -17,8 +17,9 @@ pub(super) fn deduct(operations: &mut [OpTiming], first_fault_ns: u64) {
         let is_timeout = seen.kind != EventKind::Ok && seen.latency_ns() > SLOW_NS_MIN;
         let before = timed_out.insert(seen.process, is_timeout);
         seen.starts_client = before != Some(false);
-        if before.is_none() && seen.kind == EventKind::Ok && seen.to_ns < first_fault_ns {
+        if before.is_none() && seen.kind == EventKind::Ok && seen.from_ns < first_fault_ns {
             startups_ns.push(seen.latency_ns());
+            seen.counts_from_ns = seen.to_ns;
         }
     }
     startups_ns.sort_unstable();
@@ -27,6 +28,6 @@ pub(super) fn deduct(operations: &mut [OpTiming], first_fault_ns: u64) {
         // A failure that took longer than a start is a timeout, also before the first fault.
         let excused_ns = if seen.kind == EventKind::Ok { first_fault_ns } else { 0 };
         let started_ns = seen.from_ns.saturating_add(startup_ns).max(excused_ns);
-        seen.counts_from_ns = started_ns.min(seen.to_ns).max(seen.from_ns);
+        seen.counts_from_ns = started_ns.min(seen.to_ns).max(seen.counts_from_ns);
     }
 }

@@ -104,10 +104,12 @@ fn the_start_of_client_programs_does_not_count() {
     assert_eq!(delayed.verdict, Verdict::Invalid, "{delayed:#?}");
     let baseline = Outage::new(Some(100)).check(&slow_from(5_000));
     assert_eq!((baseline.verdict, &baseline.measurements["longest_ms"]), (Verdict::Valid, &json!(0.0)));
-    // These hang from the beginning of the fault on.
-    let hanging = lasting(calm(), |_, at_ms| if at_ms < 2_990 { 5_000 } else { 5 });
+    let starting = lasting(calm(), |_, at_ms| if at_ms < 2_990 { 5_000 } else { 5 });
+    assert_ne!(Outage::new(Some(1_000)).check(&starting).verdict, Verdict::Invalid);
+    // These have started, and hang from the beginning of the fault on.
+    let hanging = lasting(calm(), |_, at_ms| if (3_000..3_100).contains(&at_ms) { 2_000 } else { 5 });
     let hanging = Outage::new(Some(1_000)).check(&hanging);
-    assert_eq!(hanging.measurements["outages_ms"][0][0], json!(3_000.0), "{hanging:#?}");
+    assert_eq!(hanging.verdict, Verdict::Invalid, "{hanging:#?}");
 }
 
 #[test]

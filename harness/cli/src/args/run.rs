@@ -6,10 +6,10 @@ use std::time::Duration;
 use clap::ValueEnum;
 use ordeal_campaign::internal::Order;
 use ordeal_core::internal::DiskModel;
+use ordeal_core::internal::URL_TARGET;
 use ordeal_engine::RunFiles;
 use ordeal_engine::run::{EarlyStop, RunOptions, read_order};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
-use ordeal_workloads::internal::requests::URL_TARGET;
 
 use super::stack::StackArgs;
 use super::values::{Rate, concurrency, duration, load_time, rate, target, upgrade};

@@ -134,6 +134,22 @@ fn each_write_meets_a_kill_that_shows_whether_it_is_atomic() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_write_races_for_the_last_place_below_a_limit() {
+    let folder = folder();
+    assert!(
+        !beside(&folder, "three-loads", &format!("{RUN} --out right"))
+            .exits(0)
+            .both()
+            .contains("No node crashes")
+    );
+    beside(&folder, "bug-early-limit,refuses-with-200", &format!("{RUN} --out silent")).exits(1);
+    beside(&folder, "bug-early-limit", &format!("{RUN} --out wrong"))
+        .exits(1)
+        .prints("Before: card, load, load.");
+}
+
+#[test]
 fn a_service_that_is_no_specification_leaves_the_run_undecided() {
     beside(&folder(), "quota", RUN).exits(3).prints("`load` gets 200 or 402");
     beside(&folder(), "no-effect", RUN).exits(3).prints("`close` had no effect");

@@ -21,14 +21,14 @@ pub struct Race {
     pub first: Op,
     /// The write of the other client; `None`: the next one that the generator gives it.
     pub second: Option<Op>,
-    /// Whether both go to one node. Otherwise, the other client may be at any node.
+    /// Whether both go to one node. Otherwise, the other client is at another node, if that has writers.
     pub same_node: bool,
     /// How much later the second is sent, as a share of a write's latency, from 0 to 1.
     pub offset: f64,
 }
 
 impl Race {
-    /// Half of the races go to one node for certain, and half have no offset.
+    /// Half of the races go to one node, and half have no offset.
     pub fn new(rng: &mut Rng, first: Op, second: Option<Op>) -> Self {
         let offset = if rng.chance(0.5) { 0.0 } else { rng.below(100) as f64 / 100.0 };
         Race { first, second, same_node: rng.chance(0.5), offset }

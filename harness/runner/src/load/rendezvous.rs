@@ -23,8 +23,8 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 pub(super) struct Rendezvous {
     /// The place of each worker that has written, by its thread.
     writers: Mutex<BTreeMap<usize, usize>>,
-    /// Each with the place of the workers that may take it; `None`: any.
-    invitations: Mutex<Vec<(Option<usize>, Invitation)>>,
+    /// Each with the places of the workers that may take it.
+    invitations: Mutex<Vec<(Vec<usize>, Invitation)>>,
     /// Each worker that waits for a drawn write holds a clone.
     drawing: Arc<()>,
     posted: Notify,
@@ -69,10 +69,10 @@ impl Rendezvous {
         mutex::lock(&self.writers).insert(ask.thread, ask.node);
     }
 
-    /// Whether another worker has written, at this place or at any.
-    pub(super) fn has_rival(&self, ask: Ask, place: Option<usize>) -> bool {
+    /// The places of the other workers that have written.
+    pub(super) fn rivals(&self, ask: Ask) -> Vec<usize> {
         let writers = mutex::lock(&self.writers);
-        writers.iter().any(|(thread, at)| *thread != ask.thread && place.is_none_or(|place| place == *at))
+        writers.iter().filter(|(thread, _)| **thread != ask.thread).map(|(_, place)| *place).collect()
     }
 
     pub(super) fn awaits_drawn_write(&self) -> bool {
@@ -82,10 +82,13 @@ impl Rendezvous {
     /// Returns as soon as another worker begins the second write; `None` if none is free in time.
     pub(super) async fn invite(&self, ask: Ask, race: &Race, latency: Duration) -> Option<Rival> {
         let is_drawn = race.second.is_none();
-        // A drawn write suits any node, so it need not do without a rival.
-        let is_local = race.same_node && (!is_drawn || self.has_rival(ask, Some(ask.node)));
-        let place = is_local.then_some(ask.node);
-        if !self.has_rival(ask, place) {
+        let mut places = self.rivals(ask);
+        let is_wanted = |place: &usize| (*place == ask.node) == race.same_node;
+        // Only a given write for the same node does not suit any other.
+        if places.iter().any(is_wanted) || (race.same_node && !is_drawn) {
+            places.retain(is_wanted);
+        }
+        if places.is_empty() {
             return None;
         }
         let _drawing = is_drawn.then(|| Arc::clone(&self.drawing));
@@ -94,7 +97,7 @@ impl Rendezvous {
         let delay = latency.min(WAIT_MAX).mul_f64(race.offset);
         let invitation =
             Invitation { write: race.second.clone(), delay, accepted: Some(accepted), _running: running };
-        mutex::lock(&self.invitations).push((place, invitation));
+        mutex::lock(&self.invitations).push((places, invitation));
         self.posted.notify_waiters();
         let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, WAIT_MAX);
         timeout(wait, acceptance).await.ok()?.ok()?;
@@ -115,7 +118,7 @@ impl Rendezvous {
     fn try_take(&self, place: usize) -> Option<Invitation> {
         let mut invitations = mutex::lock(&self.invitations);
         invitations.retain(|(_, it)| it.is_open());
-        let at = invitations.iter().position(|(wanted, _)| wanted.is_none_or(|wanted| wanted == place))?;
+        let at = invitations.iter().position(|(wanted, _)| wanted.contains(&place))?;
         Some(invitations.remove(at).1)
     }
 }
@@ -140,7 +143,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_writer_at_the_right_node_gets_the_second_write() {
-        for (same_node, place, is_met) in [(true, 0, true), (true, 1, false), (false, 1, true)] {
+        for (same_node, place, is_met) in
+            [(true, 0, true), (true, 1, false), (false, 1, true), (false, 0, false)]
+        {
             let rendezvous = Rendezvous::default();
             (0..4).for_each(|thread| rendezvous.add_writer(ask(thread)));
             let race = race(same_node);
@@ -171,8 +176,8 @@ mod tests {
     fn a_worker_is_not_its_own_rival() {
         let rendezvous = Rendezvous::default();
         rendezvous.add_writer(ask(0));
-        assert!(!rendezvous.has_rival(ask(0), None));
+        assert!(rendezvous.rivals(ask(0)).is_empty());
         rendezvous.add_writer(ask(1));
-        assert!(rendezvous.has_rival(ask(0), None) && !rendezvous.has_rival(ask(0), Some(0)));
+        assert_eq!(rendezvous.rivals(ask(0)), [1]);
     }
 }

@@ -202,7 +202,7 @@ impl RequestFile {
             return lacking("nothing shows what the writes did; add a GET, or mark a request with `# @read`");
         }
         // Such a setup may get a cookie that names the object. Only the run can tell.
-        let may_have_cookie = self.requests.iter().any(|it| it.kind == Kind::Setup && it.is_keyed);
+        let may_have_cookie = self.requests.iter().any(|it| it.kind == Kind::Setup);
         let is_shared = |it: &&Request| matches!(it.kind, Kind::Write | Kind::Read) && !it.is_keyed;
         match self.requests.iter().find(is_shared) {
             Some(shared) if !may_have_cookie => Err(Flaw::at(shared.line)(shared.shares_its_object())),

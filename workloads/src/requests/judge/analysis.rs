@@ -61,8 +61,10 @@ pub(in crate::requests) enum Need<'t> {
     Reread(&'t Trial, Duration),
     /// So many further replays.
     More(usize),
-    /// Further races.
-    Tries,
+    /// Further races, whose writes are placed like those that went wrong.
+    Tries {
+        same_node: bool,
+    },
 }
 
 impl Need<'_> {
@@ -74,7 +76,7 @@ impl Need<'_> {
             Need::Aged(_) => 2,
             Need::Reread(..) => 3,
             Need::More(_) => 4,
-            Need::Tries => 5,
+            Need::Tries { .. } => 5,
         }
     }
 }
@@ -308,7 +310,9 @@ impl<'t> Analysis<'t> {
             && wrong.iter().chain([&witness]).all(|&at| self.is_vetted(&self.suspects[at]));
         self.retried.push(Retried { witness, proof: is_confirmed.then_some(proof) });
         if wrong.len() < needed && tries.len() < TRIES_MAX {
-            self.lacks.push(Lack { need: Need::Tries, sequence });
+            let writes = &suspect.case.trial.writes;
+            let same_node = writes.iter().take(2).all(|write| write.node == writes[0].node);
+            self.lacks.push(Lack { need: Need::Tries { same_node }, sequence });
         }
         wrong
     }

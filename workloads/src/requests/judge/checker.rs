@@ -192,6 +192,15 @@ impl<'t> Report<'_, 't> {
             ));
         }
         if let Some(write) = file.of_kind(Kind::Write).into_iter().find(|&write| !spec.is_visible(write)) {
+            if let Some(read) =
+                file.of_kind(Kind::Read).into_iter().find(|&it| spec.masked_paths(it).contains("$"))
+            {
+                return Some(format!(
+                    "`{}` answers differently after the same requests, even one at a time, so nothing of it is compared. \
+                     Writes may be answered before they are stored; if that is intended, add `# @settle`",
+                    file.requests[read].name
+                ));
+            }
             return Some(format!(
                 "`{}` had no effect that is compared; add a read that shows it, a `# @setup` that it needs, or `# @settle` \
                  if it comes late, or mark it `# @read`",
@@ -206,9 +215,13 @@ impl<'t> Report<'_, 't> {
                     .map(|(_, path)| format!("${}", String::from_iter(path.iter().map(|it| written(it))))),
             );
             let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
+            let remedy = if case.trial.writes.iter().all(Exchange::is_decided) {
+                "Run longer, or add `# @ignore` if that varies by itself"
+            } else {
+                "A write was interrupted, and may be half applied; to see that again, give `--faults kill --for 2m`"
+            };
             return Some(format!(
-                "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. Run longer, or add \
-                 `# @ignore` if that varies by itself",
+                "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. {remedy}",
                 count(self.unconfirmed.len(), "key"),
                 case.trial.key,
                 words::pair(file, case.pair())

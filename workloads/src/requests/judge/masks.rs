@@ -28,10 +28,17 @@ pub(super) struct Mask {
     compared: Compared,
     /// Whether it is an object whose names are ids. It is then compared like the list of its values.
     is_keyed_by_ids: bool,
+    /// Whether the fields of its items pair up differently, as after a random choice. Each field is then compared alone.
+    is_by_columns: bool,
     children: BTreeMap<String, Mask>,
 }
 
-static EXACT: Mask = Mask { compared: Compared::Wholly, is_keyed_by_ids: false, children: BTreeMap::new() };
+static EXACT: Mask = Mask {
+    compared: Compared::Wholly,
+    is_keyed_by_ids: false,
+    is_by_columns: false,
+    children: BTreeMap::new(),
+};
 
 impl Mask {
     pub(super) fn ignore(&mut self, path: &[String]) {
@@ -62,7 +69,9 @@ impl Mask {
             if our_items.len() != their_items.len() {
                 self.compared = Compared::Not;
             } else if !our_items.is_empty() {
-                self.child(ITEMS).widen(&our_items, &their_items);
+                let child = self.child(ITEMS);
+                child.widen(&our_items, &their_items);
+                self.is_by_columns |= !are_alike(&our_items, &their_items, |it| child.apply(it));
             }
             for name in our_names.union(&their_names).filter(|_| our_items.is_empty()) {
                 let [ours, theirs] =
@@ -88,6 +97,10 @@ impl Mask {
             (Compared::Presence | Compared::Not, ..) => MASKED.into(),
             (_, Some(items), _) => {
                 let mut items = Vec::from_iter(items.into_iter().map(|item| child(ITEMS).apply(item)));
+                if self.is_by_columns {
+                    let columns = leaves(&items.into()).into_iter();
+                    return columns.map(|(path, values)| (path.join("."), values.join(", "))).collect();
+                }
                 items.sort_by_cached_key(Value::to_string);
                 items.into()
             }
@@ -190,6 +203,13 @@ mod tests {
         let without_an_id = json!({ "id": null, "items": one["items"] });
         assert_ne!(mask.apply(&without_an_item), mask.apply(&one));
         assert_ne!(mask.apply(&without_an_id), mask.apply(&one));
+    }
+
+    #[test]
+    fn after_a_random_choice_only_the_number_of_chosen_items_counts() {
+        let jobs = |a: bool, b: bool| json!([{ "name": "a", "taken": a }, { "name": "b", "taken": b }]);
+        let mask = learnt(&jobs(true, false), &jobs(false, true));
+        assert_ne!(mask.apply(&jobs(true, true)), mask.apply(&jobs(true, false)));
     }
 
     #[test]

@@ -136,6 +136,16 @@ impl<'t> Specification<'t> {
         })
     }
 
+    /// How many writes of a sequence were accepted before the first refusal, if there is one. A refusal with the
+    /// status 200 shows as a last answer that repeats.
+    pub(in crate::requests) fn accepted_writes(&self, sequence: &Sequence) -> Option<usize> {
+        let writes = &self.samples(sequence).first()?.trial.writes;
+        let last = self.answer(writes.last()?);
+        let before_last_answer = || Some(writes.iter().rposition(|it| self.answer(it) != last)? + 1);
+        let refused = writes.iter().position(|it| !self.is_acknowledged(it));
+        refused.or_else(|| before_last_answer().filter(|accepted| accepted + 1 < writes.len()))
+    }
+
     /// Whether any replay has shown an effect of this write.
     pub(super) fn is_visible(&self, write: usize) -> bool {
         self.effective.iter().any(|(request, _)| *request == write)

@@ -20,7 +20,8 @@ use crate::requests::trial::{Invocation, Purpose, Role, Sequence, Step, Trials};
 #[derive(Clone, Copy)]
 pub(super) enum Action {
     Send(usize, Role, Step),
-    Race(usize, [Step; 2]),
+    /// With whether both writes go to one node; `None` leaves that to chance.
+    Race(usize, [Step; 2], Option<bool>),
     Wait(Duration),
 }
 
@@ -51,7 +52,7 @@ impl Job {
     fn place_if_ready(&mut self, now: Instant) -> Option<usize> {
         while self.open == 0 && self.ready <= now {
             match *self.actions.front()? {
-                Action::Send(place, ..) | Action::Race(place, _) => return Some(place),
+                Action::Send(place, ..) | Action::Race(place, ..) => return Some(place),
                 Action::Wait(time) => self.ready = now + time,
             }
             self.actions.pop_front();
@@ -71,8 +72,11 @@ pub(super) enum Batch {
     OneAtATime(Vec<Job>),
     AtOnce(Vec<Job>),
     /// Each of these is raced on a fresh key, as soon as a client has nothing else to do.
-    Races(Purpose, Box<dyn Iterator<Item = Sequence> + Send>),
+    Races(Purpose, Races),
 }
+
+/// Each with the placement of [`Action::Race`].
+type Races = Box<dyn Iterator<Item = (Sequence, Option<bool>)> + Send>;
 
 /// Chooses each batch when the one before it is done.
 pub(super) trait Supply: Send {
@@ -92,11 +96,11 @@ pub(in crate::requests) struct Jobs {
     supply: Option<Box<dyn Supply>>,
     jobs: VecDeque<Job>,
     is_one_at_a_time: bool,
-    races: Option<(Purpose, Box<dyn Iterator<Item = Sequence> + Send>)>,
+    races: Option<(Purpose, Races)>,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
-    /// The rival of the write that was given out last.
-    second: Option<Op>,
+    /// The rival of the write that was given out last, with its placement.
+    second: Option<(Op, Option<bool>)>,
     places: usize,
     /// Those at which the load has clients.
     used_places: usize,
@@ -146,7 +150,7 @@ impl Jobs {
     /// Begins the next race of the batch at this place. Returns false if there is none.
     fn begin_race(&mut self, place: usize) -> bool {
         let Some((purpose, races)) = &mut self.races else { return false };
-        let Some(Sequence { lead, mut writes }) = races.next() else {
+        let Some((Sequence { lead, mut writes }, same_node)) = races.next() else {
             self.races = None;
             return false;
         };
@@ -159,7 +163,7 @@ impl Jobs {
         }
         self.rng.shuffle(&mut writes);
         match writes[..] {
-            [first, second] => actions.push(Action::Race(place, [first, second])),
+            [first, second] => actions.push(Action::Race(place, [first, second], same_node)),
             _ => actions.extend(writes.into_iter().map(|step| Action::Send(place, Role::Write, step))),
         }
         actions.extend(reads(file, reader, Role::Early));
@@ -171,9 +175,9 @@ impl Jobs {
     fn advance(&mut self, at: usize) -> Option<Op> {
         let op = match self.jobs[at].actions.pop_front()? {
             Action::Send(_, role, step) => self.op(at, role, step),
-            Action::Race(_, writes) => {
+            Action::Race(_, writes, same_node) => {
                 let [first, second] = writes.map(|step| self.op(at, Role::Write, step));
-                self.second = first.as_ref().and(second);
+                self.second = first.as_ref().and(second).map(|second| (second, same_node));
                 first
             }
             Action::Wait(_) => None,
@@ -245,8 +249,9 @@ impl Generator for Jobs {
     }
 
     fn arrange(&mut self, _ask: Ask, write: &Op) -> Option<Vec<Turn>> {
-        let second = self.second.take()?;
-        Some(vec![Turn::Race(Race::new(&mut self.rng, write.clone(), Some(second)))])
+        let (second, same_node) = self.second.take()?;
+        let race = Race::new(&mut self.rng, write.clone(), Some(second));
+        Some(vec![Turn::Race(Race { same_node: same_node.unwrap_or(race.same_node), ..race })])
     }
 
     fn adopt(&mut self, ask: Ask, op: &Op) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::HttpStatus;
+use ordeal_core::internal::{HttpStatus, URL_TARGET};
 use ordeal_core::{CLIENT_ERROR, Plan, Rng};
 use ordeal_os::mutex::lock;
 
@@ -16,7 +16,7 @@ use crate::requests::judge::analysis::{Analysis, Lack, Need, has_faults};
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::spec::Specification;
 use crate::requests::judge::words;
-use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Step, Trial, Trials, URL_TARGET};
+use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Step, Trial, Trials};
 
 /// How many replays of one sequence may fail before it is given up.
 const SPARE_ATTEMPTS: usize = 3;
@@ -207,7 +207,7 @@ impl Supply for Load {
     fn next(&mut self, _trials: &Trials) -> Result<Option<Batch>, String> {
         let Some(learnt) = self.learnt.get().filter(|_| self.keys > 0) else { return Ok(None) };
         let races = learnt.scenarios.clone().into_iter().cycle().take(std::mem::take(&mut self.keys));
-        Ok(Some(Batch::Races(Purpose::Load, Box::new(races))))
+        Ok(Some(Batch::Races(Purpose::Load, Box::new(races.map(|race| (race, None))))))
     }
 }
 
@@ -304,7 +304,7 @@ impl Judging {
     fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
         let id = |lack: &Lack<'_>| (lack.need.rank(), lack.sequence.clone());
         let batches_max = |lack: &Lack<'_>| {
-            if matches!(lack.need, Need::Tries) { TRY_BATCHES_MAX } else { SPARE_ATTEMPTS + 1 }
+            if matches!(lack.need, Need::Tries { .. }) { TRY_BATCHES_MAX } else { SPARE_ATTEMPTS + 1 }
         };
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
@@ -332,7 +332,7 @@ impl Judging {
                     jobs.push(job);
                 }
                 Need::Reread(trial, pause) => jobs.push(self.read_everywhere(trial, pause)),
-                Need::Tries => races.push(sequence.clone()),
+                Need::Tries { same_node } => races.push((sequence.clone(), Some(same_node))),
             }
         }
         let tries = TRIES_PER_BATCH * races.len();

@@ -9,10 +9,12 @@ use crate::requests::file::{Kind, RequestFile};
 use crate::requests::judge::spec::Specification;
 use crate::requests::trial::{Sequence, Step};
 
-/// The `{{n}}` of the two writes of a race. The writes before it have 1, 2 and 3.
+/// The `{{n}}` of the two writes of a race. The writes before it count from 1.
 const RACE_NS: [u32; 2] = [10, 20];
-/// The most writes before a race.
+/// The most writes before a race, besides those that lead up to a limit.
 const PREFIX_MAX: usize = 3;
+/// The highest limit on the repeats of a write that is found.
+const LIMIT_MAX: usize = 5;
 /// All writes are tried after this many prefixes. Further ones, up to the maximum, only serve writes without an effect.
 const PREFIXES_MIN: usize = 2;
 const PREFIXES_MAX: usize = 16;
@@ -76,7 +78,33 @@ pub(super) fn prefixes(
         idle.retain(|write| !prefix.effective.contains(write));
         found.push(prefix);
     }
-    Ok(found)
+    let mut last_places = Vec::new();
+    for write in all {
+        last_places.extend(before_limit(spec, &found, write, wants)?);
+    }
+    Ok(last_places.into_iter().chain(found).collect())
+}
+
+/// If a write is refused after a few repeats, the prefix that leaves room for just one.
+fn before_limit(
+    spec: &Specification<'_>,
+    found: &[Prefix],
+    write: usize,
+    wants: &dyn Fn(&Sequence, usize) -> bool,
+) -> Result<Option<Prefix>, Vec<Sequence>> {
+    let Some(first) = found.iter().find(|prefix| prefix.effective.contains(&write)) else { return Ok(None) };
+    let repeats = (first.writes.len() as u32 + 1..).take(LIMIT_MAX + 1).map(|n| Step { request: write, n });
+    let repeated = Sequence { writes: repeats.collect(), ..sequence(spec.file, &first.writes, &[write]) };
+    if wants(&repeated, 1) {
+        return Err(vec![repeated]);
+    }
+    match spec.accepted_writes(&repeated) {
+        Some(limit @ 2..) => {
+            try_after(spec, &[first.writes.clone(), vec![write; limit - 1]].concat(), &[write], wants)
+                .map(Some)
+        }
+        _ => Ok(None),
+    }
 }
 
 fn try_after(

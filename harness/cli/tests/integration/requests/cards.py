@@ -61,6 +61,8 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
             save("quota", (load("quota") or 0) + 1)
             if load("quota") > 30:
                 return 402, {}
+        if "three-loads" in TRAITS and len(card["seen"]) >= 3:
+            return 409, {}
         card["seen"].append(request_id)
         card["credit"] += body["amount"]
         if "bug-two-commits" in TRAITS:
@@ -72,6 +74,8 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
 
 
 def write(name: str, action: str, body: Any, request_id: str) -> Answer:
+    if "bug-early-limit" in TRAITS and action == "load" and len(load(name)["seen"]) >= 3:
+        return (200, {"credit": -1}) if "refuses-with-200" in TRAITS else (409, {})
     lock = CACHE.setdefault(f"lock {name}", threading.Lock())
     if "conflicts" in TRAITS and lock.locked():
         return random.choice([(409, {}), (503, {}), (200, {"errors": ["busy"]})])

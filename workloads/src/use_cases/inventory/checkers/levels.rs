@@ -275,7 +275,10 @@ impl<'g, 'h> Sku<'g, 'h> {
                 with_quantity(&update.op)
             );
             let found = anomaly("wrong-level", Some(self.key), &[&update.op], message);
-            report.add(found.marking(format!("level {level}, not {counted}")));
+            let mut found = found.marking(format!("level {level}, not {counted}"));
+            let why = "A stock-take replaces all that its warehouse has seen, so its own answer must have its count.";
+            found.details[EXPLANATION] = [why].into();
+            report.add(found);
         }
     }
 

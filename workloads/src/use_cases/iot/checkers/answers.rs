@@ -192,7 +192,7 @@ fn forgotten(
             );
             let shown_by = Vec::from_iter([shut.op, answer.op].into_iter().chain(refused.copied()));
             let found = anomaly("shutdown-forgotten", Some(machine), &shown_by, message);
-            report.add(found.blaming(answer.op.index()).marking(format!("{}, not shutdown", answer.state)));
+            report.add(found.blaming(answer.op.index()).marking(format!("{}, though {why}", answer.state)));
         }
     }
     due

@@ -162,7 +162,9 @@ fn against_log(
             );
             let wrong = due
                 .map_or_else(|| format!("no entry at index {}", event.index), |due| event.instead_of(&due));
-            let shown_by = Vec::from_iter(logged.map(|shown| &log[shown.page].op).into_iter().chain([*op]));
+            let covering = || log.iter().find(|page| (page.from..page.next).contains(&event.index));
+            let page = logged.map(|shown| &log[shown.page]).or_else(covering);
+            let shown_by = Vec::from_iter(page.map(|page| &page.op).into_iter().chain([*op]));
             let found = anomaly("event-invented", Some(&event.machine), &shown_by, message);
             report.add(found.blaming(op.index()).marking(format!("event {}: {wrong}", event.number)));
         }

@@ -280,7 +280,9 @@ impl LogEvidence<'_> {
                 );
                 let found = anomaly("applied-twice", Some(&transition.machine), &[earlier, page], message);
                 report.add(
-                    found.blaming(page.index()).marking(format!("{id} is at index {before} and {index}")),
+                    found
+                        .blaming(page.index())
+                        .marking(format!("{id} was applied at index {before} and {index}")),
                 );
                 continue;
             }

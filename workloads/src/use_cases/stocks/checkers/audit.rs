@@ -192,9 +192,9 @@ fn check_feed(
             report.add(found.marking(format!("price {price} of token {token} {what}")));
         };
         let update = asked.get(entry).copied();
-        let before = place.checked_sub(1).map(|before| entries[before].0);
-        if let Some(before) = before.filter(|before| *before > token) {
-            note("token-decreased", update, &format!("follows token {before}"));
+        let before = place.checked_sub(1).map(|before| entries[before]);
+        if let Some((newer, other)) = before.filter(|(before, _)| *before > token) {
+            note("token-decreased", update, &format!("follows price {other} of token {newer}"));
         }
         match update {
             None => match asked.iter().find(|((_, sent), _)| *sent == price) {

@@ -166,7 +166,8 @@ fn holders(key: Option<&Key>, acts: &[Act<'_>], report: &mut Report) -> usize {
             let message =
                 format!("two nodes used token {}: {} and {}.", act.token, which(&first.op), which(&act.op));
             let found = anomaly("token-of-two", key, &[&first.op, &act.op], message);
-            report.add(found.marking(format!("token {} is {}'s", act.token, node(&first.op))));
+            let (token, first, second) = (act.token, node(&first.op), node(&act.op));
+            report.add(found.marking(format!("{second} holds the lease with token {token}, as {first} did")));
         }
     }
     for lookup in acts.iter().filter(|act| act.op.f() == "lookup") {

@@ -114,7 +114,9 @@ fn unasked(trade: &str, facts: &TradeFacts<'_>) -> Option<Anomaly> {
     let shown = format!("{} that the trade is confirmed as {details}", answered(op));
     let Some(refused) = sent_before(&facts.refused, details, op) else {
         let message = format!("{shown}, which nobody had submitted by then.");
-        let found = anomaly_of("confirmed-unasked", Some(trade), message, &[op]);
+        let submissions = facts.asked.iter().chain(&facts.refused).map(|(_, submission)| *submission);
+        let cited = Vec::from_iter(submissions.filter(|it| it.call < op.ret).chain([op]));
+        let found = anomaly_of("confirmed-unasked", Some(trade), message, &cited).blaming(op.index());
         return Some(found.marking("nobody had submitted these details"));
     };
     let message = format!("{shown}, though {} with these details was refused.", which(refused));

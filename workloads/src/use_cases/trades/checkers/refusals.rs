@@ -26,7 +26,12 @@ fn judge<'h>(refusal: &Operation<'_>, others: &[Operation<'h>]) -> Option<Unfoun
     if others.iter().any(is_rival) {
         return None;
     }
-    Some(Unfounded { why: "nobody had submitted other details".to_owned(), shown_by: None })
+    let earlier = others.iter().find(|op| op.f() == "submit" && op.call < refusal.ret).copied();
+    let why = match earlier {
+        Some(_) => "every submission of this trade so far had these same details",
+        None => "this was the first submission of this trade, so it had no other details",
+    };
+    Some(Unfounded { why: why.to_owned(), shown_by: earlier })
 }
 
 #[cfg(test)]
