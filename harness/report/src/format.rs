@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::internal::{DiskModel, NodeNames, Settings};
+use ordeal_core::internal::{DiskModel, NodeNames, Settings, URL_TARGET};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Role, Timeline, Topology,
@@ -162,6 +162,9 @@ pub(crate) fn shorten(value: &Value) -> String {
 
 /// The run in the words of the command line.
 pub(crate) fn command(plan: &Plan) -> String {
+    if let (URL_TARGET, Some(url)) = (&*plan.target, plan.options.get(URL_TARGET)) {
+        return format!("{} on {url}", plan.workload);
+    }
     let mut text = format!("{} on {}", plan.workload, plan.target);
     if let Some(bug) = &plan.bug {
         let _ = write!(text, " --bug {bug}");

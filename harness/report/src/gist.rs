@@ -1,5 +1,7 @@
 //! A value as its fields, with the evidence first.
 
+use std::collections::HashSet;
+
 use ordeal_core::internal::NodeNames;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -132,10 +134,18 @@ fn contrast(fields: &mut [Ranked<'_>], others: &[Ranked<'_>], focus: Focus<'_>) 
     fields.iter_mut().for_each(|field| field.is_evidence |= !looks_alike(field));
 }
 
-/// A list or a map with its first element that the other one does not have in that place.
+/// A list or a map with its first element that the other one does not have at all, or else not in that place.
 fn first_difference(value: &Value, other: &Value, focus: Focus<'_>) -> Option<String> {
     match value {
         Value::Array(items) => {
+            let only_in = |one: &'_ [Value], other: &[Value]| {
+                let other: HashSet<&Value> = other.iter().collect();
+                one.iter().find(|item| !other.contains(item)).map(|item| written(item, focus))
+            };
+            let others = other.as_array().map_or(&[][..], Vec::as_slice);
+            if let (Some(own), Some(lacking)) = (only_in(items, others), only_in(others, items)) {
+                return Some(format!("[{} items, with {own}, without {lacking}]", items.len()));
+            }
             let at = (0..items.len()).find(|&at| other.get(at) != items.get(at))?;
             Some(format!("[{} as item {} of {}]", written(&items[at], focus), at + 1, items.len()))
         }

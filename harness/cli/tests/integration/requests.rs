@@ -156,6 +156,15 @@ fn a_service_that_is_no_specification_leaves_the_run_undecided() {
 }
 
 #[test]
+fn a_setup_that_gives_its_key_no_object_ends_the_run_with_the_line() {
+    let folder = folder();
+    let shared = include_str!("requests/cards.http").replace("{{card.response.body.$.id}}", "1");
+    folder.write("cards.http", &shared);
+    let printed = beside(&folder, "noisy", RUN).both();
+    assert!(printed.contains("cards.http:") && printed.contains("share one object"), "{printed}");
+}
+
+#[test]
 fn a_refused_login_ends_the_run_with_its_answer() {
     let folder = folder();
     folder.replace("cards.http", "correct-horse-battery", "another-password");

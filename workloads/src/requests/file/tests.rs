@@ -126,7 +126,7 @@ fn what_cannot_be_done_is_an_error_with_its_line() {
         ("< {% request.variables.set('a', 1) %}\nPUT /{{key}}", 1, "no scripts"),
         ("\nPUT /things/7", 2, "share one object"),
         (
-            "### login\n# @setup\nPOST /login\n###\nPUT /a\nAuthorization: {{login.response.body.t}}",
+            "### login\n# @once\nPOST /login\n###\nPUT /a\nAuthorization: {{login.response.body.t}}",
             5,
             "share one object",
         ),

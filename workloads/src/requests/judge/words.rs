@@ -39,7 +39,9 @@ pub(super) fn sentence(file: &RequestFile, flaw: Flaw, case: &Case<'_>) -> Strin
             format!("after {writes}, the state is not one that whole requests give")
         }
         Flaw::BothAccepted => {
-            format!("{writes} succeeded, but one at a time, one is refused or the state is another")
+            format!(
+                "{writes} succeeded at once; sent one at a time, they do not both succeed with this result"
+            )
         }
         Flaw::WrongAnswer => format!("{writes} got answers that no order of them gives"),
         Flaw::RepeatedEffect => format!(
@@ -73,6 +75,7 @@ pub(super) fn comparison<'t>(spec: &Specification<'t>, case: &Case<'t>) -> Vec<S
         };
         lines.push(format!("In order: {order}.{state}"));
     }
+    lines.dedup();
     lines
 }
 

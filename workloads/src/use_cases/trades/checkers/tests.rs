@@ -265,7 +265,7 @@ fn a_refused_submission_that_is_confirmed_is_cited() {
     assert_eq!((&refused.events[..], refused.blamed()), (&[0, 1, 2, 3][..], Some(0)));
     let never_sent = after(6);
     assert_eq!(never_sent.mark(), Some("nobody had submitted these details"));
-    assert_eq!(never_sent.events, [2, 3]);
+    assert_eq!(never_sent.events, [0, 1, 2, 3], "the other submission is part of the proof");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use ordeal_core::Operation;
 
-use super::Sku;
+use super::{Sku, deciding};
 use crate::use_cases::inventory::answers::{Stock, contains, number_of};
 
 impl<'h> Sku<'_, 'h> {
@@ -27,7 +27,16 @@ impl<'h> Sku<'_, 'h> {
             }
         }
         let request = base.and_then(|base| self.updates.with_id(&base.request_id));
-        (format!("By its vector: {}.", terms.join("; ")), request.map(|update| update.op))
+        let mut text = format!("By its vector: {}.", terms.join("; "));
+        if let (rivals @ 2.., rule) = (stock.siblings.len(), &stock.rule) {
+            let winner = if deciding(stock).count() == 1 {
+                "that warehouse's"
+            } else {
+                "the one with the lowest level"
+            };
+            text += &format!(" Of {rivals} concurrent stock-takes, the SKU's rule {rule} lets {winner} win.");
+        }
+        (text, request.map(|update| update.op))
     }
 
     /// The only acknowledged update by which the level differs from the `due` one, and how.
