@@ -106,6 +106,10 @@ fn the_start_of_client_programs_does_not_count() {
     assert_eq!((baseline.verdict, &baseline.measurements["longest_ms"]), (Verdict::Valid, &json!(0.0)));
     let starting = lasting(calm(), |_, at_ms| if at_ms < 2_990 { 5_000 } else { 5 });
     assert_ne!(Outage::new(Some(1_000)).check(&starting).verdict, Verdict::Invalid);
+    let mut refused = starting;
+    let first_answer = refused.events.iter_mut().find(|event| event.kind == EventKind::Ok).unwrap();
+    first_answer.kind = EventKind::Fail;
+    assert_ne!(Outage::new(Some(1_000)).check(&refused).verdict, Verdict::Invalid);
     // These have started, and hang from the beginning of the fault on.
     let hanging = lasting(calm(), |_, at_ms| if (3_000..3_100).contains(&at_ms) { 2_000 } else { 5 });
     let hanging = Outage::new(Some(1_000)).check(&hanging);

@@ -32,7 +32,12 @@ impl OpTiming {
 
     /// The time for which it is evidence of an outage, if it is bad.
     pub(super) fn span(&self) -> Span {
-        (if self.kind == EventKind::Ok { self.counts_from_ns } else { self.from_ns }, self.to_ns)
+        // A refusal that took little more than the start of its client is an answer too, and no timeout.
+        let is_answer = match self.kind {
+            EventKind::Fail => self.latency_ns() < self.counts_from_ns.saturating_sub(self.from_ns) / 4,
+            kind => kind == EventKind::Ok,
+        };
+        (if is_answer { self.counts_from_ns } else { self.from_ns }, self.to_ns)
     }
 }
 
