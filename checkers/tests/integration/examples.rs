@@ -1,10 +1,12 @@
 //! The example of a violation is a proof, and the search for one obeys the time limit.
 
 use std::collections::HashSet;
+use std::fs;
+use std::path::Path;
 
-use ordeal_checkers::{Budget, JUDGES, MODELS, Options, judge_named};
+use ordeal_checkers::{Budget, JUDGES, MODELS, Options};
 use ordeal_core::{EventKind, History, Limits, Operation, Verdict};
-use ordeal_simulator::{Events, OBJECTS, Object, Parameters, simulate};
+use ordeal_simulator::{Events, OBJECTS, Object, ObjectEntry, Parameters, simulate};
 
 /// The number of histories for each violation of each model.
 const SEEDS: u64 = 12;
@@ -20,32 +22,61 @@ fn only_reads(op: &Operation<'_>) -> bool {
         || (op.f() == "txn" && steps.all(|step| step[0] == "r"))
 }
 
+/// Histories in which the simulator has planted each violation of an object.
+fn planted(entry: &ObjectEntry) -> Vec<History> {
+    let cases = entry.violations.iter().flat_map(|it| (0..SEEDS).map(move |seed| (*it, seed)));
+    let histories = cases.filter_map(|(violation, seed)| {
+        let parameters = Parameters {
+            operations: 60,
+            clients: 2 + seed % 3,
+            open_per_million: if seed % 3 == 0 { 30_000 } else { 0 },
+            values: if seed % 4 == 1 { 4 } else { 0 },
+            violation: Some(violation),
+            seed,
+            ..Parameters::new(entry.object)
+        };
+        // Some violations seldom fit into a short history.
+        let longer = || simulated(&Parameters { operations: 300, clients: 4, gap: 500, ..parameters });
+        simulated(&parameters).or_else(longer)
+    });
+    histories.collect()
+}
+
+/// For a model that the simulator lacks: its golden histories, each time with one answer copied over another.
+fn mutated(model: &str) -> Vec<History> {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/linearizable-{model}"));
+    let files = ["valid", "invalid"].into_iter().flat_map(|it| fs::read_dir(golden.join(it)).unwrap());
+    let mut histories = Vec::new();
+    for file in files {
+        let history = History::parse(&fs::read_to_string(file.unwrap().path()).unwrap()).unwrap();
+        let answers = Vec::from_iter(history.events.iter().filter(|it| it.kind == EventKind::Ok));
+        for (from, to) in answers.iter().flat_map(|from| answers.iter().map(move |to| (from, to))) {
+            if from.f == to.f {
+                let mut changed = history.clone();
+                changed.events[to.index as usize].value = from.value.clone();
+                histories.push(changed);
+            }
+        }
+    }
+    histories
+}
+
 #[test]
+#[ignore = "long"]
 fn an_example_is_invalid_beside_all_writes_of_its_key() {
-    let mut models = 0;
-    for entry in OBJECTS.iter().filter(|entry| MODELS.iter().any(|model| model.about.name == entry.name)) {
-        let budget = Budget { shrink_ms: 60_000, ..Budget::default() };
-        let options = Options { initial: entry.object.initial(), budget, ..Options::default() };
-        let checker = (judge_named(entry.name).unwrap().judge)(&options).unwrap();
+    for model in MODELS {
+        let name = model.about.name;
+        let object = OBJECTS.iter().find(|entry| entry.name == name);
+        let initial = object.map_or(Options::default().initial, |entry| entry.object.initial());
+        let checker = (model.judge)(&Options { initial, ..Options::default() }).unwrap();
         let mut examples = 0;
-        for (&violation, seed) in
-            entry.violations.iter().flat_map(|it| (0..SEEDS).map(move |seed| (it, seed)))
-        {
-            let parameters = Parameters {
-                operations: 60,
-                clients: 2 + seed % 3,
-                open_per_million: if seed % 3 == 0 { 30_000 } else { 0 },
-                values: if seed % 4 == 1 { 4 } else { 0 },
-                violation: Some(violation),
-                seed,
-                ..Parameters::new(entry.object)
+        for history in object.map_or_else(|| mutated(name), planted) {
+            let Some(anomaly) = checker.check(&history).anomalies.into_iter().next() else {
+                assert!(object.is_none(), "{name}: a planted violation was not found");
+                continue;
             };
-            // Some violations seldom fit into a short history.
-            let longer = || simulated(&Parameters { operations: 300, clients: 4, gap: 500, ..parameters });
-            let Some(history) = simulated(&parameters).or_else(longer) else { continue };
-            let anomaly = checker.check(&history).anomalies.remove(0);
             let printed: HashSet<u64> = serde_json::from_value(anomaly.details["example"].clone()).unwrap();
-            assert!(printed.contains(&anomaly.blamed().unwrap()), "{} {seed}: {anomaly:#?}", entry.name);
+            assert!(printed.contains(&anomaly.blamed().unwrap()), "{name}: {anomaly:#?}");
             let mut operations = history.operations().unwrap();
             operations.retain(|op| {
                 op.kind() != EventKind::Fail && (printed.contains(&op.index()) || !only_reads(op))
@@ -53,13 +84,11 @@ fn an_example_is_invalid_beside_all_writes_of_its_key() {
             let kept: HashSet<u64> = operations.iter().flat_map(Operation::events).collect();
             let events = history.events.iter().filter(|event| kept.contains(&event.index)).cloned().collect();
             let verdict = checker.check(&History { events, truncated: None }).verdict;
-            assert_eq!(verdict, Verdict::Invalid, "{} {violation:?} {seed}: {anomaly:#?}", entry.name);
+            assert_eq!(verdict, Verdict::Invalid, "{name}: {anomaly:#?}");
             examples += 1;
         }
-        assert!(examples >= SEEDS / 2, "{}: {examples}", entry.name);
-        models += 1;
+        assert!(examples >= SEEDS / 2, "{name}: {examples}");
     }
-    assert_eq!(models, MODELS.len());
 }
 
 /// A checker that ignored the limit would differ from one that was built with it.

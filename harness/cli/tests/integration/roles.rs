@@ -48,7 +48,7 @@ fn a_restart_policy_counts_exits_but_does_not_excuse_a_panic() {
         let worker = format!("echo working; sleep 0.5; {script}\"]\nrestart = '{policy}'");
         Stack::new(&[("target.toml", WORKER, &worker)]).ordeal("run", "--faults none")
     };
-    run("exit 1", "on-failure").exits(0).says("by the restart policy").says("of worker (n4)");
+    run("exit 1", "on-failure").exits(0).says("by the restart policy").says("last errors: worker: `working`");
     run("exit 1", "never").exits(1).says("worker (n4) ended by itself");
     run("echo 'panic: no job'; exit 2", "always").exits(1).says("worker panicked");
 }

@@ -86,7 +86,7 @@ fn a_fault_that_hits_nothing_has_tested_nothing() {
     dir.call("check run")
         .exits(3)
         .says("delay tested nothing")
-        .says("Left out: end-connections (it hit no connection).");
+        .says("Left out: end-connections (it hit no connection; raise `--rate`, or let it last longer).");
 }
 
 #[test]
