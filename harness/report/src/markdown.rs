@@ -7,7 +7,7 @@ use ordeal_core::internal::rules::RuleOutcome;
 
 use crate::campaign::CampaignPage;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
-use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period};
+use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period_in};
 use crate::{Judged, driver, format, pairs, remarks, sentence, text};
 
 /// The most rules and remarks shown, the most lines of the examples of a rule, and the most characters of each text.
@@ -92,11 +92,11 @@ fn rule_markdown(list: &RuleList) -> String {
 fn examples(rule: &ListedRule) -> Vec<String> {
     let mut lines = Vec::new();
     for (nth, example) in rule.examples.iter().enumerate() {
+        let period = period_in(example);
         for request in &example.requests {
             let exchange = request.exchange.uncut(REQUEST_COLUMNS);
             lines.push(code(
-                format!("{} {} {exchange} {}", period(example, request), request.place, mark(request))
-                    .trim_end(),
+                format!("{} {} {exchange} {}", period(request), request.place, mark(request)).trim_end(),
             ));
         }
         lines.extend(example.explanation.iter().map(|line| code(line)));

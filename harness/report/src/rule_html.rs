@@ -6,7 +6,7 @@ use ordeal_core::internal::rules::RuleOutcome;
 use crate::example::Example;
 use crate::format::{capitalised, with_code};
 use crate::rule_list::{ListedRule, RuleList, by_reason};
-use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, others_in_words, period};
+use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, others_in_words, period_in};
 
 /// The style of the list.
 pub(crate) const STYLE: &str = "\
@@ -95,9 +95,10 @@ fn requests(example: &Example) -> Markup {
     html! {
         @if !example.requests.is_empty() {
             ol.requests {
+                @let period = period_in(example);
                 @for request in &example.requests {
                     li {
-                        span { (period(example, request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS))
+                        span { (period(request)) } " " (request.place) " " (request.exchange.uncut(REQUEST_COLUMNS))
                         @if request.wrong.is_some() { " " mark { (mark(request)) } }
                     }
                 }

@@ -99,9 +99,9 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     sentences.join(" ")
 }
 
-/// When a request was in progress, or else its place in the history. The times have more digits if the example would
-/// otherwise hide that one request ended before another began.
-pub(crate) fn period(example: &Example, request: &CitedRequest) -> String {
+/// Tells when a request of this example was in progress, or else its place in the history. The times have more digits
+/// if the example would otherwise hide that one request ended before another began.
+pub(crate) fn period_in(example: &Example) -> impl Fn(&CitedRequest) -> String {
     let seconds = |ns: u64, digits: usize| format!("{:.digits$}", ns as f64 / 1e6 / 1e3);
     let spans = || example.requests.iter().filter_map(|request| request.span_ns);
     let shows_order = |&digits: &usize| {
@@ -111,7 +111,7 @@ pub(crate) fn period(example: &Example, request: &CitedRequest) -> String {
         })
     };
     let digits = (3..6).find(shows_order).unwrap_or(6);
-    match request.span_ns {
+    move |request| match request.span_ns {
         Some((from_ns, to_ns)) => format!("{}–{} s", seconds(from_ns, digits), seconds(to_ns, digits)),
         None => format!("#{}", request.event),
     }
@@ -182,7 +182,7 @@ impl Lines {
         let widest = |text: &dyn Fn(&CitedRequest) -> String| {
             example.requests.iter().map(|request| columns(&text(request))).max().unwrap_or(0)
         };
-        let period = |request: &CitedRequest| period(example, request);
+        let period = period_in(example);
         let period_columns = widest(&period);
         let place_columns = widest(&|request| line(&request.place));
         for request in &example.requests {

@@ -69,8 +69,13 @@ impl Rendezvous {
         mutex::lock(&self.writers).insert(ask.thread, ask.node);
     }
 
+    /// Whether another worker has written.
+    pub(super) fn has_rival(&self, ask: Ask) -> bool {
+        mutex::lock(&self.writers).keys().any(|thread| *thread != ask.thread)
+    }
+
     /// The places of the other workers that have written.
-    pub(super) fn rivals(&self, ask: Ask) -> Vec<usize> {
+    fn rivals(&self, ask: Ask) -> Vec<usize> {
         let writers = mutex::lock(&self.writers);
         writers.iter().filter(|(thread, _)| **thread != ask.thread).map(|(_, place)| *place).collect()
     }
@@ -176,8 +181,9 @@ mod tests {
     fn a_worker_is_not_its_own_rival() {
         let rendezvous = Rendezvous::default();
         rendezvous.add_writer(ask(0));
-        assert!(rendezvous.rivals(ask(0)).is_empty());
+        assert!(rendezvous.rivals(ask(0)).is_empty() && !rendezvous.has_rival(ask(0)));
         rendezvous.add_writer(ask(1));
         assert_eq!(rendezvous.rivals(ask(0)), [1]);
+        assert!(rendezvous.has_rival(ask(0)));
     }
 }

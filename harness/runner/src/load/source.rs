@@ -96,12 +96,12 @@ impl Source {
     }
 
     pub(super) fn arrange(&self, ask: Ask, write: &Op) -> Option<Vec<Turn>> {
-        if self.rendezvous.rivals(ask).is_empty() { None } else { self.lock().0.arrange(ask, write) }
+        if self.rendezvous.has_rival(ask) { self.lock().0.arrange(ask, write) } else { None }
     }
 
     /// A race of this write with the next one that the generator gives to another worker, if one is due.
     pub(super) fn race_with_next(&self, ask: Ask, write: &Op) -> Option<Race> {
-        if self.rendezvous.rivals(ask).is_empty() {
+        if !self.rendezvous.has_rival(ask) {
             return None;
         }
         let is_early = self.writes.fetch_add(1, Ordering::Relaxed) < FIRST_RACES;

@@ -28,7 +28,9 @@ impl<'h> Sku<'_, 'h> {
         }
         let request = base.and_then(|base| self.updates.with_id(&base.request_id));
         let mut text = format!("By its vector: {}.", terms.join("; "));
-        if let (rivals @ 2.., rule) = (stock.siblings.len(), &stock.rule) {
+        let rivals = stock.siblings.len();
+        if rivals > 1 {
+            let rule = &stock.rule;
             let winner = if deciding(stock).count() == 1 {
                 "that warehouse's"
             } else {
