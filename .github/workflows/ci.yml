@@ -19,7 +19,7 @@ jobs:
     steps:
       # Some tests become an ordinary user, to whom Ubuntu 24.04 denies user namespaces, also in this container.
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
