@@ -57,6 +57,13 @@ pub(crate) struct Gathered {
 }
 
 impl Eventual {
+    /// Makes the writes of unknown outcome due that were read, unless the system may lose them.
+    fn confirm(&self, object: &mut Object) {
+        if !self.may_vanish {
+            object.confirm();
+        }
+    }
+
     /// For an object that can delete, and promises nothing further.
     pub fn new(shape: Shape) -> Self {
         Eventual {
@@ -139,9 +146,7 @@ impl Streaming for Eventual {
         let mut tally = Tally::default();
         for (key, mut object) in work.kept.objects.sorted() {
             object.sort();
-            if !self.may_vanish {
-                object.confirm();
-            }
+            self.confirm(&mut object);
             let analysis = Analysis::of(self.shape, self.can_add_again, &object, &work.who, &excuses);
             tally.judge(&analysis, key.as_ref(), self.has_sessions);
         }
@@ -291,10 +296,8 @@ impl Expectations {
         let mut values = Vec::new();
         self.checker.read_into(answer, &mut values);
         let object = self.work.kept.objects.of(key);
-        let Eventual { shape, can_add_again, may_vanish, .. } = self.checker;
-        if !may_vanish {
-            object.confirm();
-        }
+        self.checker.confirm(object);
+        let Eventual { shape, can_add_again, .. } = self.checker;
         let analysis = Analysis::of(shape, can_add_again, object, &self.work.who, &self.excuses);
         analysis.flaws_of_end(&values).iter().filter(|flaw| !flaw.is_excused).count() as u64
     }

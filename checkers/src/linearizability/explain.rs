@@ -122,13 +122,13 @@ impl Case<'_> {
 
     /// The calls of the example: those that prove the violation, and the few writes of what the blamed call found. If
     /// that is impossible by itself, also those that tell what was due.
-    fn printed(&self, blamed: u32, due: Option<&Due>) -> Vec<u32> {
+    fn printed(&self, blamed: u32, origins: &[u32], due: Option<&Due>) -> Vec<u32> {
         let last = self.cause.witness.or(self.violation.failing).unwrap_or(blamed);
         let mut printed = proof::calls(self, last);
         if printed.len() == 1 {
             printed.extend(due.iter().flat_map(|due| due.rivals.iter().copied().chain(due.source)));
         }
-        printed.extend(self.origins(blamed));
+        printed.extend(origins);
         printed.push(blamed);
         printed.sort_unstable();
         printed.dedup();
@@ -145,7 +145,7 @@ impl Case<'_> {
 
     /// The requests of the example, each as the indices of its events: the printed calls, the request of a change, and
     /// the retries that may have repeated a write.
-    fn requests(&self, printed: &[u32], blamed: u32, change: Option<&Change<'_>>) -> Vec<Vec<u64>> {
+    fn requests(&self, printed: &[u32], blamed: u32, origins: &[u32], change: Option<&Change<'_>>) -> Vec<Vec<u64>> {
         let time = |at: u32| self.subject.object.time(at);
         let late_retry = |at: u32| {
             let is_late = |it: &&Resent| {
@@ -153,7 +153,7 @@ impl Case<'_> {
             };
             self.suspects.resent.iter().filter(is_late).max_by_key(|it| it.start)
         };
-        let mut retries = Vec::from_iter(self.origins(blamed).into_iter().filter_map(late_retry));
+        let mut retries = Vec::from_iter(origins.iter().copied().filter_map(late_retry));
         if let Some(&Change::Twice(_, resent)) = change {
             retries.extend(resent);
         }
@@ -224,8 +224,9 @@ impl Case<'_> {
             anomaly.details["failed_write"] = self.change(refused);
         }
         let Some(blamed) = blamed else { return anomaly };
-        let printed = self.printed(blamed, due);
-        let requests = self.requests(&printed, blamed, change);
+        let origins = self.origins(blamed);
+        let printed = self.printed(blamed, &origins, due);
+        let requests = self.requests(&printed, blamed, &origins, change);
         anomaly.details["example"] = distinct(requests.iter().map(|events| events[0])).into();
         let others = self.core().unwrap_or_default().iter().copied().chain(violation.failing);
         let others = others.flat_map(|at| self.citations.events(self.cite(at)));

@@ -149,6 +149,24 @@ pub(crate) fn note_causes(dir: &RunDir, history: &History, findings: &mut Findin
     }
 }
 
+/// The line with which a node has crashed, and how often.
+struct LastError {
+    node: String,
+    line: String,
+    times: usize,
+}
+
+impl LastError {
+    fn is_like(&self, other: &LastError) -> bool {
+        self.node == other.node && self.words().eq(other.words())
+    }
+
+    /// Its words without times and ids, which differ from one crash to the next.
+    fn words(&self) -> impl Iterator<Item = &str> {
+        self.line.split(' ').filter(|word| !word.contains(char::is_numeric))
+    }
+}
+
 /// How often processes were restarted, with their distinct last errors.
 fn restarts_in_words(
     history: &History,
@@ -156,24 +174,18 @@ fn restarts_in_words(
     exits: impl Iterator<Item = (NodeExit, LogCause)>,
 ) -> String {
     let names = NodeNames::of(&Topology::of(&history.events));
-    let mut errors: Vec<(String, usize)> = Vec::new();
+    let mut errors: Vec<LastError> = Vec::new();
     for (exit, cause) in exits {
         let line = cause.line(&exit).map(|line| quoted(cut(line, ERROR_CHARS)));
-        let error = format!("{}: {}", names.get(&exit.node), line.or(exit.status).unwrap_or_default());
-        // Times and ids differ from one crash to the next.
-        let words = |text: &str| {
-            String::from_iter(text.split(' ').skip(1).filter(|it| !it.contains(char::is_numeric)))
-        };
-        match errors
-            .iter_mut()
-            .find(|(known, _)| known.starts_with(names.get(&exit.node)) && words(known) == words(&error))
-        {
-            Some((_, times)) => *times += 1,
-            None => errors.push((error, 1)),
+        let error = LastError { node: exit.node, line: line.or(exit.status).unwrap_or_default(), times: 1 };
+        match errors.iter_mut().find(|known| known.is_like(&error)) {
+            Some(known) => known.times += 1,
+            None => errors.push(error),
         }
     }
-    let errors =
-        Vec::from_iter(errors.iter().map(|(error, times)| format!("{error} ({})", count(*times, "time"))));
+    let errors = Vec::from_iter(
+        errors.iter().map(|it| format!("{}: {} ({})", names.get(&it.node), it.line, count(it.times, "time"))),
+    );
     format!(
         "processes crashed and were restarted {}; their last errors: {}",
         count(all, "time"),

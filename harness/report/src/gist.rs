@@ -169,6 +169,7 @@ struct Field<'v> {
 fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) {
     let place = |is_named: &dyn Fn(&str) -> bool| focus.ids.iter().position(|id| is_named(id));
     let first = |own: Option<usize>| field.id.into_iter().chain(own).min();
+    let records = named_records(field.value, focus);
     match field.value {
         Value::Object(record) if (1..=RECORD_FIELDS_MAX).contains(&record.len()) => {
             let is_inner = !field.path.is_empty();
@@ -185,8 +186,8 @@ fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) 
                 flatten(Field { path, value, id: first(own) }, focus, fields);
             }
         }
-        list if !named_records(list, focus).is_empty() => {
-            for (place, value) in named_records(list, focus) {
+        _ if !records.is_empty() => {
+            for (place, value) in records {
                 flatten(
                     Field { path: format!("{}[{place}]", field.path), value, id: Some(0) },
                     focus,

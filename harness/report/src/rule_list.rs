@@ -1,5 +1,7 @@
 //! A verdict as the list of its rules. The terminal, the page, Markdown and JSON all present this list.
 
+use std::collections::HashMap;
+
 use ordeal_core::internal::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
 use ordeal_core::internal::{KNOWN_AS, finding_names};
 use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
@@ -106,11 +108,16 @@ pub(crate) fn is_left_out(rule: &RuleResult, left_out: &[String]) -> bool {
 pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResult, Vec<&'j Anomaly>)> {
     let examples = Examples::of(judged);
     let is_suite = sentence::is_of_suite(judged.judgement);
-    let all = Vec::from_iter(judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies));
+    let mut earliest_ns = HashMap::new();
+    for anomaly in judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies) {
+        if let (Some(key), Some(end_ns)) = (&anomaly.key, examples.end_ns(anomaly)) {
+            let known_ns = earliest_ns.entry(key).or_insert(end_ns);
+            *known_ns = end_ns.min(*known_ns);
+        }
+    }
     let is_consequence = |anomaly: &Anomaly| {
-        let mut of_key = all.iter().filter(|other| other.key.is_some() && other.key == anomaly.key);
-        let end_ns = examples.end_ns(anomaly);
-        of_key.any(|other| examples.end_ns(other).is_some_and(|other_ns| Some(other_ns) < end_ns))
+        let first_ns = anomaly.key.as_ref().and_then(|key| earliest_ns.get(key));
+        first_ns.is_some_and(|&first_ns| Some(first_ns) < examples.end_ns(anomaly))
     };
     let mut broken = Vec::new();
     let mut others = Vec::new();
