@@ -22,6 +22,9 @@ pub(crate) const DRAWN_MAX: usize = 16;
 /// The field of an anomaly's details with the [`Exchange`] of each of these, by the index of its invocation.
 const EXCHANGES: &str = "exchanges";
 
+/// The faults of an example that came before all of them.
+pub(crate) const NO_FAULT: &str = "no fault was needed";
+
 /// One violation of a rule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Example {
@@ -165,7 +168,7 @@ impl<'j> Examples<'j> {
             return sentence::faults(anomaly);
         }
         match self.disturbance(anomaly) {
-            Disturbance::None => Some("no fault was needed".to_owned()),
+            Disturbance::None => Some(NO_FAULT.to_owned()),
             Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
             Disturbance::Meanwhile => {
                 let cited = shown.iter().zip(requests).map(|(op, request)| decisive_fault::Cited {

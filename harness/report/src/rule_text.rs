@@ -1,11 +1,11 @@
 //! The list of rules on a terminal.
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::rules::RuleOutcome;
+use ordeal_core::internal::rules::{RuleOutcome, cause_without_faults};
 
 use crate::cited_lines::{self, Margins};
 use crate::escape::line;
-use crate::example::{CitedRequest, Example};
+use crate::example::{CitedRequest, Example, NO_FAULT};
 use crate::format::{self, count, thousands};
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
@@ -93,6 +93,8 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
+    let had_no_fault = example.faults.as_deref() == Some(NO_FAULT);
+    let cause = if had_no_fault { cause_without_faults(cause) } else { cause.to_owned() };
     if !cause.is_empty() {
         sentences.push(format!("Usual cause: {cause}."));
     }
@@ -231,6 +233,17 @@ mod tests {
     use crate::Judged;
     use crate::rule_list::RULE_RESULTS;
     use crate::testing::{anomaly, history, untested};
+
+    #[test]
+    fn no_fault_is_named_as_the_cause_of_what_needed_none() {
+        let with = |faults: &str, cause| {
+            circumstances(&Example { faults: Some(faults.to_owned()), ..Example::default() }, cause)
+        };
+        let cause = "a restart loses a write, or a node answers from an old copy";
+        assert_eq!(with(NO_FAULT, cause), "No fault was needed. Usual cause: a node answers from an old copy.");
+        assert_eq!(with(NO_FAULT, "a node that was paused goes on"), "No fault was needed.");
+        assert!(with("during kill n1", cause).contains(cause));
+    }
 
     const fn rule(sentence: &'static str, anomalies: &'static [&'static str]) -> Rule {
         Rule { sentence, anomalies, cause: "a cache", evidence: "read(s)" }

@@ -33,10 +33,18 @@ pub struct Rule {
     pub sentence: &'static str,
     /// The names of the anomalies that break it.
     pub anomalies: &'static [&'static str],
-    /// Their usual cause, as a clause in lower case: "a retry is executed again".
+    /// Their usual cause, as a clause in lower case: "a retry is executed again". ", or " separates several, and one
+    /// that follows a cause with a fault must make sense alone.
     pub cause: &'static str,
     /// The observations that could break it; "(s)" marks the plural: "read(s) after a write".
     pub evidence: &'static str,
+}
+
+/// Those of a rule's usual causes that mention no fault.
+pub fn cause_without_faults(cause: &str) -> String {
+    const FAULTS: [&str; 6] = ["crash", "restart", "failover", "paused", "cut off", " fault"];
+    let needs_none = |one: &&str| !FAULTS.iter().any(|fault| one.contains(fault));
+    Vec::from_iter(cause.split(", or ").filter(needs_none)).join(", or ")
 }
 
 /// The rules of one checker.

@@ -36,7 +36,7 @@ const BY_TWO: Rule = Rule {
 const STAYS_DECIDED: Rule = Rule {
     sentence: "Once two departments agree, the claim shows their decision",
     anomalies: &["decision-forgotten"],
-    cause: "a vote is lost in a restart or a race, or a node answers from old state",
+    cause: "a race loses a vote, or a restart does, or a node answers from old state",
     evidence: "response(s) after a decision",
 };
 const ONE_DECISION: Rule = Rule {

@@ -53,7 +53,7 @@ const GROWING: Rule = Rule {
 const ONE_HOLDER: Rule = Rule {
     sentence: "A token belongs to one node",
     anomalies: &["token-of-two"],
-    cause: "a token is granted again after a restart, or by two coordinators",
+    cause: "two coordinators grant a token, or it is granted again after a restart",
     evidence: "later lease(s)",
 };
 
