@@ -1,6 +1,7 @@
 //! Tells a cluster about the test that owns it, for its report.
 
 use std::cell::Cell;
+use std::path::Path;
 use std::sync::Once;
 use std::{env, panic, thread};
 
@@ -16,14 +17,19 @@ thread_local! {
     static PANIC: Cell<Option<(String, String)>> = const { Cell::new(None) };
 }
 
-/// The request that names the test; `None` outside of one. Cargo keeps test programs in `deps`, and these name a thread
-/// after its test.
+/// Cargo keeps test programs in `deps`, and since version 1.100 in `build/PACKAGE/HASH/out`.
+fn is_test_program(program: &Path) -> bool {
+    let is_in = |up: usize, name: &str| program.ancestors().nth(up).is_some_and(|it| it.ends_with(name));
+    is_in(1, "deps") || (is_in(1, "out") && is_in(4, "build"))
+}
+
+/// The request that names the test; `None` outside of one. A test program names a thread after its test.
 fn request() -> Option<Value> {
     let is_path =
         |name: &&str| *name != "main" && name.chars().all(|c| c.is_alphanumeric() || "_:".contains(c));
     let thread = thread::current();
     let name = thread.name().filter(is_path)?;
-    env::current_exe().ok()?.parent().filter(|folder| folder.ends_with("deps"))?;
+    env::current_exe().ok().filter(|program| is_test_program(program))?;
     let command = ["cargo", "test", "--", "--include-ignored", "--exact", name];
     Some(
         json!({ "call": "test", "name": name, "command": command, "directory": env::var("CARGO_MANIFEST_DIR").ok() }),
@@ -64,4 +70,15 @@ pub(crate) fn report_panic(control: &Control) {
 fn send(control: &Control, request: Value) {
     // An older Ordeal lacks this call, and the test does not depend on it.
     let _ = control.call::<Value>(request);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_test_program_is_recognised_in_both_layouts_of_cargo() {
+        let programs = ["/t/debug/deps/a-1f", "/t/debug/build/a/1f/out/a-1f", "/t/debug/a", "/project/out/a"];
+        assert_eq!(programs.map(|it| is_test_program(Path::new(it))), [true, true, false, false]);
+    }
 }

@@ -5,6 +5,8 @@ use std::path::Path;
 
 const PACKAGED: &str = include_str!("../../../../package/apparmor");
 const PACKAGED_PROGRAM: &str = "/usr/bin/ordeal";
+/// The program and its tests in the folder of one of Cargo's profiles. Cargo 1.100 has moved tests from `deps` to `build`.
+const BUILT_PROGRAMS: &str = "{ordeal,deps/*,build/*/*/out/*}";
 /// The name of a profile is also that of its file.
 const NAME_BYTES_MAX: usize = 200;
 
@@ -14,7 +16,7 @@ pub(super) fn profile(program: &Path) -> String {
     let name = name(path);
     let quoted = |path: &Path| String::from_iter(path.as_os_str().as_bytes().iter().copied().map(literal));
     let pattern = match build_folder(program) {
-        Some(folder) => format!("{}/*/{{ordeal,deps/*}}", quoted(folder)),
+        Some(folder) => format!("{}/*/{BUILT_PROGRAMS}", quoted(folder)),
         None => quoted(program),
     };
     let profile =
@@ -29,7 +31,10 @@ pub(super) fn profile(program: &Path) -> String {
 
 /// Cargo's `target`, if the program is there. Its tests need the profile too, in every one of Cargo's profiles.
 fn build_folder(program: &Path) -> Option<&Path> {
-    program.parent().filter(|folder| folder.join(".fingerprint").is_dir())?.parent()
+    let folder = program.parent()?;
+    // Other caches have that tag too.
+    let has_builds = folder.join("build").is_dir();
+    folder.parent().filter(|target| has_builds && target.join("CACHEDIR.TAG").is_file())
 }
 
 /// Each installation has its own, because a profile replaces that of the same name.
@@ -63,10 +68,13 @@ mod tests {
     #[test]
     fn the_profile_of_a_build_also_serves_its_tests() {
         let target = tempfile::tempdir().unwrap();
-        std::fs::create_dir_all(target.path().join("debug/.fingerprint")).unwrap();
-        let profile = profile(&target.path().join("debug/ordeal"));
+        let program = target.path().join("debug/ordeal");
+        std::fs::write(target.path().join("CACHEDIR.TAG"), "").unwrap();
+        assert!(!profile(&program).contains("deps"));
+        std::fs::create_dir_all(target.path().join("debug/build")).unwrap();
+        let profile = profile(&program);
         assert!(
-            profile.contains(&format!("\"{}/*/{{ordeal,deps/*}}\" flags", target.path().display())),
+            profile.contains(&format!("\"{}/*/{{ordeal,deps/*,build/*/*/out/*}}\" flags", target.path().display())),
             "{profile}"
         );
     }
