@@ -47,6 +47,27 @@ fn the_start_of_a_client_is_not_the_time_until_a_node_serves() {
 
 #[test]
 #[ignore = "long"]
+fn a_slow_disk_is_not_taken_for_a_node_that_is_ready_too_early() {
+    let dir = service("if test -e log; then touch restarted; fi");
+    let is_early = "os.path.exists('restarted') and time.time() < os.path.getmtime('restarted') + 8";
+    dir.replace("mine/server.py", "import threading", "import threading, time");
+    let keep = "def keep(key, value):";
+    dir.replace("mine/server.py", keep, &format!("{keep}\n    while {is_early}: time.sleep(0.1)"));
+    add_key(&dir, "survives = 'kill'");
+    dir.call("target check ./mine").exits(0).prints("ok   restart n1").prints("has no warning");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_node_that_refuses_long_after_it_is_ready_gets_a_warning() {
+    let dir = service("if test -e log; then echo up; sleep 8; fi; echo up");
+    dir.replace("mine/target.toml", "ready = { port = 7000 }", "ready = { log = 'up' }");
+    add_key(&dir, "survives = 'kill'");
+    dir.call("target check ./mine").exits(0).prints("counts as ready long before it serves");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_signal_ends_the_check() {
     let dir = service("sleep 600");
     let mut command = dir.command("target check ./mine");

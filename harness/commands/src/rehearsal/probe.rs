@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::{Duration, Instant};
 
+use ordeal_core::internal::HttpStatus;
 use ordeal_core::{Ask, Client, Key, Next, Op, Outcome, Plan, Workload};
 use ordeal_engine::error::Result;
 use ordeal_runner::{LiveCluster, answer};
@@ -39,6 +40,8 @@ pub(super) struct Probe<'a> {
     pub(super) refusing: Vec<usize>,
     /// The longest that the healthy system took for a success, except for the first request of a client.
     pub(super) slowest_answer: Duration,
+    /// When a request last failed that a slow disk does not explain: a read, or a write that was refused.
+    pub(super) last_refusal: Option<Instant>,
     /// How long clients have at least taken to start, which is not the system's time.
     pub(super) client_starts: Duration,
 }
@@ -62,6 +65,7 @@ impl<'a> Probe<'a> {
             read: None,
             refusing: Vec::new(),
             slowest_answer: Duration::ZERO,
+            last_refusal: None,
             client_starts: Duration::ZERO,
         };
         let began = Instant::now();
@@ -195,6 +199,17 @@ impl<'a> Probe<'a> {
         let outcome = answer(&mut **client, op, timeout).await;
         // The timeout only begins when the client has started.
         self.client_starts += asked.elapsed().saturating_sub(timeout);
+        let is_write = self.workload.is_write(&op.f, &op.value);
+        let is_refusal = match &outcome {
+            Some(Outcome::Ok(_)) => false,
+            Some(Outcome::Fail(_)) => true,
+            // A slow disk causes no HTTP status.
+            Some(Outcome::Info(why)) => !is_write || HttpStatus::of_error(why).is_some(),
+            None => !is_write,
+        };
+        if is_refusal {
+            self.last_refusal = Some(Instant::now());
+        }
         let error = match outcome {
             Some(Outcome::Ok(value)) => {
                 let is_healthy =

@@ -14,7 +14,7 @@ use super::{Course, REPLICAS_MIN, Report, StepResult};
 
 /// How long nodes that are ready may refuse requests, unless they make progress.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(30);
-/// A node that serves this long after it is ready had not joined the others by then.
+/// A node that refuses requests this long after it is ready had not joined the others by then.
 const JOINING_MIN: Duration = Duration::from_secs(5);
 /// The pause before a node that has exited is started again.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
@@ -63,8 +63,9 @@ impl Course<'_> {
                 if self.probe.can_write() {
                     seen += &format!(", serving after {}", seconds(served));
                 }
+                let joined = began + ready + JOINING_MIN + self.probe.client_starts;
                 // When several nodes were all down, they first need an election.
-                if nodes.len() == 1 && served >= ready + JOINING_MIN + self.probe.client_starts {
+                if nodes.len() == 1 && self.probe.last_refusal.is_some_and(|at| at >= joined) {
                     self.tell(step, StepResult::Failed, &seen);
                     self.advise(Advice::ReadyTooEarly);
                 } else {

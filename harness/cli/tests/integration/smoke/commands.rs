@@ -192,10 +192,7 @@ fn new() {
 #[test]
 fn target() {
     need_sandbox();
-    let dir = with_example();
-    // On a busy disk, a sync takes so long that the node seems to be ready before it serves.
-    dir.replace("mine/server.py", "os.fsync(log.fileno())", "pass");
-    dir.call("target check ./mine").exits(0).prints("ok   restart n1");
+    with_example().call("target check ./mine").exits(0).prints("ok   restart n1");
 }
 
 #[test]
