@@ -8,7 +8,7 @@ use ordeal_testing::need_program;
 use ordeal_trial::internal::MECHANISMS;
 
 use crate::clocks::in_guest;
-use crate::common::{Folder, Printed, need_sandbox};
+use crate::common::{Folder, Printed, need_sandbox, repository};
 use crate::engines::Machine;
 use crate::user::{User, need_disk_and_clock_faults};
 
@@ -19,6 +19,7 @@ const PTRACE: &str = "--cap-add SYS_PTRACE";
 const FUSE: &str = "--device /dev/fuse";
 const USER: &str = "--user 1000";
 
+const DOCKER_RUN: &str = include_str!("../../../package/docker-run");
 const AUDIT: &str = include_str!("platforms/audit.sh");
 const NO_PTRACE: &str =
     r#"{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["ptrace"], "action": "SCMP_ACT_ERRNO"}]}"#;
@@ -84,7 +85,20 @@ impl Docker {
 fn everything_works_with_the_recommended_flags() {
     let docker = Docker::start();
     docker.lacks(&[UNCONFINED, UNMASKED, FUSE, USER], &[]);
-    docker.lacks(&[UNCONFINED, ADMIN, PTRACE, FUSE], &[]);
+    docker.lacks(&[flags_for_newcomers()], &[]);
+}
+
+/// Those flags of the README's container that grant something.
+fn flags_for_newcomers() -> &'static str {
+    &DOCKER_RUN[DOCKER_RUN.find("--security-opt").unwrap()..DOCKER_RUN.find(" -v ").unwrap()]
+}
+
+#[test]
+fn the_readme_and_the_dev_container_have_the_command_that_errors_print() {
+    let read = |file: &str| std::fs::read_to_string(repository().join(file)).unwrap();
+    assert!(read("README.md").contains(DOCKER_RUN));
+    let container: serde_json::Value = read(".devcontainer/devcontainer.json").parse().unwrap();
+    assert_eq!(container["runArgs"], serde_json::Value::from_iter(flags_for_newcomers().split(' ')));
 }
 
 #[test]
@@ -92,6 +106,7 @@ fn everything_works_with_the_recommended_flags() {
 fn doctor_and_runs_name_the_flag_that_the_sandbox_lacks() {
     let docker = Docker::start();
     docker.lacks(&[], &[("sandbox", &format!("{UNCONFINED} {UNMASKED}")), ("fuse", FUSE)]);
+    docker.run(&[], "runs.sh").prints(DOCKER_RUN.trim_end());
     docker.lacks(&[UNMASKED, FUSE, USER], &[("sandbox", UNCONFINED)]);
     docker.lacks(&[UNCONFINED, FUSE], &[("sandbox", UNMASKED)]);
     docker.lacks(&["--cap-add SYS_ADMIN", FUSE], &[("sandbox", UNMASKED)]);

@@ -7,6 +7,7 @@ use nix::errno::Errno;
 /// The command that loads the program's AppArmor profile.
 pub const APPARMOR_COMMAND: &str = "ordeal doctor --apparmor | sudo apparmor_parser --replace";
 
+const DOCKER_RUN: &str = include_str!("../../../package/docker-run");
 const SECCOMP: &str = "--security-opt seccomp=unconfined";
 const SYSTEM_PATHS: &str = "--security-opt systempaths=unconfined";
 const APPARMOR: &str = "--security-opt apparmor=unconfined";
@@ -130,10 +131,11 @@ impl Refusal<'_> {
             .unzip();
         (!flags.is_empty()).then(|| {
             format!(
-                "This process has {}: a container needs `{}`. All of Ordeal works with `{SECCOMP} {APPARMOR} \
-                 --device /dev/fuse` and either `{SYSTEM_PATHS} {USER}` or, as root, `{CAPABILITIES}`",
+                "This process has {}: a container needs `{}`. In a clone of Ordeal, this command starts one in which \
+                 everything works: {}",
                 causes.join(" and "),
-                flags.join(" ")
+                flags.join(" "),
+                DOCKER_RUN.trim_end()
             )
         })
     }
