@@ -300,9 +300,10 @@ fn a_signal_ends_a_run_gracefully() {
 }
 
 #[test]
-fn the_python_package_and_the_manual_have_the_version_of_the_program() {
+fn the_crate_the_python_package_and_the_manual_have_the_version_of_the_program() {
     let printed = call("--version").exits(0).stdout;
     let version = printed.trim().strip_prefix("ordeal ").unwrap();
+    assert_eq!(version, env!("CARGO_PKG_VERSION"));
     for (file, text) in [
         ("harness/python/pyproject.toml", format!("version = \"{version}\"")),
         ("harness/manual/guides/installing.md", format!("ordeal_{version}_")),
