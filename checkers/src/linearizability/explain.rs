@@ -145,7 +145,13 @@ impl Case<'_> {
 
     /// The requests of the example, each as the indices of its events: the printed calls, the request of a change, and
     /// the retries that may have repeated a write.
-    fn requests(&self, printed: &[u32], blamed: u32, origins: &[u32], change: Option<&Change<'_>>) -> Vec<Vec<u64>> {
+    fn requests(
+        &self,
+        printed: &[u32],
+        blamed: u32,
+        origins: &[u32],
+        change: Option<&Change<'_>>,
+    ) -> Vec<Vec<u64>> {
         let time = |at: u32| self.subject.object.time(at);
         let late_retry = |at: u32| {
             let is_late = |it: &&Resent| {

@@ -240,7 +240,10 @@ mod tests {
             circumstances(&Example { faults: Some(faults.to_owned()), ..Example::default() }, cause)
         };
         let cause = "a restart loses a write, or a node answers from an old copy";
-        assert_eq!(with(NO_FAULT, cause), "No fault was needed. Usual cause: a node answers from an old copy.");
+        assert_eq!(
+            with(NO_FAULT, cause),
+            "No fault was needed. Usual cause: a node answers from an old copy."
+        );
         assert_eq!(with(NO_FAULT, "a node that was paused goes on"), "No fault was needed.");
         assert!(with("during kill n1", cause).contains(cause));
     }

@@ -74,7 +74,10 @@ mod tests {
         std::fs::create_dir_all(target.path().join("debug/build")).unwrap();
         let profile = profile(&program);
         assert!(
-            profile.contains(&format!("\"{}/*/{{ordeal,deps/*,build/*/*/out/*}}\" flags", target.path().display())),
+            profile.contains(&format!(
+                "\"{}/*/{{ordeal,deps/*,build/*/*/out/*}}\" flags",
+                target.path().display()
+            )),
             "{profile}"
         );
     }
