@@ -221,7 +221,13 @@ impl SearchResults {
     pub(crate) fn is_conclusive(&self) -> bool {
         let has_tested_enough =
             self.untested().next().is_none() && !self.lacks_faults() && !self.is_too_narrow();
-        self.is_mostly_decided() && has_tested_enough && self.explored.due.is_empty()
+        let has_open_questions = !self.explored.due.is_empty() || self.has_failed_restart();
+        self.is_mostly_decided() && has_tested_enough && !has_open_questions
+    }
+
+    /// Whether a start without a crash has failed in the crash test. Either the system or its manifest is at fault.
+    pub(crate) fn has_failed_restart(&self) -> bool {
+        self.explored.crashes.as_ref().is_some_and(CrashResults::has_failed_control)
     }
 
     /// The directories of all runs that the results name.

@@ -39,7 +39,7 @@ impl Results for SearchResults {
                 rules = explored.rules.clone().beside_violation().results("run");
             }
             rules.extend(crashes.own_rules());
-            add_crash_test(&mut report, of_crashes);
+            add_crash_test(&mut report, of_crashes, self.has_failed_restart());
             report.remarks.extend(crashes.lone_starts.remark());
             if crashes.crash == CrashKind::Kill && explored.kinds.contains_key("power-loss") {
                 report.left_out.insert(ONLY_KILLS.to_owned());
@@ -66,10 +66,10 @@ fn is_violation(finding: &Finding) -> bool {
     !finding.signatures.is_empty()
 }
 
-/// Of the findings of the crash test, the search only reports the violations.
-fn add_crash_test(report: &mut Report, mut crashes: Report) {
-    crashes.findings.retain(is_violation);
-    if !crashes.findings.is_empty() {
+/// Of the findings of the crash test, the search only reports the violations, unless a restart has failed.
+fn add_crash_test(report: &mut Report, mut crashes: Report, has_failed_restart: bool) {
+    crashes.findings.retain(|finding| has_failed_restart || is_violation(finding));
+    if crashes.findings.iter().any(is_violation) {
         report.summary.insert_str(0, "The crash test has found a violation. ");
     }
     report.tried += &format!(" and {}", crashes.tried);
@@ -92,6 +92,9 @@ impl SearchResults {
             );
         } else {
             lines.extend(self.narrowness());
+        }
+        if self.has_failed_restart() {
+            lines.push("In the crash test, the system has failed a start without any crash.".to_owned());
         }
         lines.extend(self.untested().map(|(kind, runs)| self.explored.not_tested(kind, runs)));
         lines.extend(self.explored.due.iter().map(Repetition::describe));
@@ -186,6 +189,7 @@ impl Exploration {
 mod tests {
     use ordeal_campaign::internal::PhaseProgress;
     use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+    use ordeal_crash_test::CrashResults;
     use ordeal_engine::exit::Conclusion;
 
     use super::*;
@@ -218,6 +222,23 @@ mod tests {
               Also kept: s/7 s/8
 ";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn a_restart_that_fails_in_the_crash_test_is_reported_and_no_pass() {
+        let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
+        results.violations.runs = 20;
+        let mut crashes = CrashResults::default();
+        crashes.obstacle = Some("no file has changed".to_owned());
+        results.explored.crashes = Some(crashes.clone());
+        assert_eq!(conclusion(&results).exit, Exit::Valid);
+
+        let restart = r#"{"standing": "undecided", "after_s": 1, "symptom": "lost", "detail": "7 is gone", "saved": "u/1"}"#;
+        crashes.unexplained.push(serde_json::from_str(restart).unwrap());
+        results.explored.crashes = Some(CrashResults::default().followed_by(crashes));
+        assert_eq!(conclusion(&results).exit, Exit::Undecided);
+        let text = text(&results);
+        assert!(text.contains("failed a start without any crash") && text.contains("7 is gone"), "{text}");
     }
 
     #[test]

@@ -21,10 +21,15 @@ impl CrashResults {
         self.is_finished && can_go_on && !has_failure && !has_paid_off
     }
 
+    /// Whether a trial has failed without any crash, and has thereby ended the crash test.
+    pub fn has_failed_control(&self) -> bool {
+        self.obstacle.is_some() && self.has(TrialStatus::Undecided)
+    }
+
     /// Adds the crash test of a later recording. Both must be [located](CrashResults::located).
     pub fn followed_by(self, mut later: CrashResults) -> CrashResults {
-        // Its obstacle says nothing about the other recordings.
-        if !later.has_cases() {
+        // Another obstacle says nothing about the other recordings.
+        if !later.has_cases() && !later.has_failed_control() {
             return self;
         }
         later.unexplained.retain(|new| {
