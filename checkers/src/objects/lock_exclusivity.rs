@@ -25,7 +25,7 @@ use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
-use self::holdings::{Act, Ends, Excuses, Holding, Lock, LongHolds};
+use self::holdings::{Act, Ends, Excuses, Holding, Lock, LongHolds, start_of};
 use crate::finding::about::About;
 use crate::finding::format::{count, ms, seconds};
 use crate::finding::violation_counts::Reported;
@@ -70,7 +70,7 @@ const RENEWED: Rule = Rule {
 const LOSS_REPORTED: Rule = Rule {
     sentence: "A client that has lost its lock cannot release it",
     anomalies: &[UNREPORTED_LOSS],
-    cause: "a renewal takes an expired lock again, or a release checks no owner",
+    cause: "a renewal or a new connection takes a lost lock again, or a release checks no owner",
     evidence: "release(s) of a lock that another client had got",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[EXCLUSIVE])
@@ -154,7 +154,7 @@ impl Streaming for LockExclusivity {
             let periods =
                 holdings.iter().map(|it| Period { process: it.by.process, from: it.from, to: it.to });
             total.contested += contested(&Vec::from_iter(periods), lock.attempts.iter().copied());
-            total.count_long_holds(&holdings, &lock.attempts);
+            total.count_long_holds(&holdings, &lock.attempts, self.lease_ns);
             total.overlaps(&who, key.as_ref(), &holdings);
             total.tokens(&who, key.as_ref(), &lock.acquired);
         }
@@ -189,13 +189,13 @@ struct Total {
 }
 
 impl Total {
-    fn count_long_holds(&mut self, holdings: &[Holding], attempts: &[Period]) {
+    fn count_long_holds(&mut self, holdings: &[Holding], attempts: &[Period], lease_ns: Option<u64>) {
         let renewed = holdings.iter().filter(|it| it.granted_to < it.renewed_to);
         let periods =
             renewed.map(|it| Period { process: it.by.process, from: it.granted_to, to: it.renewed_to });
         self.contested_renewals += contested(&Vec::from_iter(periods), attempts.iter().copied());
         let is_late = |pair: &&[Holding]| {
-            pair[0].release.is_some_and(|it| it.answer.is_some() && pair[1].from < it.op.began_ns)
+            pair[0].release.is_some_and(|it| it.answer.is_some() && pair[1].from < start_of(&it.op, lease_ns))
         };
         self.late_releases += holdings.windows(2).filter(is_late).count();
     }

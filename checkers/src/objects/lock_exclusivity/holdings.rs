@@ -11,7 +11,7 @@ use crate::history::recall::OpRecord;
 use crate::history::value::Atom;
 use crate::objects::disturbances::{Disturbances, with_aftermath};
 
-/// What a lock promises to a client that keeps it for long. Both promises need a lease.
+/// What a lock promises to a client that keeps it for long.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LongHolds {
     /// Whether the lease is renewed until the release.
@@ -26,7 +26,8 @@ impl LongHolds {
 
     /// What counts of these promises with this lease.
     pub(super) fn promised(lease_ns: Option<u64>, stated: Option<Self>) -> Self {
-        lease_ns.and(stated).unwrap_or_default()
+        let stated = stated.unwrap_or_default();
+        LongHolds { renews: stated.renews && lease_ns.is_some(), ..stated }
     }
 }
 
@@ -119,6 +120,11 @@ fn first_start_ns(periods: &[(u64, u64)], op: &OpRecord) -> u64 {
     later.map(|(from_ns, _)| *from_ns).min().unwrap_or(u64::MAX)
 }
 
+/// When an operation began, in the unit of [`Lock::holdings`].
+pub(super) fn start_of(op: &OpRecord, lease_ns: Option<u64>) -> u64 {
+    if lease_ns.is_some() { op.began_ns } else { op.call }
+}
+
 impl Lock {
     /// All certain holdings of positive length, by begin time: in nanoseconds with a lease, otherwise in positions.
     pub(super) fn holdings(
@@ -151,9 +157,10 @@ impl Lock {
                 Some(Act { answer: None, .. }) => 0,
                 _ => first_start_ns(&excuses.disturbed, &grant),
             };
+            let ended = end.map_or(Operation::OPEN, |op| start_of(&op, lease_ns));
             let (from, mut granted_to) = match lease_ns {
-                None => (grant.ret, end.map_or(Operation::OPEN, |op| op.call)),
-                Some(lease_ns) => (grant.ended_ns(), end_ns.min(grant.began_ns.saturating_add(lease_ns))),
+                None => (grant.ret, ended),
+                Some(lease_ns) => (grant.ended_ns(), ended.min(grant.began_ns.saturating_add(lease_ns))),
             };
             if is_long {
                 granted_to = granted_to.min(match lease_ns {
@@ -166,7 +173,7 @@ impl Lock {
                 renewed_to = renewed_to.max(end_ns.min(release_ns).min(calm_to_ns()));
             }
             let is_confirmed = release.is_some_and(|it| it.answer == Some(EventKind::Ok));
-            let to = if promised.reports_loss && is_confirmed { end_ns } else { renewed_to };
+            let to = if promised.reports_loss && is_confirmed { ended } else { renewed_to };
             if from < to {
                 holdings.push(Holding { by, end, from, granted_to, renewed_to, to, release });
             }

@@ -98,4 +98,6 @@ fn a_lock_that_reports_its_loss_confirms_no_release_after_another_grant() {
         ("", "0 1 acquire; 500 pause; 6000 2 acquire; 6000 1 release"),
     ];
     assert_anomalies(Some(2_000), LongHolds { renews: true, reports_loss: true }, &cases);
+    assert_anomalies(None, LongHolds { renews: false, reports_loss: true }, &cases);
+    assert_anomalies(None, LongHolds::default(), &[("", lost)]);
 }

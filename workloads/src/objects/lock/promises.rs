@@ -25,7 +25,7 @@ pub(super) const RENEWS: Promise = Promise {
 };
 pub(super) const REPORTS_LOSS: Promise = Promise {
     name: "reports-loss",
-    about: "`true`: `release` succeeds only if its client has held the lock all along; needs `lease-ms`",
+    about: "`true`: `release` succeeds only if its client has held the lock all along",
     default: "false",
     check: |text| one_of(text, &["true", "false"]),
 };
@@ -53,8 +53,7 @@ pub(super) fn long_holds(plan: &Plan) -> LongHolds {
 
 /// Why these promises of a lock cannot be checked together, if they cannot.
 pub(crate) fn contradiction(promises: &BTreeMap<String, String>) -> Option<String> {
-    let is_stated = |name: &&str| promises.get(*name).is_some_and(|value| value == "true");
-    let name = [RENEWS.name, REPORTS_LOSS.name].into_iter().find(is_stated)?;
-    (!promises.contains_key(LEASE_MS))
+    let name = RENEWS.name;
+    (promises.get(name).is_some_and(|value| value == "true") && !promises.contains_key(LEASE_MS))
         .then(|| format!("`{name}=true` is only checked for a lock with a lease; also promise `{LEASE_MS}`"))
 }
