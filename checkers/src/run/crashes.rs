@@ -164,7 +164,7 @@ impl Intake for CrashReports {
             .with("exits_unexpected", exits);
         if !restarts.is_empty() {
             let reason = format!(
-                "`restart` excuses {}; remove it from the manifest to make each a violation",
+                "`restart` excuses {}; with `restart = \"never\"`, each is a violation",
                 count(restarts.len(), "exit")
             );
             finding = finding

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Plan, TargetError};
+use ordeal_core::{Plan, Restart, TargetError};
 use ordeal_workloads::internal::requests::NAME;
 
 use super::{Manifest, RoleConfig};
@@ -68,6 +68,10 @@ impl Manifest {
         }
         for server in self.roles.values_mut().filter(|role| role.clients) {
             server.port = server.entrance().map(Some).or(server.port);
+            // Many applications exit while their database is away, and count on a supervisor.
+            if self.workload == NAME && self.restart == Restart::Never {
+                server.restart.get_or_insert(Restart::Always);
+            }
         }
         Ok(())
     }
@@ -97,5 +101,15 @@ mod tests {
         assert_eq!((&*manifest.workload, servers), (NAME, vec![("api", Some(Some(8000)))]));
         let with_admin = format!(r#"{STACK}roles.admin = {{ program = "admin", port = 81 }}"#);
         assert!(with_requests(&with_admin).unwrap_err().to_string().contains("`clients = true`"));
+    }
+
+    #[test]
+    fn only_the_server_is_supervised_unless_it_says_otherwise() {
+        let restarts = |text: &str| {
+            let manifest = with_requests(text).unwrap();
+            Vec::from_iter(manifest.roles.values().filter_map(|role| role.restart))
+        };
+        assert_eq!(restarts(STACK), [Restart::Always]);
+        assert_eq!(restarts(&STACK.replace("publish", r#"restart = "never", publish"#)), [Restart::Never]);
     }
 }
