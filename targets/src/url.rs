@@ -1,10 +1,12 @@
 //! The target of `--url`: a service on this machine that is running already. It needs no sandbox, and gets no faults.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use ordeal_core::internal::URL_TARGET;
 use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError, Workload};
+use ordeal_workloads::internal::Service;
 use ordeal_workloads::internal::requests::NAME as REQUESTS;
 
 use crate::config::Config;
@@ -26,7 +28,11 @@ pub static URL_ENTRY: Entry = Entry {
     kind: Kind::Own(build),
 };
 
-struct RunningService(SocketAddr);
+struct RunningService {
+    address: SocketAddr,
+    /// As the user has written it, because a service may accept only one of its names.
+    authority: String,
+}
 
 fn build(config: &Config) -> Result<Box<dyn Target>, TargetError> {
     let url = config.option(URL_TARGET).unwrap_or_default();
@@ -35,7 +41,9 @@ fn build(config: &Config) -> Result<Box<dyn Target>, TargetError> {
     let listens = |address: &&SocketAddr| {
         all.len() == 1 || TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok()
     };
-    Ok(Box::new(RunningService(*all.iter().find(listens).unwrap_or(&all[0]))))
+    let address = *all.iter().find(listens).unwrap_or(&all[0]);
+    let authority = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
+    Ok(Box::new(RunningService { address, authority }))
 }
 
 /// The addresses that a URL may mean. No name is looked up.
@@ -86,7 +94,11 @@ impl Target for RunningService {
     }
 
     fn client_for(&self, workload: &dyn Workload, node: &NodeSpec) -> Result<Box<dyn Client>, TargetError> {
-        workload.http_client(self.0).map_or_else(|| self.client(workload.name(), node), Ok)
+        let Some(client) = workload.http_client(self.address) else {
+            return self.client(workload.name(), node);
+        };
+        let service = Service::new(&[("Host".to_owned(), self.authority.clone())].into(), BTreeMap::new());
+        Ok(service.map_err(|error| TargetError::Unsupported(error.to_string()))?.around(client))
     }
 }
 

@@ -12,8 +12,9 @@ use crate::request::Request;
 
 /// The characters that a field keeps even in a narrow line.
 const FIELD_CHARS_MIN: usize = 28;
-/// The most characters of a method with its URL.
+/// The most characters of a method with its URL, and how many of them are from its beginning.
 const REQUEST_CHARS_MAX: usize = 48;
+const REQUEST_HEAD_CHARS: usize = 16;
 
 /// A request and its result, without what is only repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +25,15 @@ pub struct Exchange {
     result: Gist,
     #[serde(default)]
     pub(crate) is_read: bool,
+}
+
+/// A method and URL that are short enough. The end of a long URL says most.
+fn without_middle(line: &str) -> String {
+    let Some(excess @ 1..) = line.chars().count().checked_sub(REQUEST_CHARS_MAX) else {
+        return line.to_owned();
+    };
+    let end = line.chars().skip(REQUEST_HEAD_CHARS + excess);
+    cut(line, REQUEST_HEAD_CHARS) + &String::from_iter(end)
 }
 
 impl Exchange {
@@ -56,7 +66,7 @@ impl Exchange {
             EventKind::Info | EventKind::Invoke => Gist::text(&with_error("unknown")),
         };
         let input = Gist::of_input(input, focus, twin.is_some());
-        Exchange { request: cut(&line, REQUEST_CHARS_MAX), input, result, is_read }
+        Exchange { request: without_middle(&line), input, result, is_read }
     }
 
     /// Adds its name to each node that the result has by its id.
@@ -205,5 +215,12 @@ mod tests {
         let shown = |id| text(Value::Null, response.clone(), Focus { ids: &[id], text: "" }, 100);
         assert_eq!(shown("t7"), "POST /trades/t1 → {copies[t7].price: 7}");
         assert_eq!(shown("t109"), "POST /trades/t1 → {copies: [100 items]}");
+    }
+
+    #[test]
+    fn a_long_url_keeps_its_end() {
+        let line = without_middle("POST /api/v2/tenants/default/databases/default/collections/7/update");
+        assert_eq!(line, "POST /api/v2/te…ses/default/collections/7/update");
+        assert_eq!(without_middle("GET /a"), "GET /a");
     }
 }

@@ -70,6 +70,11 @@ pub struct HttpClient {
 
 type Connecting = Pin<Box<dyn Future<Output = std::io::Result<TcpStream>> + Send + Sync>>;
 
+/// The header `Host` of a request to this port of one's own machine.
+pub(crate) fn local_host(port: u16) -> String {
+    format!("localhost:{port}")
+}
+
 impl HttpClient {
     /// A client of the node at `base`. Does not connect yet.
     pub fn new(base: SocketAddr) -> Self {
@@ -81,6 +86,12 @@ impl HttpClient {
             connection: None,
             connecting: None,
         }
+    }
+
+    /// Calls the node `localhost`, which is the one name that development settings of frameworks allow.
+    pub(crate) fn on_localhost(self) -> Self {
+        let host = HeaderValue::try_from(local_host(self.base.port())).unwrap_or(self.host);
+        HttpClient { host, ..self }
     }
 
     /// Sends a GET request.

@@ -18,9 +18,10 @@ use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
 use super::case::{Case, Fit};
 use super::masks::written;
 use super::pairs::{Outcome, Pairs};
-use super::script::script;
+use super::script::{Address, script};
 use super::spec::Specification;
 use super::words::{self, NAMED_MAX};
+use crate::http::local_host;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Exchange, Invocation, Purpose, Trials};
 
@@ -30,7 +31,7 @@ pub const NAME: &str = "requests";
 const SERIAL: Rule = Rule {
     sentence: "Two writes at once act like one after the other",
     anomalies: &["wrong-state", "both-accepted", "wrong-answer"],
-    cause: "a handler reads and then writes, without a lock or a condition",
+    cause: "a handler reads and then writes, without a lock or a condition, or it repeats a call after a fault",
     evidence: "race(s)",
 };
 const ONCE: Rule = Rule {
@@ -129,15 +130,17 @@ impl Intake for Observed<'_> {
         let windows = Timeline::of(&events).faults;
         let faults = Vec::from_iter(windows.iter().map(|it| (it.from_ns, it.to_ns)));
         let (violations, unconfirmed) = analysis.conclude(&faults);
-        let url = checker.url.clone().or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
-        Report { checker, analysis: &analysis, violations, unconfirmed, windows, url }.finding()
+        let given = checker.url.clone().map(|url| Address { url, host: None });
+        let address = given.or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
+        Report { checker, analysis: &analysis, violations, unconfirmed, windows, address }.finding()
     }
 }
 
-/// The URL of a node in a shell of `ordeal up`.
-fn first_node(event: &Event) -> Option<String> {
+/// A node in a shell of `ordeal up`.
+fn first_node(event: &Event) -> Option<Address> {
     let RunEvent::HttpPorts(ports) = RunEvent::of(event)? else { return None };
-    ports.first_key_value().map(|(node, port)| format!("http://{node}:{port}"))
+    let (node, &port) = ports.first_key_value()?;
+    Some(Address { url: format!("http://{node}:{port}"), host: Some(local_host(port)) })
 }
 
 struct Report<'a, 't> {
@@ -146,7 +149,7 @@ struct Report<'a, 't> {
     violations: Vec<Violation<'a, 't>>,
     unconfirmed: Vec<&'a Suspect<'t>>,
     windows: Vec<FaultWindow>,
-    url: String,
+    address: Address,
 }
 
 impl<'t> Report<'_, 't> {
@@ -272,7 +275,7 @@ impl<'t> Report<'_, 't> {
             }
             (_, Proof::Recurred { .. }) => {
                 anomaly.details[KNOWN_AS] = words::pair(spec.file, case.pair()).into();
-                anomaly.details[SCRIPT] = script(spec, case, &self.url).into();
+                anomaly.details[SCRIPT] = script(spec, case, &self.address).into();
             }
             (_, Proof::Faults) => {}
         }

@@ -8,6 +8,7 @@ send() {
     shift 3
     case $path in http://* | https://*) path=${path#*://}; path=${path#*/} ;; esac
     curl --silent --show-error --globoff --noproxy '*' --max-time 30 --request "$method" "$@" \
+        ${host:+-H "Host: $host"} \
         --cookie "$dir/cookies" --cookie-jar "$dir/${jar:-unused}" --write-out '%{http_code}' \
         --dump-header "$dir/$name.head" --output "$dir/$name.body" \
         --url "$url/$(printf %s "${path#/}" | sed 's/ /%20/g')" >"$dir/$name.status" || exit 2

@@ -16,8 +16,15 @@ use crate::requests::trial::{ANY_KEY, ANY_TIME, Step};
 const PRELUDE: &str = include_str!("prelude.sh");
 const TRIES: usize = 50;
 
-/// `url`: where the service is, unless the script is told another place.
-pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, url: &str) -> String {
+/// Where the service is, unless the script is told another place.
+#[derive(Default)]
+pub(super) struct Address {
+    pub(super) url: String,
+    /// The header `Host`, if it is not that of the URL.
+    pub(super) host: Option<String>,
+}
+
+pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, address: &Address) -> String {
     let file = spec.file;
     let scenario = case.scenario();
     let once = |kind| Vec::from_iter(file.of_kind(kind).into_iter().map(|request| Step { request, n: 0 }));
@@ -29,8 +36,9 @@ pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, url: &str) -
     let settle = format!("sleep {}", file.settle_ms as f64 / 1e3);
     let mut text = format!(
         "#!/bin/sh\n# sh THIS-FILE [URL]: sends two writes in each order, and then at once. Exits with 1 if that goes wrong.\n\
-         url=${{1:-{}}}\n{PRELUDE}\n",
-        quoted(url)
+         url=${{1:-{}}}\nhost={}\n[ $# = 0 ] || host=\n{PRELUDE}\n",
+        quoted(&address.url),
+        quoted(address.host.as_deref().unwrap_or_default())
     );
     let secrets = file
         .requests

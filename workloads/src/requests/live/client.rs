@@ -9,7 +9,7 @@
 //! The checker goes by the status alone.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::HeaderMap;
@@ -18,6 +18,7 @@ use hyper::header::{CONTENT_LENGTH, COOKIE, LOCATION, TRANSFER_ENCODING};
 use ordeal_core::{BoxFuture, CLIENT_ERROR, Client, Op, Outcome};
 use ordeal_os::secrets;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use regex_lite::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -48,9 +49,11 @@ impl Answer {
     /// The status and the beginning of the body, without credentials.
     fn quote(&self) -> String {
         let body = masked(self.body.clone());
-        let text = body
-            .as_str()
-            .map_or(if body.is_null() { String::new() } else { body.to_string() }, str::to_owned);
+        let text = match body {
+            Value::Null => String::new(),
+            Value::String(text) => without_markup(&text),
+            json => json.to_string(),
+        };
         Reply { status: self.reply.status, body: text.into() }.quote()
     }
 }
@@ -86,7 +89,7 @@ impl Client for RequestClient {
 
 impl RequestClient {
     pub(in crate::requests) fn new(session: Arc<Session>, node: SocketAddr) -> Self {
-        RequestClient { session, node, http: HttpClient::new(node) }
+        RequestClient { session, node, http: HttpClient::new(node).on_localhost() }
     }
 
     /// Sends a request, and once more after a new login if the service has turned it away.
@@ -179,6 +182,17 @@ impl RequestClient {
     }
 }
 
+/// The words of a page in one line. The beginning of its source would say nothing about an error.
+fn without_markup(text: &str) -> String {
+    static MARKUP: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?is)<style.*?</style>|<script.*?</script>|<[a-z/!][^>]*>")
+            .expect("the pattern is valid")
+    });
+    let is_page = text.trim_start().starts_with('<');
+    let text = if is_page { MARKUP.replace_all(text, " ") } else { text.into() };
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
 fn has_length(headers: &HeaderMap) -> bool {
     headers.contains_key(CONTENT_LENGTH) || headers.contains_key(TRANSFER_ENCODING)
 }
@@ -236,5 +250,18 @@ fn masked(body: Value) -> Value {
         Value::Array(items) => items.into_iter().map(masked).collect(),
         Value::Object(fields) => fields.into_iter().map(field).collect(),
         other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_page_is_quoted_by_its_words() {
+        let page =
+            "<!DOCTYPE html>\n<head><style>p { top: 0 }</style></head>\n<h1 class=\"a\">No such\n bill</h1>";
+        assert_eq!(without_markup(page), "No such bill");
+        assert_eq!(without_markup("expected <id>"), "expected <id>");
     }
 }
