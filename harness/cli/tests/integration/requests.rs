@@ -210,6 +210,32 @@ fn restarts_end_sessions_and_break_only_services_with_a_bug() {
 
 #[test]
 #[ignore = "long"]
+fn a_counter_that_restarts_reset_is_no_lost_write_and_no_pass() {
+    let folder = folder();
+    let run = |out: &str| {
+        folder.call(&format!(
+            "run --target . -o traits=revisions --faults 'kill at 3s for 200ms' --for 5s --out {out}"
+        ))
+    };
+    run("first").exits(3).prints("`# @ignore $.revision`");
+    folder.replace("cards.http", "### get\n", "### get\n# @ignore $.revision\n");
+    run("second").exits(0);
+}
+
+#[test]
+#[ignore = "long"]
+fn an_id_that_stays_in_progress_after_a_kill_gets_a_note() {
+    let run = "run --target . -o traits=bug-keeps-ids --faults 'kill every 1s for 200ms' --for 8s";
+    folder().call(run).prints("an interrupted request still failed with its id: `load` got 423");
+}
+
+#[test]
+fn the_host_of_the_url_is_sent_as_it_was_written() {
+    beside(&folder(), "numeric-host", &RUN.replace("localhost", "127.0.0.1")).exits(0);
+}
+
+#[test]
+#[ignore = "long"]
 fn a_second_server_with_a_stale_cache_is_found() {
     let folder = folder();
     // The servers share their store, but not their locks, so their writes race too.

@@ -19,8 +19,10 @@ const REPLAYS_MIN: usize = 4;
 const SECOND_NS: u64 = 1_100_000_000;
 /// A key that is only wrong after the healing must stay so for this long, because a queue may still be draining.
 const LASTING_NS: u64 = 3_000_000_000;
-/// A race must go wrong again so often in so many tries. More is needed if only fields differ that no write changes.
-const TRIES_MAX: usize = 30;
+/// A race must go wrong again so often in so many tries for each key that has shown it, up to a maximum. If only fields
+/// differ that no write changes, it must do so more often, and further keys give no further tries.
+const TRIES_PER_KEY: usize = 30;
+pub(in crate::requests) const TRIES_MAX: usize = 120;
 const RECURRENCES: usize = 2;
 const RECURRENCES_OF_CONSTANT: usize = 6;
 /// So many keys must show what needs a fault.
@@ -111,7 +113,16 @@ impl<'t> Suspect<'t> {
             Fit::WrongAnswer => Flaw::WrongAnswer,
             _ => Flaw::WrongState,
         };
+        let keeps_early_state = |node: &str| {
+            !case.fit_with(spec, &Vec::from_iter(case.early.iter().chain(of_node(node)))).is_wrong()
+        };
         let flaw_with_fault = match flaw {
+            // If the later of two overwrites is lost, the key looks like their other order.
+            Flaw::StaleRead
+                if is_late && !case.late.iter().any(|(read, _)| keeps_early_state(&read.node)) =>
+            {
+                Flaw::LostWrite
+            }
             Flaw::WrongState | Flaw::RepeatedEffect
                 if (is_late && !case.early.is_empty()) || has_earlier_state(spec, &case) =>
             {
@@ -295,7 +306,11 @@ impl<'t> Analysis<'t> {
         let suspect = &self.suspects[witness];
         let sequence = suspect.case.scenario();
         let is_try = |it: &&Trial| it.purpose == Purpose::Again && case::scenario(it) == sequence;
-        let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(TRIES_MAX).map(|it| &it.key));
+        let is_further =
+            |it: &&Suspect<'t>| self.is_pursued(it) && !it.is_of_constant && it.kind() == suspect.kind();
+        let keys = self.suspects.iter().filter(is_further).count().max(1);
+        let tries_max = TRIES_MAX.min(keys * TRIES_PER_KEY);
+        let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(tries_max).map(|it| &it.key));
         let is_alike = |other: &Suspect<'_>| {
             (suspect.is_of_constant || !other.is_of_constant)
                 && (other.flaw == Flaw::StaleRead) == (suspect.flaw == Flaw::StaleRead)
@@ -309,7 +324,7 @@ impl<'t> Analysis<'t> {
         let is_confirmed = wrong.len() == needed
             && wrong.iter().chain([&witness]).all(|&at| self.is_vetted(&self.suspects[at]));
         self.retried.push(Retried { witness, proof: is_confirmed.then_some(proof) });
-        if wrong.len() < needed && tries.len() < TRIES_MAX {
+        if wrong.len() < needed && tries.len() < tries_max {
             let writes = &suspect.case.trial.writes;
             let same_node = writes.iter().take(2).all(|write| write.node == writes[0].node);
             self.lacks.push(Lack { need: Need::Tries { same_node }, sequence });

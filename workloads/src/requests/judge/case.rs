@@ -168,6 +168,14 @@ impl<'t> Case<'t> {
             && (first.is_success() || second.is_success())
     }
 
+    /// The last attempt at a write whose outcome was unknown before, unless some attempt has succeeded.
+    pub(super) fn repeat_of_unknown(&self) -> Option<&'t Exchange> {
+        let (last, earlier) = self.trial.writes.split_last()?;
+        let attempts = || earlier.iter().filter(|it| it.step == last.step);
+        let was_unknown = attempts().any(|it| !it.is_decided() && it.ended_ns <= last.began_ns);
+        (was_unknown && !attempts().any(Exchange::is_success)).then_some(last)
+    }
+
     /// The race that was sent.
     pub(super) fn scenario(&self) -> Sequence {
         scenario(self.trial)

@@ -1,6 +1,5 @@
 //! The checker of the workload, with its rules.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ordeal_checkers::format::{count, listed};
@@ -16,7 +15,7 @@ use serde_json::json;
 
 use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
 use super::case::{Case, Fit};
-use super::masks::written;
+use super::masks::written_path;
 use super::pairs::{Outcome, Pairs};
 use super::script::{Address, script};
 use super::spec::Specification;
@@ -210,13 +209,17 @@ impl<'t> Report<'_, 't> {
                 file.requests[write].name
             ));
         }
+        if let Some((read, path)) = spec.resets.first() {
+            return Some(format!(
+                "in `{}`, the number {path} has gone back on many keys. If it only counts until a restart, add \
+                 `# @ignore {path}`; otherwise the service loses it",
+                file.requests[*read].name,
+                path = written_path(path)
+            ));
+        }
         if let Some(Suspect { case, .. }) = self.unconfirmed.first() {
             let paths = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
-            let paths = Vec::from_iter(
-                paths
-                    .iter()
-                    .map(|(_, path)| format!("${}", String::from_iter(path.iter().map(|it| written(it))))),
-            );
+            let paths = Vec::from_iter(paths.iter().map(|(_, path)| written_path(path)));
             let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
             let remedy = if case.trial.writes.iter().all(Exchange::is_decided) {
                 "Run longer, or add `# @ignore` if that varies by itself"
@@ -332,22 +335,16 @@ impl<'t> Report<'_, 't> {
     fn notes(&self) -> Vec<String> {
         let spec = self.analysis.spec;
         let mut notes = Vec::from_iter(words::not_compared(spec));
-        let mut errors = BTreeMap::new();
+        let writes = || self.cases().flat_map(|case| &case.trial.writes);
         let is_calm = |it: &&Exchange| self.windows.iter().all(|window| it.ended_ns < window.from_ns);
-        let is_unusual = |it: &&Exchange| !it.is_success() && !spec.is_usual(it);
-        for write in self.cases().flat_map(|case| &case.trial.writes).filter(is_calm).filter(is_unusual) {
-            *errors.entry((&spec.file.requests[write.step.request].name, write.status)).or_insert(0) += 1;
+        if let Some(errors) = words::unusual_errors(spec, writes().filter(is_calm)) {
+            notes.push(format!("only in the load, never alone: {errors}"));
         }
-        let error = |((name, status), times): ((_, Option<u16>), usize)| {
-            format!(
-                "`{name}` got {} ({})",
-                status.map_or("no answer".to_owned(), |it| it.to_string()),
-                count(times, "time")
-            )
-        };
-        if !errors.is_empty() {
-            let errors = Vec::from_iter(errors.into_iter().map(error));
-            notes.push(format!("only in the load, never alone: {}", listed(&errors, NAMED_MAX, ", ")));
+        let repeats = self.cases().filter_map(Case::repeat_of_unknown);
+        if let Some(errors) = words::unusual_errors(spec, repeats) {
+            notes.push(format!(
+                "after the healing, an interrupted request still failed with its id: {errors}"
+            ));
         }
         notes
     }
@@ -365,7 +362,9 @@ impl<'t> Report<'_, 't> {
             notes.splice(..0, pairs.raced());
         }
         if let Some(odd) = pairs.named(Outcome::OddAnswers) {
-            notes.push(format!("the states fit an order, but the answers do not, for {odd}; `# @strict` makes that a violation"));
+            notes.push(format!(
+                "{odd} left a right state, but a write got an answer that it gets in no order; `# @strict` makes that a violation"
+            ));
         }
         let mut left_out = Vec::new();
         if let Some(unraced) = pairs.named(Outcome::Unraced) {

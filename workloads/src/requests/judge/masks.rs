@@ -124,8 +124,12 @@ impl Mask {
     }
 }
 
-/// A step of a path in the syntax of `@ignore`.
-pub(super) fn written(step: &str) -> String {
+/// A path in the syntax of `@ignore`.
+pub(super) fn written_path(path: &[String]) -> String {
+    format!("${}", String::from_iter(path.iter().map(|step| written(step))))
+}
+
+fn written(step: &str) -> String {
     if step == ITEMS { "[*]".to_owned() } else { format!(".{step}") }
 }
 

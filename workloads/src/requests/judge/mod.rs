@@ -5,6 +5,7 @@ pub(super) mod case;
 pub(super) mod checker;
 mod masks;
 mod pairs;
+mod resets;
 mod script;
 pub(super) mod spec;
 pub(super) mod words;

@@ -7,6 +7,7 @@ use ordeal_core::internal::HttpStatus;
 use serde_json::Value;
 
 use super::masks::{Mask, differences, leaves};
+use super::resets::{self, Field};
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
 
@@ -29,6 +30,8 @@ pub(in crate::requests) struct Specification<'t> {
     masks: BTreeMap<(usize, u16), Mask>,
     /// The requests that get different statuses in one sequence, each with two of them.
     pub(super) unstable: BTreeMap<usize, [u16; 2]>,
+    /// The counters that are not compared because they were reset.
+    pub(super) resets: Vec<Field>,
     /// The forms of answer that each request gets, and those with which a write has changed the state.
     usual: BTreeSet<(usize, &'t str)>,
     effective: BTreeSet<(usize, &'t str)>,
@@ -41,11 +44,25 @@ fn exchanges(trial: &Trial) -> impl Iterator<Item = &Exchange> {
 
 impl<'t> Specification<'t> {
     pub(in crate::requests) fn of(file: &'t RequestFile, trials: &'t Trials) -> Self {
+        let whole = Specification::without(Vec::new(), file, trials);
+        let mut resets = resets::find(trials, &|read| whole.answer(read));
+        resets.retain(|(read, path)| whole.is_changing(*read, path.clone()));
+        if resets.is_empty() {
+            return whole;
+        }
+        // A counter that is the only effect of some write is data, and its loss is a violation.
+        let rest = Specification::without(resets, file, trials);
+        let is_data = |write: usize| whole.is_visible(write) && !rest.is_visible(write);
+        if file.of_kind(Kind::Write).into_iter().any(is_data) { whole } else { rest }
+    }
+
+    fn without(resets: Vec<Field>, file: &'t RequestFile, trials: &'t Trials) -> Self {
         let mut spec = Specification {
             file,
             samples: BTreeMap::new(),
             masks: BTreeMap::new(),
             unstable: BTreeMap::new(),
+            resets,
             usual: BTreeSet::new(),
             effective: BTreeSet::new(),
             changing: OnceCell::new(),
@@ -89,7 +106,8 @@ impl<'t> Specification<'t> {
         if status != other {
             self.unstable.insert(request, [other, status]);
         } else if ours.is_success() {
-            let mask = self.masks.entry((request, status)).or_insert_with(|| ignoring(self.file, request));
+            let ignored = || ignoring(self.file, &self.resets, request);
+            let mask = self.masks.entry((request, status)).or_insert_with(ignored);
             mask.widen(&[&ours.body], &[&theirs.body]);
         }
     }
@@ -104,7 +122,7 @@ impl<'t> Specification<'t> {
         match exchange.status {
             Some(status @ ..300) => match self.masks.get(&(request, status)) {
                 Some(mask) => mask.apply(&exchange.body),
-                None => ignoring(self.file, request).apply(&exchange.body),
+                None => ignoring(self.file, &self.resets, request).apply(&exchange.body),
             },
             Some(status) => HttpStatus(status).to_string().into(),
             None => "no answer".into(),
@@ -185,8 +203,9 @@ impl<'t> Specification<'t> {
     }
 }
 
-fn ignoring(file: &RequestFile, request: usize) -> Mask {
+fn ignoring(file: &RequestFile, resets: &[Field], request: usize) -> Mask {
     let mut mask = Mask::default();
-    file.requests[request].ignored.iter().for_each(|path| mask.ignore(path));
+    let resets = resets.iter().filter(|(read, _)| *read == request).map(|(_, path)| path);
+    file.requests[request].ignored.iter().chain(resets).for_each(|path| mask.ignore(path));
     mask
 }

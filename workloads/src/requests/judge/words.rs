@@ -1,6 +1,6 @@
 //! Keys and replays in words. Of several states, only what differs between them is shown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
 use serde_json::{Map, Value};
@@ -98,7 +98,7 @@ fn names(file: &RequestFile, steps: impl Iterator<Item = Step>) -> String {
 fn answers(spec: &Specification<'_>, writes: &[Exchange], separator: &str) -> String {
     let answer = |write: &Exchange| {
         let request = &spec.file.requests[write.step.request];
-        let status = write.status.map_or("no answer".to_owned(), |status| status.to_string());
+        let status = status_of(write.status);
         let body = if request.is_strict { format!(" {}", shown(&spec.answer(write))) } else { String::new() };
         let has_namesake =
             writes.iter().any(|it| it.step.request == write.step.request && it.step != write.step);
@@ -134,7 +134,10 @@ fn contrast(mut values: Vec<Value>) -> Vec<Value> {
             BTreeSet::from_iter(values.iter().filter_map(Value::as_object).flat_map(Map::keys).cloned());
         let mut rests = vec![Map::new(); values.len()];
         for name in names.iter().filter(|name| values.iter().any(|it| it.get(name) != values[0].get(name))) {
-            let fields = contrast(values.iter().map(|it| it[name].clone()).collect());
+            // That a masked field is there at all can be the difference.
+            let field =
+                |value: &Value| if value[name] == MASKED { "…".into() } else { value[name].clone() };
+            let fields = contrast(values.iter().map(field).collect());
             rests.iter_mut().zip(fields).for_each(|(rest, field)| _ = rest.insert(name.clone(), field));
         }
         return rests.into_iter().map(Value::from).collect();
@@ -176,6 +179,25 @@ fn shown(value: &Value) -> String {
         other => other.to_string(),
     };
     cut(&text, ANSWER_CHARS).into_owned()
+}
+
+/// How often these writes got an error that they never get alone; `None` if none did.
+pub(super) fn unusual_errors<'e>(
+    spec: &Specification<'_>,
+    writes: impl Iterator<Item = &'e Exchange>,
+) -> Option<String> {
+    let mut errors = BTreeMap::new();
+    for write in writes.filter(|it| !it.is_success() && !spec.is_usual(it)) {
+        *errors.entry((&spec.file.requests[write.step.request].name, write.status)).or_insert(0) += 1;
+    }
+    let errors = Vec::from_iter(errors.into_iter().map(|((name, status), times): (_, usize)| {
+        format!("`{name}` got {} ({})", status_of(status), count(times, "time"))
+    }));
+    (!errors.is_empty()).then(|| listed(&errors, NAMED_MAX, ", "))
+}
+
+fn status_of(status: Option<u16>) -> String {
+    status.map_or("no answer".to_owned(), |status| status.to_string())
 }
 
 /// The fields of the reads that are not compared; `None` if all are.

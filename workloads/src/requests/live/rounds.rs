@@ -12,7 +12,7 @@ use super::jobs::{Action, Batch, Job, Jobs, Supply, reads};
 use super::session::Session;
 use super::tour;
 use crate::requests::file::Kind;
-use crate::requests::judge::analysis::{Analysis, Lack, Need, has_faults};
+use crate::requests::judge::analysis::{Analysis, Lack, Need, TRIES_MAX, has_faults};
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::spec::Specification;
 use crate::requests::judge::words;
@@ -26,7 +26,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(300);
 const CALM_REPLAYS: usize = 3;
 /// A race is tried again this often in one batch, in so many batches at most.
 const TRIES_PER_BATCH: usize = 6;
-const TRY_BATCHES_MAX: usize = 12;
+const TRY_BATCHES_MAX: usize = 2 * TRIES_MAX / TRIES_PER_BATCH;
 /// After the healing, requests end after this time plus a multiple of the run's time so far.
 const JUDGING_TIME: Duration = Duration::from_secs(60);
 const JUDGING_FACTOR: u32 = 4;

@@ -40,6 +40,8 @@ def read(name: str) -> Answer:
     if not card:
         return 404, {}
     shown = {"id": name, "credit": card["credit"], "closed": card["closed"], "loads": card["loads"]}
+    if "revisions" in TRAITS:
+        shown["revision"] = CACHE.get(f"revision {name}", 0)
     if "noisy" in TRAITS:
         random.shuffle(shown["loads"])
         shown |= {"made": int(card["made"]), "old": time.time() - card["made"] > 1, "by": card["by"]}
@@ -56,7 +58,12 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
         if card["closed"]:
             return 409, {}
         card["closed"] = True
+    elif "bug-keeps-ids" in TRAITS and request_id not in card["seen"] and load(request_id):
+        return 423, {}
     elif request_id not in card["seen"] or "bug-forgets-ids" in TRAITS:
+        if "bug-keeps-ids" in TRAITS:
+            save(request_id, "in progress")
+            time.sleep(0.2)
         if "quota" in TRAITS:
             save("quota", (load("quota") or 0) + 1)
             if load("quota") > 30:
@@ -70,6 +77,7 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
             time.sleep(0.2)
         card["loads"].append({"id": uuid.uuid4().hex, "amount": body["amount"]})
     save(name, card)
+    CACHE[f"revision {name}"] = CACHE.get(f"revision {name}", 0) + 1
     return 200, {"credit": card["credit"]}
 
 
@@ -93,6 +101,8 @@ class Handler(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def route(self, body: Any) -> Answer:
+        if self.headers["Host"] != ("127.0.0.1:8000" if "numeric-host" in TRAITS else "localhost:8000"):
+            return 400, {"error": "this host is not allowed"}
         if self.path == "/login":
             return (200, {}) if body["password"] == PASSWORD else (401, {"error": "wrong password"})
         if self.headers["Cookie"] not in SESSIONS:

@@ -1,0 +1,41 @@
+//! Finds the counters that go back on most keys while nothing else changes, as a revision does that a restart resets.
+//!
+//! Only the owner of a service knows whether such a counter should survive. So it proves no loss, and allows no pass.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::masks::{Leaves, differences, leaves};
+use crate::requests::trial::{Exchange, Purpose, Trials};
+
+/// It must show on one of this many keys. A lost write only shows on the keys that were written just before a fault.
+const KEYS_PER_RESET_MAX: usize = 4;
+
+/// A path in the answers to a read.
+pub(super) type Field = (usize, Vec<String>);
+
+/// `compared`: what is compared of an answer.
+pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Value) -> Vec<Field> {
+    let mut keys = 0;
+    let mut resets: BTreeMap<Field, usize> = BTreeMap::new();
+    for trial in trials.all.iter().filter(|it| it.purpose == Purpose::Load && !it.late.is_empty()) {
+        keys += 1;
+        for early in trial.early.iter().filter(|it| it.is_success()) {
+            let late = trial.late.iter().rfind(|it| it.step == early.step && it.status == early.status);
+            let Some(late) = late.filter(|late| late.body != early.body) else { continue };
+            if let Some(path) = sole_decrease(&leaves(&compared(early)), &leaves(&compared(late))) {
+                *resets.entry((early.step.request, path)).or_default() += 1;
+            }
+        }
+    }
+    resets.retain(|_, count| *count > 1 && *count * KEYS_PER_RESET_MAX > keys);
+    resets.into_keys().collect()
+}
+
+/// The only path at which two answers differ, if its numbers have become less.
+fn sole_decrease(early: &Leaves, late: &Leaves) -> Option<Vec<String>> {
+    let [path] = Vec::from_iter(differences(early, late)).try_into().ok()?;
+    let sum = |all: &Leaves| all.get(&path)?.iter().map(|it| it.parse::<f64>().ok()).sum::<Option<f64>>();
+    (sum(late)? < sum(early)?).then_some(path)
+}
