@@ -205,9 +205,16 @@ impl LocalCluster {
         for &node in &waiting {
             checks.spawn(Arc::clone(self).until_ready(node, earliest_end.into_std()));
         }
+        // Each with the number of its starts. A fault may restart one while the others are waited for.
+        let mut ready: Vec<(usize, u64)> = Vec::new();
         loop {
-            if let Ok(Some(Ok(ready))) = tokio::time::timeout(READY_POLL, checks.join_next()).await {
-                waiting.retain(|&node| node != ready);
+            if let Ok(Some(Ok(node))) = tokio::time::timeout(READY_POLL, checks.join_next()).await {
+                waiting.retain(|&other| other != node);
+                ready.push((node, self.state(node).starts));
+            }
+            for (node, _) in ready.extract_if(.., |(node, starts)| self.state(*node).starts != *starts) {
+                waiting.push(node);
+                checks.spawn(Arc::clone(self).until_ready(node, earliest_end.into_std()));
             }
             let down = |&node: &usize| self.stays_down(node);
             let hopeless = match on_exit {
