@@ -63,12 +63,14 @@ fn a_race_is_reported_with_a_script_and_checked_again_without_the_service() {
     let script = format!(
         "{RUN} --out run; [ $? = 1 ] || exit 8
          sh run/race-1.sh
+         PASSWORD=wrong sh run/race-1.sh
          PASSWORD=correct-horse-battery sh run/race-1.sh"
     );
     beside(&folder, "bug-unlocked-close", &script)
         .exits(1)
         .logs("the records of this run stay in the service")
         .logs("PASSWORD: set it")
+        .logs("card got the status 401")
         .prints("In order: close → 200, then close → 409")
         .prints("--known 'both-accepted: `close` with `close`'")
         .prints("At once, in try");
@@ -227,6 +229,25 @@ fn a_counter_that_restarts_reset_is_no_lost_write_and_no_pass() {
 fn an_id_that_stays_in_progress_after_a_kill_gets_a_note() {
     let run = "run --target . -o traits=bug-keeps-ids --faults 'kill every 1s for 200ms' --for 8s";
     folder().call(run).prints("an interrupted request still failed with its id: `load` got 423");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_race_whose_state_a_restart_repairs_is_confirmed() {
+    let folder = folder();
+    folder
+        .call("run --target . -o traits=bug-own-sum --faults 'kill at 4s until end' --for 5s --out run")
+        .exits(1);
+    assert!(anomalies(&folder, "run").iter().all(|it| it.contains("`load` with `load`")));
+}
+
+#[test]
+fn a_script_shows_values_in_nested_lists_and_keeps_a_password_that_is_its_own_name() {
+    let folder = folder();
+    folder.replace("cards.py", "correct-horse-battery", "password");
+    folder.replace("cards.http", "correct-horse-battery", "password");
+    let script = format!("{RUN} --out run; PASSWORD=password sh run/race-1.sh");
+    beside(&folder, "bug-own-sum", &script).exits(1).prints(".sums.*.*=").prints("At once, in try");
 }
 
 #[test]

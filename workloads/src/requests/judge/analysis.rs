@@ -198,8 +198,8 @@ pub(super) struct Violation<'a, 't> {
 
 /// A kind of suspect that was tried again.
 struct Retried {
-    /// The position of the suspect whose race that was.
-    witness: usize,
+    /// The position of a suspect with that race.
+    example: usize,
     /// `None` unless it is confirmed.
     proof: Option<Proof>,
 }
@@ -313,7 +313,7 @@ impl<'t> Analysis<'t> {
         let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(tries_max).map(|it| &it.key));
         let is_alike = |other: &Suspect<'_>| {
             (suspect.is_of_constant || !other.is_of_constant)
-                && (other.flaw == Flaw::StaleRead) == (suspect.flaw == Flaw::StaleRead)
+                && (other.flaw != Flaw::StaleRead || suspect.flaw == Flaw::StaleRead)
         };
         let is_wrong_try =
             |at: &usize| tries.contains(&&self.suspects[*at].case.trial.key) && is_alike(&self.suspects[*at]);
@@ -323,7 +323,11 @@ impl<'t> Analysis<'t> {
         wrong.truncate(needed);
         let is_confirmed = wrong.len() == needed
             && wrong.iter().chain([&witness]).all(|&at| self.is_vetted(&self.suspects[at]));
-        self.retried.push(Retried { witness, proof: is_confirmed.then_some(proof) });
+        // A wrong state that a restart has repaired looks like a stale read. The tries show what it is.
+        let is_repaired = suspect.flaw == Flaw::StaleRead
+            && wrong.iter().all(|&at| self.suspects[at].flaw != Flaw::StaleRead);
+        let example = if is_repaired { wrong.first().copied().unwrap_or(witness) } else { witness };
+        self.retried.push(Retried { example, proof: is_confirmed.then_some(proof) });
         if wrong.len() < needed && tries.len() < tries_max {
             let writes = &suspect.case.trial.writes;
             let same_node = writes.iter().take(2).all(|write| write.node == writes[0].node);
@@ -371,10 +375,10 @@ impl<'t> Analysis<'t> {
             Vec::from_iter(self.suspects.iter().filter(|it| it.case.trial.purpose == Purpose::Load));
         let mut violations = Vec::new();
         let mut confirmed = Vec::new();
-        for Retried { witness, proof } in &self.retried {
-            let Some(proof) = *proof else { continue };
-            let example = &self.suspects[*witness];
-            let keys = rest.iter().filter(|it| it.kind() == example.kind()).count();
+        for Retried { example, proof } in &self.retried {
+            let example = &self.suspects[*example];
+            let Some(proof) = proof.filter(|_| !confirmed.contains(&example.kind())) else { continue };
+            let keys = rest.iter().filter(|it| it.kind() == example.kind()).count().max(1);
             violations.push(Violation { flaw: example.flaw, proof, example, keys });
             confirmed.push(example.kind());
         }

@@ -14,6 +14,13 @@ send() {
         --url "$url/$(printf %s "${path#/}" | sed 's/ /%20/g')" >"$dir/$name.status" || exit 2
 }
 
+# succeeded NAME: ends the script if that request was refused, because all later answers would then be alike.
+succeeded() {
+    [ "$(cat "$dir/$1.status")" -ge 400 ] || return 0
+    printf '%s got the status %s, so nothing was tried.\n' "$1" "$(cat "$dir/$1.status")" >&2
+    exit 2
+}
+
 # values NAME: prints each value in a JSON answer after its path, such as `.items.0.id=7`.
 values() {
     grep -osE '"([^"\\]|\\.)*"|[][{},]|[^][{}:,"[:space:]]+' "$dir/$1.body" | awk '
@@ -45,7 +52,9 @@ show() {
     shift
     printf '%s %s' "$name" "$(cat "$dir/$name.status")"
     for path; do
-        values "$name" | sed -E 's/\.[0-9]+([.=])/.*\1/g' | start="$path=" awk 'index($0, ENVIRON["start"]) == 1 { print " " $0 }' | sort
+        values "$name" | sed -E ':again
+            s/^([^=]*)\.[0-9]+([.=])/\1.*\2/
+            t again' | start="$path=" awk 'index($0, ENVIRON["start"]) == 1 { print " " $0 }' | sort
     done | tr -d '\000-\037\177'
     printf '; '
 }

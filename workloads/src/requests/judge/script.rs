@@ -28,11 +28,13 @@ pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, address: &Ad
     let file = spec.file;
     let scenario = case.scenario();
     let once = |kind| Vec::from_iter(file.of_kind(kind).into_iter().map(|request| Step { request, n: 0 }));
-    let sent = |steps: &[Step]| {
-        String::from_iter(
-            steps.iter().map(|&it| format!("    {}\n", send(file, it, &name(file, it.request)))),
-        )
+    let line = |&step: &Step| {
+        let name = name(file, step.request);
+        let is_setup = file.requests[step.request].kind == Kind::Setup;
+        let check = if is_setup { format!("; succeeded {name}") } else { String::new() };
+        format!("    {}{check}\n", send(file, step, &name))
     };
+    let sent = |steps: &[Step]| String::from_iter(steps.iter().map(line));
     let settle = format!("sleep {}", file.settle_ms as f64 / 1e3);
     let mut text = format!(
         "#!/bin/sh\n# sh THIS-FILE [URL]: sends two writes in each order, and then at once. Exits with 1 if that goes wrong.\n\

@@ -98,7 +98,9 @@ struct State {
 
 impl Session {
     pub(in crate::requests) fn new(file: Arc<RequestFile>) -> Self {
-        file.secrets.values().for_each(|secret| mask_from_now_on(secret));
+        // A password such as `password` hides nothing, and its mask would hit the names of fields.
+        let secrets = file.secrets.iter().filter(|(name, value)| !name.eq_ignore_ascii_case(value));
+        secrets.for_each(|(_, secret)| mask_from_now_on(secret));
         // Not the run's seed: a service may still have the keys of an earlier run.
         let mut keys = Rng::new(std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0));
         let own_key = draw_key(&mut keys);

@@ -40,6 +40,8 @@ def read(name: str) -> Answer:
     if not card:
         return 404, {}
     shown = {"id": name, "credit": card["credit"], "closed": card["closed"], "loads": card["loads"]}
+    if "bug-own-sum" in TRAITS:
+        shown["sums"] = [[CACHE.get(f"sum {name}", card["credit"])]]
     if "revisions" in TRAITS:
         shown["revision"] = CACHE.get(f"revision {name}", 0)
     if "noisy" in TRAITS:
@@ -89,6 +91,10 @@ def write(name: str, action: str, body: Any, request_id: str) -> Answer:
         return random.choice([(409, {}), (503, {}), (200, {"errors": ["busy"]})])
     if "no-effect" in TRAITS and action == "close":
         return 202, {}
+    if "bug-own-sum" in TRAITS and action == "load" and request_id not in load(name)["seen"]:
+        credit = load(name)["credit"]
+        time.sleep(0.02)
+        CACHE[f"sum {name}"] = credit + body["amount"]
     with nullcontext() if f"bug-unlocked-{action}" in TRAITS else lock:
         answer = change(name, action, body, request_id)
     if "bug-late-answer" in TRAITS and action == "load":
