@@ -127,6 +127,8 @@ pub(super) struct Trial {
     pub(super) began_ns: u64,
     /// The position and the error of the first request that did not succeed.
     pub(super) error: Option<(usize, String)>,
+    /// Its method and URL.
+    pub(super) failed_request: String,
     /// Whether a request could not be sent.
     pub(super) has_gap: bool,
 }
@@ -177,7 +179,10 @@ impl Trials {
         });
         let trial = &mut self.all[at];
         if let Some(error) = &end.error {
-            trial.error.get_or_insert((request, error.clone()));
+            if trial.error.is_none() {
+                trial.error = Some((request, error.clone()));
+                trial.failed_request.clone_from(&input.request);
+            }
             if error.starts_with(NOT_SENT) || error.starts_with(CLIENT_ERROR) {
                 trial.has_gap = true;
                 return;

@@ -253,6 +253,7 @@ fn a_script_shows_values_in_nested_lists_and_keeps_a_password_that_is_its_own_na
 #[test]
 fn the_host_of_the_url_is_sent_as_it_was_written() {
     beside(&folder(), "numeric-host", &RUN.replace("localhost", "127.0.0.1")).exits(0);
+    beside(&folder(), "numeric-host", RUN).logs("It was POST /cards").logs("`# @header Host: NAME`");
 }
 
 #[test]

@@ -48,7 +48,7 @@ impl Credentials {
         Part::Secret(name)
     }
 
-    /// Hides the texts of a header with a credential, but for a scheme such as `Bearer`.
+    /// Hides the texts of a header with a credential, but for a scheme such as `Bearer`, and the colon after a user.
     pub(super) fn hide_header(&mut self, name: &str, value: Template) -> Template {
         if !is_credential(name) {
             return value;
@@ -58,8 +58,10 @@ impl Credentials {
             match part {
                 Part::Text(text) => {
                     let has_scheme = hidden.is_empty() && name.to_lowercase().ends_with("authorization");
-                    let (scheme, rest) =
-                        text.split_at(text.find(' ').filter(|_| has_scheme).map_or(0, |at| at + 1));
+                    let follows_user = !hidden.is_empty() && text.starts_with(':');
+                    let end =
+                        if has_scheme { text.find(' ').map_or(0, |at| at + 1) } else { follows_user.into() };
+                    let (scheme, rest) = text.split_at(end);
                     push_text(&mut hidden, scheme);
                     if rest.contains(char::is_alphanumeric) {
                         hidden.push(self.add(name, rest));

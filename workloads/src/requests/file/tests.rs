@@ -44,8 +44,10 @@ fn no_host_of_the_file_is_kept() {
         "{{base}}/{{key}}",
         "http://{{host}}:{{port}}/a/{{key}}",
         "//a/{{key}}",
+        "http://localhost:8000{{path}}/{{key}}",
     ] {
-        let source = format!("@host = example.invalid\n@base = http://{{{{host}}}}/a\n###\nPUT {url}");
+        let source =
+            format!("@path = /a\n@host = example.invalid\n@base = http://{{{{host}}}}/a\n###\nPUT {url}");
         assert_eq!(first(&source), "PUT /a/<Key>|", "{url}");
     }
 }

@@ -72,10 +72,13 @@ impl<'a> Variables<'a> {
         let mut url = url.to_owned();
         for _ in 0..PLACEHOLDERS_MAX {
             url = match (first_placeholder(&url), url.split_once("://")) {
-                (Some(("", name, _)), _) if name.contains(".response.") => return url,
-                (Some(("", name, after)), _) => match self.definition(name) {
-                    Some(Definition::Text(value) | Definition::Secret(_, value)) => value + after,
-                    None => after.to_owned(),
+                // A variable in or directly after the host may have the beginning of the path.
+                (Some((host, name, after)), _) if !host.contains(['/', '?']) => match self.definition(name) {
+                    _ if name.contains(".response.") => return url[host.len()..].to_owned(),
+                    Some(Definition::Text(value) | Definition::Secret(_, value)) => {
+                        [host, &value, after].concat()
+                    }
+                    None => [host, after].concat(),
                 },
                 (_, Some((scheme, rest))) if !scheme.contains(['/', '?']) => rest.to_owned(),
                 _ => break,

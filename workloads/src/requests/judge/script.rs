@@ -48,7 +48,11 @@ pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, address: &Ad
         .flat_map(Request::parts)
         .filter_map(|it| if let Part::Secret(name) = it { Some(name) } else { None });
     for name in BTreeSet::from_iter(secrets) {
-        let _ = writeln!(text, r#": "${{{}:?set it to the value that the requests have}}""#, word(name));
+        let _ = writeln!(
+            text,
+            r#": "${{{}:?set it to the credential in the requests, without Basic or Bearer}}""#,
+            word(name)
+        );
     }
     let _ = write!(
         text,

@@ -166,10 +166,17 @@ impl Supply for Learning {
                 && (is_lasting || Instant::now() >= self.replays.patient_until)
             {
                 let request = &file.requests[at];
-                return Err(format!(
+                let mut message = format!(
                     "{}:{}: `{}` fails on a fresh key: {error}",
                     file.name, request.line, request.name
-                ));
+                );
+                if last.error.is_some() {
+                    message += &format!(". It was {}", last.failed_request);
+                }
+                if error.to_lowercase().contains("host") {
+                    message += ". If the service expects another host, add `# @header Host: NAME`";
+                }
+                return Err(message);
             }
             return Ok(Some(self.replays.batch([&setup], &spec, RETRY_PAUSE)));
         }
