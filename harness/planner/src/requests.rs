@@ -17,7 +17,7 @@ use crate::systems::System;
 const KEYS_PER_PAIR: u64 = 15;
 const KEYS_MIN: u64 = 150;
 const KEYS_MAX: u64 = 1_500;
-const LOAD_MS_MAX: u64 = 30_000;
+const LOAD_MS_MAX: u64 = 120_000;
 /// Nothing makes it hang, but a development server may be slow.
 const OP_TIMEOUT_MS: u64 = 10_000;
 

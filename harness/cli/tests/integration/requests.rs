@@ -251,6 +251,20 @@ fn a_script_shows_values_in_nested_lists_and_keeps_a_password_that_is_its_own_na
 }
 
 #[test]
+fn a_few_races_are_no_pass() {
+    beside(&folder(), "noisy", &RUN.replace("--keys 40", "--keys 3")).exits(3);
+}
+
+#[test]
+#[ignore = "long"]
+fn keys_that_disturb_each_other_are_told_from_a_race_on_one() {
+    let others = "requests on other keys may be the cause";
+    let run = RUN.replace("--keys 40", "--keys 150 --rate max");
+    beside(&folder(), "bug-global", &run).exits(1).says(others);
+    assert!(!beside(&folder(), "bug-unlocked-close", RUN).exits(1).both().contains("other keys"));
+}
+
+#[test]
 fn the_host_of_the_url_is_sent_as_it_was_written() {
     beside(&folder(), "numeric-host", &RUN.replace("localhost", "127.0.0.1")).exits(0);
     beside(&folder(), "numeric-host", RUN).logs("It was POST /cards").logs("`# @header Host: NAME`");

@@ -23,6 +23,8 @@ const LASTING_NS: u64 = 3_000_000_000;
 /// differ that no write changes, it must do so more often, and further keys give no further tries.
 const TRIES_PER_KEY: usize = 30;
 pub(in crate::requests) const TRIES_MAX: usize = 120;
+/// So many tries on one key at a time come first. If only later ones go wrong, the keys may disturb each other.
+pub(super) const TRIES_ALONE: usize = 12;
 const RECURRENCES: usize = 2;
 const RECURRENCES_OF_CONSTANT: usize = 6;
 /// So many keys must show what needs a fault.
@@ -66,6 +68,7 @@ pub(in crate::requests) enum Need<'t> {
     /// Further races, whose writes are placed like those that went wrong.
     Tries {
         same_node: bool,
+        is_alone: bool,
     },
 }
 
@@ -78,7 +81,8 @@ impl Need<'_> {
             Need::Aged(_) => 2,
             Need::Reread(..) => 3,
             Need::More(_) => 4,
-            Need::Tries { .. } => 5,
+            Need::Tries { is_alone: true, .. } => 5,
+            Need::Tries { is_alone: false, .. } => 6,
         }
     }
 }
@@ -182,8 +186,8 @@ fn has_earlier_state(spec: &Specification<'_>, case: &Case<'_>) -> bool {
 /// How a finding was confirmed.
 #[derive(Clone, Copy)]
 pub(super) enum Proof {
-    /// Without faults, it went wrong so often in so many tries.
-    Recurred { wrong: usize, tries: usize },
+    /// Without faults, it went wrong so often in so many tries, and whether it did on a key that raced alone.
+    Recurred { wrong: usize, tries: usize, is_alone: bool },
     /// Several keys show it, each during a fault.
     Faults,
 }
@@ -309,7 +313,7 @@ impl<'t> Analysis<'t> {
         let is_further =
             |it: &&Suspect<'t>| self.is_pursued(it) && !it.is_of_constant && it.kind() == suspect.kind();
         let keys = self.suspects.iter().filter(is_further).count().max(1);
-        let tries_max = TRIES_MAX.min(keys * TRIES_PER_KEY);
+        let tries_max = TRIES_MAX.min(TRIES_ALONE + keys * TRIES_PER_KEY);
         let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(tries_max).map(|it| &it.key));
         let is_alike = |other: &Suspect<'_>| {
             (suspect.is_of_constant || !other.is_of_constant)
@@ -318,7 +322,10 @@ impl<'t> Analysis<'t> {
         let is_wrong_try =
             |at: &usize| tries.contains(&&self.suspects[*at].case.trial.key) && is_alike(&self.suspects[*at]);
         let mut wrong = Vec::from_iter((0..self.suspects.len()).filter(is_wrong_try));
-        let proof = Proof::Recurred { wrong: wrong.len(), tries: tries.len() };
+        let was_alone =
+            |&at: &usize| tries.iter().take(TRIES_ALONE).any(|key| **key == self.suspects[at].case.trial.key);
+        let proof =
+            Proof::Recurred { wrong: wrong.len(), tries: tries.len(), is_alone: wrong.iter().any(was_alone) };
         let needed = if suspect.is_of_constant { RECURRENCES_OF_CONSTANT } else { RECURRENCES };
         wrong.truncate(needed);
         let is_confirmed = wrong.len() == needed
@@ -331,7 +338,8 @@ impl<'t> Analysis<'t> {
         if wrong.len() < needed && tries.len() < tries_max {
             let writes = &suspect.case.trial.writes;
             let same_node = writes.iter().take(2).all(|write| write.node == writes[0].node);
-            self.lacks.push(Lack { need: Need::Tries { same_node }, sequence });
+            let need = Need::Tries { same_node, is_alone: tries.len() < TRIES_ALONE };
+            self.lacks.push(Lack { need, sequence });
         }
         wrong
     }
@@ -362,6 +370,10 @@ impl<'t> Analysis<'t> {
         let need = Need::Reread(trial, Duration::from_nanos(due_ns.saturating_sub(self.now_ns)));
         let has_lasted = late.iter().any(|(read, _)| read.ended_ns >= due_ns);
         (suspect.is_late && !has_lasted).then(|| Lack { need, sequence: suspect.case.scenario() })
+    }
+
+    pub(in crate::requests) fn has_confirmed_race(&self) -> bool {
+        self.retried.iter().any(|it| it.proof.is_some())
     }
 
     /// Whether no mask is left to learn that would explain it.

@@ -1,5 +1,6 @@
 //! The checker of the workload, with its rules.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ordeal_checkers::format::{count, listed};
@@ -26,6 +27,9 @@ use crate::requests::trial::{Exchange, Invocation, Purpose, Trials};
 
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
+
+/// A pass needs this many races, on average, for each pair that has raced.
+const RACES_PER_PAIR_MIN: usize = 3;
 
 const SERIAL: Rule = Rule {
     sentence: "Two writes at once act like one after the other",
@@ -245,8 +249,21 @@ impl<'t> Report<'_, 't> {
                 trial.key
             ));
         }
-        let keys = count(*unreplayed, "key");
-        (*unreplayed > 0).then(|| format!("the replays for {keys} have failed, or the time for them ran out; see the service's log, or use a shorter `--for`"))
+        if *unreplayed > 0 {
+            return Some(format!(
+                "the replays for {} have failed, or the time for them ran out; see the service's log, or use a shorter `--for`",
+                count(*unreplayed, "key")
+            ));
+        }
+        let raced = Vec::from_iter(self.cases().filter(|case| case.has_raced()).map(Case::pair));
+        let pairs = BTreeSet::from_iter(&raced).len();
+        (raced.len() < pairs * RACES_PER_PAIR_MIN).then(|| {
+            format!(
+                "the load had only {} of {}, which would miss most bugs; give a longer `--for`",
+                count(raced.len(), "race"),
+                count(pairs, "pair")
+            )
+        })
     }
 
     fn anomaly(&self, violation: &Violation<'_, 't>) -> Anomaly {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::format::{count, cut, listed};
 use serde_json::{Map, Value};
 
-use super::analysis::{Flaw, Proof, Violation};
+use super::analysis::{Flaw, Proof, TRIES_ALONE, Violation};
 use super::case::Case;
 use super::masks::MASKED;
 use super::spec::{Specification, State};
@@ -82,8 +82,15 @@ pub(super) fn comparison<'t>(spec: &Specification<'t>, case: &Case<'t>) -> Vec<S
 pub(super) fn recurrence(violation: &Violation<'_, '_>) -> String {
     let keys = count(violation.keys, "key");
     match violation.proof {
-        Proof::Recurred { wrong, tries } => {
-            format!("Seen on {keys}, and again in {wrong} of {tries} tries without faults.")
+        Proof::Recurred { wrong, tries, is_alone } => {
+            let seen = format!("Seen on {keys}, and again in {wrong} of {tries} tries without faults.");
+            if is_alone {
+                return seen;
+            }
+            format!(
+                "{seen} The first {TRIES_ALONE} raced one key at a time, and none of those went wrong, so requests on \
+                 other keys may be the cause."
+            )
         }
         Proof::Faults => format!("Seen on {keys}, each with a fault."),
     }

@@ -73,6 +73,8 @@ pub(super) enum Batch {
     AtOnce(Vec<Job>),
     /// Each of these is raced on a fresh key, as soon as a client has nothing else to do.
     Races(Purpose, Races),
+    /// Each of these is tried again on a fresh key, when the one before it is done.
+    LoneRaces(Races),
 }
 
 /// Each with the placement of [`Action::Race`].
@@ -97,6 +99,7 @@ pub(in crate::requests) struct Jobs {
     jobs: VecDeque<Job>,
     is_one_at_a_time: bool,
     races: Option<(Purpose, Races)>,
+    are_races_alone: bool,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
     /// The rival of the write that was given out last, with its placement.
@@ -122,6 +125,7 @@ impl Jobs {
             jobs: VecDeque::new(),
             is_one_at_a_time: false,
             races: None,
+            are_races_alone: false,
             open: HashMap::new(),
             second: None,
             places: plan.all_nodes().max(1),
@@ -134,9 +138,11 @@ impl Jobs {
     fn begin_batch(&mut self) {
         let batch = self.supply.as_mut().map_or(Ok(None), |supply| supply.next(&lock(&self.trials)));
         self.is_one_at_a_time = matches!(batch, Ok(Some(Batch::OneAtATime(_))));
+        self.are_races_alone = matches!(batch, Ok(Some(Batch::LoneRaces(_))));
         match batch {
             Ok(Some(Batch::OneAtATime(jobs) | Batch::AtOnce(jobs))) => self.jobs = jobs.into(),
             Ok(Some(Batch::Races(purpose, races))) => self.races = Some((purpose, races)),
+            Ok(Some(Batch::LoneRaces(races))) => self.races = Some((Purpose::Again, races)),
             Ok(None) => self.supply = None,
             Err(why) => self.fail(why),
         }
@@ -237,7 +243,7 @@ impl Generator for Jobs {
                 self.adopt(ask, &op);
                 return Next::Op(op);
             }
-            if self.begin_race(place) {
+            if (!self.are_races_alone || self.jobs.is_empty()) && self.begin_race(place) {
                 continue;
             }
             if !self.jobs.is_empty() {

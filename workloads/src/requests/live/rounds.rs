@@ -27,6 +27,8 @@ const CALM_REPLAYS: usize = 3;
 /// A race is tried again this often in one batch, in so many batches at most.
 const TRIES_PER_BATCH: usize = 6;
 const TRY_BATCHES_MAX: usize = 2 * TRIES_MAX / TRIES_PER_BATCH;
+/// After faults, a longer wait for the age of a replay comes last, and only if no race is confirmed.
+const LONG_WAIT: Duration = Duration::from_secs(20);
 /// After the healing, requests end after this time plus a multiple of the run's time so far.
 const JUDGING_TIME: Duration = Duration::from_secs(60);
 const JUDGING_FACTOR: u32 = 4;
@@ -315,6 +317,11 @@ impl Judging {
         };
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
+        let is_slow =
+            |lack: &&Lack<'_>| self.has_faults && matches!(lack.need, Need::Aged(age) if age > LONG_WAIT);
+        if analysis.has_confirmed_race() || !lacks.iter().all(is_slow) {
+            lacks.retain(|lack| !is_slow(lack));
+        }
         let rank = lacks.iter().map(|lack| lack.need.rank()).min()?;
         // What a short wait shows may spare a long one.
         let shortest =
@@ -326,6 +333,7 @@ impl Judging {
             *self.served.entry(served).or_default() += 1;
         }
         let (mut jobs, mut races) = (Vec::new(), Vec::new());
+        let is_alone = lacks.iter().any(|lack| matches!(lack.need, Need::Tries { is_alone: true, .. }));
         for Lack { need, sequence } in lacks {
             match *need {
                 Need::First | Need::Second => jobs.push(self.replays.job(sequence, analysis.spec).0),
@@ -339,12 +347,16 @@ impl Judging {
                     jobs.push(job);
                 }
                 Need::Reread(trial, pause) => jobs.push(self.read_everywhere(trial, pause)),
-                Need::Tries { same_node } => races.push((sequence.clone(), Some(same_node))),
+                Need::Tries { same_node, .. } => races.push((sequence.clone(), Some(same_node))),
             }
         }
         let tries = TRIES_PER_BATCH * races.len();
-        let races = Batch::Races(Purpose::Again, Box::new(races.into_iter().cycle().take(tries)));
-        Some(if tries == 0 { Batch::OneAtATime(jobs) } else { races })
+        let races = Box::new(races.into_iter().cycle().take(tries));
+        Some(match tries {
+            0 => Batch::OneAtATime(jobs),
+            _ if is_alone => Batch::LoneRaces(races),
+            _ => Batch::Races(Purpose::Again, races),
+        })
     }
 }
 

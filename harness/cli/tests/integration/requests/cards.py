@@ -51,11 +51,13 @@ def read(name: str) -> Answer:
 
 
 def change(name: str, action: str, body: Any, request_id: str) -> Answer:
-    card = load(name)
+    card = CACHE["current"] = load(name)
     if not card:
         return 404, {}
     # Long enough for a rival on a busy machine.
     time.sleep(0.02)
+    if "bug-global" in TRAITS:
+        card = json.loads(json.dumps(CACHE["current"]))
     if action == "close":
         if card["closed"]:
             return 409, {}
