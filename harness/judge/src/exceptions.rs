@@ -140,7 +140,10 @@ fn final_exception(text: &str) -> Option<String> {
         if rest[0].ends_with(TRACEBACK) {
             return python_exception(rest).map(shortened);
         }
-        thread_report(rest).or_else(|| rest.get(1).filter(|next| is_frame(next)).map(|_| shortened(rest[0])))
+        // Node.js adds a second stack to an error that was an event.
+        let has_stack =
+            rest.get(1).is_some_and(|next| is_frame(next)) && !rest[0].starts_with("Emitted 'error' event");
+        thread_report(rest).or_else(|| has_stack.then(|| shortened(rest[0])))
     })
 }
 
@@ -180,6 +183,13 @@ mod tests {
             assert_eq!(ended_thread(&streams(("", 0), (&text, 0))).as_deref(), Some(expected), "{text}");
             assert_eq!(ended_thread(&streams((&text, 0), ("", 0))).as_deref(), Some(expected), "{text}");
         }
+    }
+
+    #[test]
+    fn the_error_of_an_event_of_node_js_is_its_first_stack() {
+        let text =
+            "Error: closed\n    at a\nEmitted 'error' event on Socket instance at:\n    at b\n\nNode.js v20";
+        assert_eq!(final_exception(text).as_deref(), Some("Error: closed"));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The example of a broken rule: all requests that prove it, what is wrong with them, and the faults of that time.
 
 use ordeal_core::internal::rules::Marked;
-use ordeal_core::internal::{Alternatives, EXPLANATION};
+use ordeal_core::internal::{Alternatives, EXPLANATION, SCRIPT};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,11 @@ const EXCHANGES: &str = "exchanges";
 
 /// The faults of an example that came before all of them.
 pub(crate) const NO_FAULT: &str = "no fault was needed";
+
+/// Whether it has recurred without faults, so that a script can show it.
+pub(crate) fn has_script(anomaly: &Anomaly) -> bool {
+    !anomaly.details[SCRIPT].is_null()
+}
 
 /// One violation of a rule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -102,7 +107,9 @@ impl<'j> Examples<'j> {
     }
 
     fn disturbance(&self, anomaly: &Anomaly) -> Disturbance {
-        if sentence::faults(anomaly).is_some() {
+        if has_script(anomaly) {
+            Disturbance::None
+        } else if sentence::faults(anomaly).is_some() {
             Disturbance::Meanwhile
         } else if self.end_ns(anomaly).is_some_and(|end_ns| !self.faults.any_before(end_ns)) {
             Disturbance::None

@@ -8,7 +8,7 @@ use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::early_end::EarlyEnd;
-use crate::example::{Example, Examples};
+use crate::example::{Example, Examples, has_script};
 use crate::{Judged, sentence};
 
 /// The measurement in which the judge notes the [`RuleResult`]s of a finding.
@@ -133,9 +133,9 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             let distinct = sentence::anomalies(judged.judgement);
             anomalies.retain(|anomaly| distinct.contains(anomaly));
         } else if anomalies.iter().any(|anomaly| !anomaly.details[KNOWN_AS].is_string()) {
-            let simplest =
-                anomalies.into_iter().min_by_key(|it| (is_consequence(it), examples.complexity(it)));
-            anomalies = Vec::from_iter(simplest);
+            let unscripted = anomalies.extract_if(.., |it| !has_script(it));
+            let simplest = unscripted.min_by_key(|it| (is_consequence(it), examples.complexity(it)));
+            anomalies.extend(simplest);
         }
         broken.push((first_ns, (result, anomalies)));
     }
