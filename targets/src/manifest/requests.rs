@@ -28,6 +28,16 @@ pub fn set_requests(manifest: &mut Manifest, file: &Path) -> Result<(), TargetEr
 }
 
 impl RoleConfig {
+    /// Gives a part of the application its default policy. Many exit while their store is away, and count on a supervisor.
+    fn supervise(&mut self) {
+        if self.clients {
+            self.restart.get_or_insert(Restart::Always);
+        } else if !self.after.is_empty() {
+            // It may be a job that ends.
+            self.restart.get_or_insert(Restart::OnFailure);
+        }
+    }
+
     /// The port at which others reach it.
     fn entrance(&self) -> Option<u16> {
         let published = self.publish.iter().flatten().map(|it| it.port);
@@ -68,10 +78,9 @@ impl Manifest {
         }
         for server in self.roles.values_mut().filter(|role| role.clients) {
             server.port = server.entrance().map(Some).or(server.port);
-            // Many applications exit while their database is away, and count on a supervisor.
-            if self.workload == NAME && self.restart == Restart::Never {
-                server.restart.get_or_insert(Restart::Always);
-            }
+        }
+        if self.workload == NAME && self.restart == Restart::Never {
+            self.roles.values_mut().for_each(RoleConfig::supervise);
         }
         Ok(())
     }
@@ -104,12 +113,15 @@ mod tests {
     }
 
     #[test]
-    fn only_the_server_is_supervised_unless_it_says_otherwise() {
+    fn the_application_is_supervised_unless_it_says_otherwise() {
         let restarts = |text: &str| {
             let manifest = with_requests(text).unwrap();
             Vec::from_iter(manifest.roles.values().filter_map(|role| role.restart))
         };
-        assert_eq!(restarts(STACK), [Restart::Always]);
-        assert_eq!(restarts(&STACK.replace("publish", r#"restart = "never", publish"#)), [Restart::Never]);
+        assert_eq!(restarts(STACK), [Restart::Always, Restart::OnFailure]);
+        assert_eq!(
+            restarts(&STACK.replace("publish", r#"restart = "never", publish"#)),
+            [Restart::Never, Restart::OnFailure]
+        );
     }
 }

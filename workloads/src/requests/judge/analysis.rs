@@ -315,13 +315,16 @@ impl<'t> Analysis<'t> {
         let keys = self.suspects.iter().filter(is_further).count().max(1);
         let tries_max = TRIES_MAX.min(TRIES_ALONE + keys * TRIES_PER_KEY);
         let tries = Vec::from_iter(trials.all.iter().filter(is_try).take(tries_max).map(|it| &it.key));
-        let is_alike = |other: &Suspect<'_>| {
-            (suspect.is_of_constant || !other.is_of_constant)
-                && (other.flaw != Flaw::StaleRead || suspect.flaw == Flaw::StaleRead)
+        let is_wrong_try = |at: &usize| {
+            let other = &self.suspects[*at];
+            tries.contains(&&other.case.trial.key) && (suspect.is_of_constant || !other.is_of_constant)
         };
-        let is_wrong_try =
-            |at: &usize| tries.contains(&&self.suspects[*at].case.trial.key) && is_alike(&self.suspects[*at]);
-        let mut wrong = Vec::from_iter((0..self.suspects.len()).filter(is_wrong_try));
+        let (stale, lasting): (Vec<_>, Vec<_>) = (0..self.suspects.len())
+            .filter(is_wrong_try)
+            .partition(|&at| self.suspects[at].flaw == Flaw::StaleRead);
+        // A wrong state that a restart has repaired looks like a stale read. The tries show what it is.
+        let is_repaired = suspect.flaw == Flaw::StaleRead && stale.is_empty() && tries.len() >= TRIES_PER_KEY;
+        let mut wrong = if suspect.flaw == Flaw::StaleRead && !is_repaired { stale } else { lasting };
         let was_alone =
             |&at: &usize| tries.iter().take(TRIES_ALONE).any(|key| **key == self.suspects[at].case.trial.key);
         let proof =
@@ -330,9 +333,6 @@ impl<'t> Analysis<'t> {
         wrong.truncate(needed);
         let is_confirmed = wrong.len() == needed
             && wrong.iter().chain([&witness]).all(|&at| self.is_vetted(&self.suspects[at]));
-        // A wrong state that a restart has repaired looks like a stale read. The tries show what it is.
-        let is_repaired = suspect.flaw == Flaw::StaleRead
-            && wrong.iter().all(|&at| self.suspects[at].flaw != Flaw::StaleRead);
         let example = if is_repaired { wrong.first().copied().unwrap_or(witness) } else { witness };
         self.retried.push(Retried { example, proof: is_confirmed.then_some(proof) });
         if wrong.len() < needed && tries.len() < tries_max {
