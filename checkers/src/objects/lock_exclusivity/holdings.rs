@@ -141,14 +141,16 @@ impl Lock {
         let mut holdings: Vec<Holding> = Vec::with_capacity(self.acquired.len());
         for &by in &self.acquired {
             let Act { op: grant, process, token, .. } = by;
+            let release = asked.first_after(process, grant.call);
+            let loss = release.filter(|it| promised.reports_loss && it.answer == Some(EventKind::Fail));
             let ends = [
+                loss,
                 by_client.first_after(process, grant.call),
                 by_token.first_after(token, grant.call).filter(|_| !token.is_null()),
                 gone.first_after(process, grant.call),
             ];
             let end = ends.into_iter().flatten().map(|act| act.op).min_by_key(|op| (op.call, op.index()));
             let end_ns = end.map_or(u64::MAX, |op| op.began_ns);
-            let release = asked.first_after(process, grant.call);
             let release_ns = release.map_or(u64::MAX, |it| it.op.began_ns);
             let is_long = long_holds.is_some()
                 && release_ns.saturating_sub(grant.ended_ns()) > LongHolds::AFTER_MS * 1_000_000;
@@ -162,7 +164,7 @@ impl Lock {
                 None => (grant.ret, ended),
                 Some(lease_ns) => (grant.ended_ns(), ended.min(grant.began_ns.saturating_add(lease_ns))),
             };
-            if is_long {
+            if is_long || loss.is_some() {
                 granted_to = granted_to.min(match lease_ns {
                     None => self.first_grant_from(calm_to_ns()),
                     Some(_) => first_start_ns(&excuses.clock_wrong, &grant),

@@ -96,6 +96,11 @@ fn a_lock_that_reports_its_loss_confirms_no_release_after_another_grant() {
         ("", &*format!("{lost} info")),
         ("", &*format!("{lost} fail; 7000 1 acquire; 7010 1 release")),
         ("", "0 1 acquire; 500 pause; 6000 2 acquire; 6000 1 release"),
+        (
+            "",
+            "0 1 acquire; 50 kill; 200 1 release fail; 300 2 acquire; 310 2 release; 400 1 acquire; 410 1 release",
+        ),
+        (TWO_HOLDERS, "0 1 acquire; 100 2 acquire; 110 2 release; 200 1 release fail"),
     ];
     assert_anomalies(Some(2_000), LongHolds { renews: true, reports_loss: true }, &cases);
     assert_anomalies(None, LongHolds { renews: false, reports_loss: true }, &cases);
