@@ -32,6 +32,19 @@ pub(super) struct Step {
     pub(super) n: u32,
 }
 
+impl Step {
+    /// The `{{n}}` of a read before which a key rests, so that faults come between its writes. Its replays rest too.
+    const RESTED_N: u32 = 99;
+
+    pub(super) fn after_rest(read: usize) -> Self {
+        Step { request: read, n: Step::RESTED_N }
+    }
+
+    pub(super) fn follows_rest(self) -> bool {
+        self.n == Step::RESTED_N
+    }
+}
+
 /// What is sent on a fresh key before it is read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Sequence {
@@ -143,6 +156,10 @@ impl Trial {
     pub(super) fn is_set_up(&self, file: &RequestFile) -> bool {
         let is_setup = |it: &&Exchange| file.requests[it.step.request].kind == Kind::Setup;
         self.lead.iter().filter(is_setup).count() == file.of_kind(Kind::Setup).len()
+    }
+
+    pub(super) fn has_rested(&self) -> bool {
+        self.lead.iter().any(|it| it.step.follows_rest())
     }
 
     /// How old the key was at the end of this request.

@@ -226,6 +226,21 @@ fn a_counter_that_restarts_reset_is_no_lost_write_and_no_pass() {
 
 #[test]
 #[ignore = "long"]
+fn after_a_restart_a_key_may_skip_numbers_but_not_use_one_again() {
+    let folder = folder();
+    // In a repeat, a skipped number looks like a second effect.
+    folder.replace("cards.http", "{{request_id}}", "{{$uuid}}");
+    let run = |traits: &str| {
+        folder.call(&format!(
+            "run --target . -o traits={traits} --faults 'kill at 4s for 200ms' --for 9s --out {traits}"
+        ))
+    };
+    run("skips-numbers").exits(0);
+    run("bug-reuses-numbers").exits(1).says("as if an earlier write had been forgotten");
+}
+
+#[test]
+#[ignore = "long"]
 fn an_id_that_stays_in_progress_after_a_kill_gets_a_note() {
     let run = "run --target . -o traits=bug-keeps-ids --faults 'kill every 1s for 200ms' --for 8s";
     folder().call(run).prints("an interrupted request still failed with its id: `load` got 423");
@@ -258,7 +273,7 @@ fn a_few_races_are_no_pass() {
 #[test]
 #[ignore = "long"]
 fn keys_that_disturb_each_other_are_told_from_a_race_on_one() {
-    let others = "requests on other keys may be the cause";
+    let others = "requests on other keys are the cause";
     let run = RUN.replace("--keys 40", "--keys 150 --rate max");
     beside(&folder(), "bug-global", &run).exits(1).says(others);
     assert!(!beside(&folder(), "bug-unlocked-close", RUN).exits(1).both().contains("other keys"));

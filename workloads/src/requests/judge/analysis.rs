@@ -133,6 +133,7 @@ impl<'t> Suspect<'t> {
                 Flaw::LostWrite
             }
             Flaw::WrongState if case.writes.iter().any(|it| !it.is_known) => Flaw::HalfApplied,
+            Flaw::WrongState | Flaw::BothAccepted if trial.has_rested() => Flaw::LostWrite,
             other => other,
         };
         let is_constant = |paths: Vec<(usize, Vec<String>)>| {

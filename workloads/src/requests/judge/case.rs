@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::masks::{differences, leaves};
+use super::masks::{differences, is_less_at, leaves};
 use super::spec::{Sample, Specification, State};
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial};
 
@@ -115,7 +115,29 @@ impl<'t> Case<'t> {
             fit: Fit::WrongState,
         };
         case.fit = case.fit_with(spec, &Vec::from_iter(case.early.iter().chain(&case.late)));
+        if trial.has_rested()
+            && case.fit.is_wrong()
+            && case.fit != Fit::BothAccepted
+            && case.is_only_ahead(spec)
+        {
+            case.fit = Fit::Explained;
+        }
         (case.writes.len() <= 2).then_some(case)
+    }
+
+    /// Whether it only has greater numbers than some order. A counter may skip numbers at a restart.
+    fn is_only_ahead(&self, spec: &Specification<'t>) -> bool {
+        let is_ahead_of = |state: &State| {
+            self.early.iter().chain(&self.late).all(|(read, answer)| {
+                let Some(due) = state.get(&read.step.request) else { return true };
+                let [due, own] = [due, answer].map(leaves);
+                differences(&due, &own).iter().all(|path| is_less_at(path, &due, &own))
+            })
+        };
+        self.orders()
+            .iter()
+            .filter_map(|order| spec.samples(order).first())
+            .any(|it| is_ahead_of(spec.state(it)))
     }
 
     /// The orders that may explain it, the shortest first. A write that was not acknowledged may be left out.

@@ -184,6 +184,14 @@ pub(super) fn differences(ours: &Leaves, theirs: &Leaves) -> BTreeSet<Vec<String
     ours.keys().chain(theirs.keys()).filter(|path| ours.get(*path) != theirs.get(*path)).cloned().collect()
 }
 
+/// Whether both have as many numbers at this path, and nothing else, and ours have the smaller sum.
+pub(super) fn is_less_at(path: &[String], ours: &Leaves, theirs: &Leaves) -> bool {
+    let sum = |values: &Vec<String>| values.iter().map(|it| it.parse::<f64>().ok()).sum::<Option<f64>>();
+    ours.get(path).zip(theirs.get(path)).is_some_and(|(ours, theirs)| {
+        ours.len() == theirs.len() && sum(ours).zip(sum(theirs)).is_some_and(|(ours, theirs)| ours < theirs)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

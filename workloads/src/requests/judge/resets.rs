@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::masks::{Leaves, differences, leaves};
+use super::masks::{Leaves, differences, is_less_at, leaves};
 use crate::requests::trial::{Exchange, Purpose, Trials};
 
 /// It must show on one of this many keys. A lost write only shows on the keys that were written just before a fault.
@@ -36,6 +36,5 @@ pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Value) -> Ve
 /// The only path at which two answers differ, if its numbers have become less.
 fn sole_decrease(early: &Leaves, late: &Leaves) -> Option<Vec<String>> {
     let [path] = Vec::from_iter(differences(early, late)).try_into().ok()?;
-    let sum = |all: &Leaves| all.get(&path)?.iter().map(|it| it.parse::<f64>().ok()).sum::<Option<f64>>();
-    (sum(late)? < sum(early)?).then_some(path)
+    is_less_at(&path, late, early).then_some(path)
 }

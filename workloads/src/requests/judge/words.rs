@@ -50,6 +50,9 @@ pub(super) fn sentence(file: &RequestFile, flaw: Flaw, case: &Case<'_>) -> Strin
         Flaw::StaleRead => {
             format!("a read after the answers to {writes} did not show their effect, but another read did")
         }
+        Flaw::LostWrite if case.trial.has_rested() => {
+            format!("{writes} came after a fault, and acted as if an earlier write had been forgotten")
+        }
         Flaw::LostWrite => format!("after {writes}, the state lacks a write that was acknowledged"),
     }
 }
@@ -88,8 +91,8 @@ pub(super) fn recurrence(violation: &Violation<'_, '_>) -> String {
                 return seen;
             }
             format!(
-                "{seen} The first {TRIES_ALONE} raced one key at a time, and none of those went wrong, so requests on \
-                 other keys may be the cause."
+                "{seen} The first {TRIES_ALONE} raced one key at a time, and none of those went wrong, so the race \
+                 is rare, or requests on other keys are the cause."
             )
         }
         Proof::Faults => format!("Seen on {keys}, each with a fault."),

@@ -16,6 +16,9 @@ use crate::requests::file::template::Part;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Invocation, Purpose, Role, Sequence, Step, Trials};
 
+/// How long some keys rest between two writes. That is enough for most servers to restart.
+const REST: Duration = Duration::from_secs(5);
+
 /// What a key does next. A number is the place of a node.
 #[derive(Clone, Copy)]
 pub(super) enum Action {
@@ -42,7 +45,7 @@ impl Job {
 
     /// Sends a sequence on a fresh key, one request after the other, and all to one node.
     pub(super) fn replay(session: &Session, sequence: &Sequence, place: usize) -> Self {
-        let lead = sequence.lead.iter().map(|&step| Action::Send(place, Role::Lead, step));
+        let lead = leading(&sequence.lead, place);
         let writes = sequence.writes.iter().map(|&step| Action::Send(place, Role::Write, step));
         let reads = reads(&session.file, place, Role::Early);
         Job::new(session.fresh_key(), Purpose::Replay, lead.chain(writes).chain(reads))
@@ -59,6 +62,13 @@ impl Job {
         }
         None
     }
+}
+
+fn leading(lead: &[Step], place: usize) -> impl Iterator<Item = Action> {
+    lead.iter().flat_map(move |&step| {
+        let rest = step.follows_rest().then_some(Action::Wait(REST));
+        rest.into_iter().chain([Action::Send(place, Role::Lead, step)])
+    })
 }
 
 /// All reads of a key at one node.
@@ -162,7 +172,7 @@ impl Jobs {
         };
         let file = &self.session.file;
         let reader = self.rng.below(self.used_places as u64) as usize;
-        let mut actions = Vec::from_iter(lead.into_iter().map(|step| Action::Send(place, Role::Lead, step)));
+        let mut actions = Vec::from_iter(leading(&lead, place));
         if reader != place {
             // A cache of the other node can only be stale if it has the key.
             actions.extend(reads(file, reader, Role::Aside));

@@ -56,7 +56,7 @@ impl Run {
     /// The requests before the load. The pairs that are `known` will not race.
     pub(in crate::requests) fn learning(&self, plan: &Plan, known: Vec<[usize; 2]>) -> Jobs {
         let rng = Rng::fork(plan.seed, "scenarios");
-        self.jobs(plan, Learning { replays: self.replays(plan), known, rng })
+        self.jobs(plan, Learning { replays: self.replays(plan), known, has_faults: has_faults(plan), rng })
     }
 
     pub(in crate::requests) fn load(&self, plan: &Plan) -> Jobs {
@@ -145,6 +145,7 @@ impl Replays {
 struct Learning {
     replays: Replays,
     known: Vec<[usize; 2]>,
+    has_faults: bool,
     rng: Rng,
 }
 
@@ -200,7 +201,8 @@ impl Supply for Learning {
                 file.name
             ));
         };
-        let scenarios = tour::scenarios(&file, &prefixes, &self.known, &mut self.rng);
+        let rests = if self.has_faults { tour::with_rests(&file, &prefixes) } else { Vec::new() };
+        let scenarios = tour::scenarios(&file, &prefixes, &self.known, rests, &mut self.rng);
         self.replays.learnt.get_or_init(|| Learnt { scenarios, tours, probe });
         Ok(None)
     }

@@ -127,14 +127,30 @@ fn try_after(
     Ok(Prefix { writes: earlier.to_vec(), possible, effective: those(&|it| spec.has_effect(it)) })
 }
 
+/// For each write that has an effect after another, a sequence that rests between the two.
+pub(super) fn with_rests(file: &RequestFile, prefixes: &[Prefix]) -> Vec<Sequence> {
+    let with_rest = |write: usize| {
+        let mut possible = prefixes.iter().filter(|it| !it.writes.is_empty() && it.possible.contains(&write));
+        // Without an effect after others, a write must still be refused after a restart.
+        let prefix = possible.clone().find(|it| it.effective.contains(&write)).or(possible.next())?;
+        let mut rested = sequence(file, &prefix.writes, &[write]);
+        let last_write = rested.lead.iter().rposition(|step| step.n > 0)?;
+        rested.lead.insert(last_write + 1, Step::after_rest(*file.of_kind(Kind::Read).first()?));
+        Some(rested)
+    };
+    file.of_kind(Kind::Write).into_iter().filter_map(with_rest).collect()
+}
+
 /// The races of one round through all pairs, in the order of the load. Of a `known` pair, only one write is sent.
+/// `others` take turns with them.
 pub(super) fn scenarios(
     file: &RequestFile,
     prefixes: &[Prefix],
     known: &[[usize; 2]],
+    others: Vec<Sequence>,
     rng: &mut Rng,
 ) -> Vec<Sequence> {
-    let mut ranked = Vec::new();
+    let mut ranked = Vec::from_iter(others.into_iter().map(|other| (0, other)));
     for pair in pairs_of(&file.of_kind(Kind::Write)) {
         let possible =
             Vec::from_iter(prefixes.iter().filter(|it| pair.iter().all(|write| it.possible.contains(write))));

@@ -80,6 +80,9 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
             save(name, card)
             time.sleep(0.2)
         card["loads"].append({"id": uuid.uuid4().hex, "amount": body["amount"]})
+        if {"skips-numbers", "bug-reuses-numbers"} & set(TRAITS):
+            first = 100 * (len(card["loads"]) - 1) if "skips-numbers" in TRAITS else 0
+            card["loads"][-1]["number"] = CACHE[f"number {name}"] = CACHE.get(f"number {name}", first) + 1
     save(name, card)
     CACHE[f"revision {name}"] = CACHE.get(f"revision {name}", 0) + 1
     return 200, {"credit": card["credit"]}
