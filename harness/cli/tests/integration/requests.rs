@@ -236,7 +236,7 @@ fn after_a_restart_a_key_may_skip_numbers_but_not_use_one_again() {
         ))
     };
     run("skips-numbers").exits(0);
-    run("bug-reuses-numbers").exits(1).says("as if an earlier write had been forgotten");
+    run("bug-reuses-numbers").exits(1).says("`load` came after a fault");
 }
 
 #[test]
