@@ -140,7 +140,9 @@ impl<'j> Examples<'j> {
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: 0,
             faults: match (self.faults_in_words(anomaly, &shown, &requests), self.stage(anomaly, &shown)) {
-                (Some(faults), Some(stage)) => Some(format!("{faults} (stage {stage})")),
+                (Some(faults), Some(stage)) if !has_script(anomaly) => {
+                    Some(format!("{faults} (stage {stage})"))
+                }
                 (faults, _) => faults,
             },
             requests,

@@ -93,7 +93,7 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
-    let had_no_fault = example.faults.as_deref() == Some(NO_FAULT);
+    let had_no_fault = example.faults.as_ref().is_some_and(|faults| faults.starts_with(NO_FAULT));
     let cause = if had_no_fault { cause_without_faults(cause) } else { cause.to_owned() };
     if !cause.is_empty() {
         sentences.push(format!("Usual cause: {cause}."));

@@ -94,7 +94,7 @@ pub(super) struct Suspect<'t> {
     flaw: Flaw,
     flaw_with_fault: Flaw,
     /// Whether only the reads after the healing show it.
-    is_late: bool,
+    pub(super) is_late: bool,
     /// The age of the key when it was first seen to be wrong.
     age_ns: u64,
     /// Whether it differs from an order only in fields that no write is known to change.

@@ -221,14 +221,16 @@ impl<'t> Report<'_, 't> {
                 path = written_path(path)
             ));
         }
-        if let Some(Suspect { case, .. }) = self.unconfirmed.first() {
+        if let Some(Suspect { case, is_late, .. }) = self.unconfirmed.first() {
             let paths = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
             let paths = Vec::from_iter(paths.iter().map(|(_, path)| written_path(path)));
             let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
-            let remedy = if case.trial.writes.iter().all(Exchange::is_decided) {
-                "Run longer, or add `# @ignore` if that varies by itself"
-            } else {
+            let remedy = if !case.trial.writes.iter().all(Exchange::is_decided) {
                 "A write was interrupted, and may be half applied; to see that again, give `--faults kill --for 2m`"
+            } else if *is_late && self.checker.has_faults {
+                "It was only wrong after the faults; to see that again, give `--faults kill --for 2m`"
+            } else {
+                "Run longer, or add `# @ignore` if that varies by itself"
             };
             return Some(format!(
                 "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. {remedy}",
