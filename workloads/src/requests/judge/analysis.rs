@@ -17,6 +17,8 @@ use crate::requests::trial::{Purpose, Sequence, Trial, Trials};
 const REPLAYS_MIN: usize = 4;
 /// Its replays lie this far apart, and one is read at this age at least, because times may be in seconds.
 const SECOND_NS: u64 = 1_100_000_000;
+/// After faults, a replay that must get older than this comes last, and only if no race is confirmed.
+const SLOW_AGE: Duration = Duration::from_secs(20);
 /// A key that is only wrong after the healing must stay so for this long, because a queue may still be draining.
 const LASTING_NS: u64 = 3_000_000_000;
 /// A race must go wrong again so often in so many tries for each key that has shown it, up to a maximum. If only fields
@@ -73,6 +75,10 @@ pub(in crate::requests) enum Need<'t> {
 }
 
 impl Need<'_> {
+    pub(in crate::requests) fn is_slow(self) -> bool {
+        matches!(self, Need::Aged(age) if age > SLOW_AGE)
+    }
+
     /// Evidence of a lower rank is cheaper, and may make the rest needless.
     pub(in crate::requests) fn rank(self) -> u8 {
         match self {
@@ -286,7 +292,7 @@ impl<'t> Analysis<'t> {
         }
         let lacks = witnesses.into_iter().flat_map(|at| self.replay_lacks(&self.suspects[at]));
         let mut lacks = Vec::from_iter(lacks);
-        // One replay serves all witnesses with its order, if it gets as old as the oldest.
+        // One replay serves all witnesses with its order, if it gets as old as the oldest. A slow one may be left out.
         lacks.sort_by_key(|it| {
             (
                 it.need.rank(),
@@ -294,7 +300,7 @@ impl<'t> Analysis<'t> {
                 Reverse(if let Need::Aged(age) = it.need { age } else { Duration::ZERO }),
             )
         });
-        lacks.dedup_by_key(|it| (it.need.rank(), it.sequence.clone()));
+        lacks.dedup_by_key(|it| (it.need.rank(), it.need.is_slow(), it.sequence.clone()));
         lacks.extend(self.suspects.iter().filter_map(|suspect| self.read_lack(suspect)));
         self.lacks.extend(lacks);
     }

@@ -261,7 +261,8 @@ impl<'t> Report<'_, 't> {
         let pairs = BTreeSet::from_iter(&raced).len();
         (raced.len() < pairs * RACES_PER_PAIR_MIN).then(|| {
             format!(
-                "the load had only {} of {}, which would miss most bugs; give a longer `--for`",
+                "the load had only {} of {}, which would miss most bugs; give a longer `--for`, or a longer \
+                 `--op-timeout` if many requests got no answer",
                 count(raced.len(), "race"),
                 count(pairs, "pair")
             )

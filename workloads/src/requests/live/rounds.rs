@@ -27,8 +27,6 @@ const CALM_REPLAYS: usize = 3;
 /// A race is tried again this often in one batch, in so many batches at most.
 const TRIES_PER_BATCH: usize = 6;
 const TRY_BATCHES_MAX: usize = 2 * TRIES_MAX / TRIES_PER_BATCH;
-/// After faults, a longer wait for the age of a replay comes last, and only if no race is confirmed.
-const LONG_WAIT: Duration = Duration::from_secs(20);
 /// After the healing, requests end after this time plus a multiple of the run's time so far.
 const JUDGING_TIME: Duration = Duration::from_secs(60);
 const JUDGING_FACTOR: u32 = 4;
@@ -319,8 +317,7 @@ impl Judging {
         };
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
-        let is_slow =
-            |lack: &&Lack<'_>| self.has_faults && matches!(lack.need, Need::Aged(age) if age > LONG_WAIT);
+        let is_slow = |lack: &&Lack<'_>| self.has_faults && lack.need.is_slow();
         if analysis.has_confirmed_race() || !lacks.iter().all(is_slow) {
             lacks.retain(|lack| !is_slow(lack));
         }
