@@ -70,7 +70,7 @@ const RENEWED: Rule = Rule {
 const LOSS_REPORTED: Rule = Rule {
     sentence: "A client that has lost its lock cannot release it",
     anomalies: &[UNREPORTED_LOSS],
-    cause: "a renewal or a new connection takes a lost lock again, or a release checks no owner",
+    cause: "a lost lock is silently taken again, or a release checks no owner",
     evidence: "release(s) of a lock that another client had got",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[EXCLUSIVE])

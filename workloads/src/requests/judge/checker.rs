@@ -34,7 +34,7 @@ const RACES_PER_PAIR_MIN: usize = 3;
 const SERIAL: Rule = Rule {
     sentence: "Two writes at once act like one after the other",
     anomalies: &["wrong-state", "both-accepted", "wrong-answer"],
-    cause: "a handler reads and then writes, without a lock or a condition, or it repeats a call after a fault",
+    cause: "a handler reads and then writes, without a lock, or repeats a call after a fault",
     evidence: "race(s)",
 };
 const ONCE: Rule = Rule {
