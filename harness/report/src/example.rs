@@ -51,6 +51,12 @@ pub struct Example {
     pub commands: Vec<(String, String)>,
 }
 
+impl Example {
+    pub(crate) fn needed_no_fault(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.starts_with(NO_FAULT))
+    }
+}
+
 /// A request of an example.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CitedRequest {

@@ -5,7 +5,7 @@ use ordeal_core::internal::rules::{RuleOutcome, cause_without_faults};
 
 use crate::cited_lines::{self, Margins};
 use crate::escape::line;
-use crate::example::{CitedRequest, Example, NO_FAULT};
+use crate::example::{CitedRequest, Example};
 use crate::format::{self, count, thousands};
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
@@ -93,8 +93,7 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
-    let had_no_fault = example.faults.as_ref().is_some_and(|faults| faults.starts_with(NO_FAULT));
-    let cause = if had_no_fault { cause_without_faults(cause) } else { cause.to_owned() };
+    let cause = if example.needed_no_fault() { cause_without_faults(cause) } else { cause.to_owned() };
     if !cause.is_empty() {
         sentences.push(format!("Usual cause: {cause}."));
     }
@@ -231,6 +230,7 @@ mod tests {
 
     use super::*;
     use crate::Judged;
+    use crate::example::NO_FAULT;
     use crate::rule_list::RULE_RESULTS;
     use crate::testing::{anomaly, history, untested};
 

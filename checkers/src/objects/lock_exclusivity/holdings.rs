@@ -150,7 +150,6 @@ impl Lock {
                 gone.first_after(process, grant.call),
             ];
             let end = ends.into_iter().flatten().map(|act| act.op).min_by_key(|op| (op.call, op.index()));
-            let end_ns = end.map_or(u64::MAX, |op| op.began_ns);
             let release_ns = release.map_or(u64::MAX, |it| it.op.began_ns);
             let is_long = long_holds.is_some()
                 && release_ns.saturating_sub(grant.ended_ns()) > LongHolds::AFTER_MS * 1_000_000;
@@ -172,7 +171,7 @@ impl Lock {
             }
             let mut renewed_to = granted_to;
             if promised.renews {
-                renewed_to = renewed_to.max(end_ns.min(release_ns).min(calm_to_ns()));
+                renewed_to = renewed_to.max(ended.min(release_ns).min(calm_to_ns()));
             }
             let is_confirmed = release.is_some_and(|it| it.answer == Some(EventKind::Ok));
             let to = if promised.reports_loss && is_confirmed { ended } else { renewed_to };

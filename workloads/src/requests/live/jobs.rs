@@ -87,6 +87,14 @@ pub(super) enum Batch {
     LoneRaces(Races),
 }
 
+/// Which requests of a batch may be in progress together.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Overlap {
+    None,
+    WithinRace,
+    Any,
+}
+
 /// Each with the placement of [`Action::Race`].
 type Races = Box<dyn Iterator<Item = (Sequence, Option<bool>)> + Send>;
 
@@ -107,9 +115,8 @@ pub(in crate::requests) struct Jobs {
     /// `None` when it has ended.
     supply: Option<Box<dyn Supply>>,
     jobs: VecDeque<Job>,
-    is_one_at_a_time: bool,
+    overlap: Overlap,
     races: Option<(Purpose, Races)>,
-    are_races_alone: bool,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
     /// The rival of the write that was given out last, with its placement.
@@ -133,9 +140,8 @@ impl Jobs {
             trials: Arc::clone(trials),
             supply: Some(supply),
             jobs: VecDeque::new(),
-            is_one_at_a_time: false,
+            overlap: Overlap::Any,
             races: None,
-            are_races_alone: false,
             open: HashMap::new(),
             second: None,
             places: plan.all_nodes().max(1),
@@ -147,8 +153,11 @@ impl Jobs {
 
     fn begin_batch(&mut self) {
         let batch = self.supply.as_mut().map_or(Ok(None), |supply| supply.next(&lock(&self.trials)));
-        self.is_one_at_a_time = matches!(batch, Ok(Some(Batch::OneAtATime(_))));
-        self.are_races_alone = matches!(batch, Ok(Some(Batch::LoneRaces(_))));
+        self.overlap = match batch {
+            Ok(Some(Batch::OneAtATime(_))) => Overlap::None,
+            Ok(Some(Batch::LoneRaces(_))) => Overlap::WithinRace,
+            _ => Overlap::Any,
+        };
         match batch {
             Ok(Some(Batch::OneAtATime(jobs) | Batch::AtOnce(jobs))) => self.jobs = jobs.into(),
             Ok(Some(Batch::Races(purpose, races))) => self.races = Some((purpose, races)),
@@ -244,7 +253,7 @@ impl Generator for Jobs {
         self.second = None;
         let place = ask.thread % self.places;
         while self.supply.as_ref().is_some_and(|supply| !supply.is_out_of_time()) {
-            if self.is_one_at_a_time && !self.open.is_empty() {
+            if self.overlap == Overlap::None && !self.open.is_empty() {
                 return Next::Pending;
             }
             let now = Instant::now();
@@ -253,7 +262,7 @@ impl Generator for Jobs {
                 self.adopt(ask, &op);
                 return Next::Op(op);
             }
-            if (!self.are_races_alone || self.jobs.is_empty()) && self.begin_race(place) {
+            if (self.overlap == Overlap::Any || self.jobs.is_empty()) && self.begin_race(place) {
                 continue;
             }
             if !self.jobs.is_empty() {
