@@ -85,17 +85,19 @@ fn campaigns_read_all_files_and_mask_their_secrets() {
     user.expect("ordeal repeat run --runs 1 --out again", 1, &["1 of 1"]);
     user.expect("grep -r TOKEN= run again; ! grep -r hunter-2222 run again", 0, &["TOKEN=***********"]);
     let campaigns = [
-        ("ordeal shrink run --budget $budget --jobs 1 --out shrink", "shrink/shrink"),
+        ("ordeal shrink run --budget 40s --jobs 1 --out shrink", "shrink/shrink"),
         (
-            "ordeal search --target app --target app/ci.yaml --without proxy --faults kill --budget $budget --jobs 1 \
+            "ordeal search --target app --target app/ci.yaml --without proxy --faults kill --budget 40s --jobs 1 \
              --no-shrink --out search -- --load true",
             "search",
         ),
     ];
     for (number, (campaign, folder)) in campaigns.into_iter().enumerate() {
-        // Only a campaign with a stored run refuses a change. On a busy machine, a second may be too short for one.
+        // Only a campaign with a stored run refuses a change.
         let script = format!(
-            "for budget in 1s 8s 40s; do [ -s {folder}/runs.jsonl ] || {campaign} || [ $? = 3 ]; done
+            "{campaign} &
+             until [ -s {folder}/runs.jsonl ]; do kill -0 $!; sleep 0.1; done
+             kill $! || true; wait
              printf '\\nNEW={number}' >>app/parts/web.env; {campaign}"
         );
         user.expect(&script, 2, &["the Compose file", "another --out"]);
