@@ -381,7 +381,7 @@ fn the_history_in_a_folder_of_jepsen_is_checked() {
 
 #[test]
 fn the_help_of_check_fits_on_a_screen() {
-    let help = Printed::of(ordeal(&["check", "--help"]).env("COLUMNS", "100"));
+    let help = Printed::of(ordeal(&["check", "--help"]).env("COLUMNS", "100")).exits(0);
     assert!(help.stdout.lines().count() <= 40, "{help}");
 }
 

@@ -253,7 +253,8 @@ fn a_race_whose_state_a_restart_repairs_is_confirmed() {
     folder
         .call("run --target . -o traits=bug-own-sum --faults 'kill at 4s until end' --for 5s --out run")
         .exits(1);
-    assert!(anomalies(&folder, "run").iter().all(|it| it.contains("`load` with `load`")));
+    let found = anomalies(&folder, "run");
+    assert!(!found.is_empty() && found.iter().all(|it| it.contains("`load` with `load`")), "{found:?}");
 }
 
 #[test]
