@@ -157,7 +157,7 @@ fn expecting_a_violation_that_is_not_there_fails() {
 }
 
 #[test]
-fn a_plan_repeats_a_run_and_a_dry_run_does_nothing() {
+fn a_plan_repeats_a_run_and_a_dry_run_prints_one() {
     let dir = Folder::new();
     memory_run(&dir, "");
     dir.call("run --plan run/plan.json --out again").exits(0);
@@ -215,7 +215,7 @@ fn usage_errors_exit_with_2_and_say_what_is_expected() {
 }
 
 #[test]
-fn an_existing_run_directory_is_never_touched() {
+fn an_existing_run_directory_is_refused_and_keeps_its_history() {
     let dir = Folder::new();
     memory_run(&dir, "");
     let before = dir.read("run/history.jsonl");

@@ -13,7 +13,7 @@ fn plan(faults: &str, more: &str) -> Value {
 }
 
 #[test]
-fn a_short_load_drops_default_faults_that_do_not_fit() {
+fn a_short_load_is_only_refused_if_named_faults_do_not_fit() {
     call("run stocks --dry-run --for 1s").exits(0);
     call("run stocks --dry-run --for 1s --faults 'kill every 5s from 2s'").exits(2);
 }
@@ -33,7 +33,7 @@ fn a_schedule_in_words_becomes_exact_steps() {
 
 #[test]
 #[ignore = "long"]
-fn triggered_faults_are_injected_at_once_or_reported_as_skipped() {
+fn a_triggered_fault_hits_the_node_of_its_event_or_is_reported_as_skipped() {
     need_sandbox();
     let dir = Folder::new();
     let run = |more: &str| dir.call(&format!("run patients --seed 1 --for 5s --warmup 500ms {more}"));

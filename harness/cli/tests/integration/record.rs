@@ -19,7 +19,7 @@ fn with_short_run() -> Folder {
 
 #[test]
 #[ignore = "long"]
-fn every_phase_keeps_the_requested_rate() {
+fn the_warm_up_and_the_load_keep_the_requested_rate() {
     let dir = Folder::new();
     run(&dir, "--for 3s --warmup 1s --rate 200 --concurrency 1000").exits(0);
     let verdict = dir.json("run/verdict.json");
@@ -31,7 +31,7 @@ fn every_phase_keeps_the_requested_rate() {
 }
 
 #[test]
-fn a_run_directory_and_its_history_file_give_the_same_result() {
+fn a_malformed_history_is_refused_alike_in_its_run_and_as_a_file() {
     let dir = with_short_run();
     let history = dir.read("run/history.jsonl");
     let (before, last) = history.split_at(history.rfind(r#""type":"ok","f":"read""#).unwrap());

@@ -73,7 +73,7 @@ fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
 
 #[test]
 #[ignore = "long"]
-fn a_stored_search_is_merged_and_continued() {
+fn a_stored_search_is_merged_and_keeps_its_runs_with_a_larger_budget() {
     let folder = unpack("be676f1");
     let search = folder.path().join("search");
     let merged = ordeal(&["merge"]).arg(&search).output().unwrap();

@@ -253,7 +253,7 @@ fn a_node_that_reports_its_damaged_log_is_not_waited_for() {
 
 #[test]
 #[ignore = "long"]
-fn a_fault_whose_proof_a_kill_has_spoilt_is_injected_again() {
+fn a_clock_fault_that_begins_with_a_kill_of_its_node_leaves_the_run_valid() {
     need_sandbox();
     let faults = "kill(n1) at 1s for 1500ms; clock-drift(n1) at 1s for 1s";
     Folder::new().call(&format!("run patients --nodes 3 --faults '{faults}' --for 6s")).exits(0);

@@ -126,7 +126,7 @@ run = ["sh", "-c", "echo no quorum >&2; exit 1"]
 
 #[test]
 #[ignore = "long"]
-fn unusable_systems_are_reported_before_the_load() {
+fn an_unusable_system_ends_the_run_with_the_cause() {
     for (changes, expected) in [
         (
             &[("target.toml", "ready = { port = 7000 }", "ready = { port = 7001 }")][..],

@@ -205,7 +205,7 @@ fn modules_in(folder: &Path) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_file_is_in_its_registry() {
+fn every_file_of_the_grouped_crates_and_the_commands_is_in_its_registry() {
     let all = [&GROUPED[..], &["harness/cli/src/commands"]].concat().into_iter().flat_map(sources);
     for (path, registry) in all.filter(|(path, _)| path.ends_with("lib.rs") || path.ends_with("mod.rs")) {
         for name in modules_in(path.parent().unwrap()) {
@@ -238,7 +238,7 @@ fn every_bug_says_how_it_is_caught() {
 
 /// The last audit has tried as many planted bugs as each target has now. It may have missed some.
 #[test]
-fn every_bug_is_in_the_track_record() {
+fn the_track_record_counts_as_many_bugs_as_each_target_has() {
     let page = "harness/bench/planted-bugs/README.md";
     let record = fs::read_to_string(repository().join(page)).unwrap();
     for target in ordeal_targets::TARGETS.iter().filter(|target| !target.bugs.is_empty()) {

@@ -48,7 +48,7 @@ fn show_accepts_the_nodes_and_keys_of_a_verdict() {
 }
 
 #[test]
-fn all_commands_say_that_a_folder_is_no_run() {
+fn show_check_export_and_shrink_say_that_a_folder_is_no_run() {
     let dir = Folder::with(&[("notes/todo.txt", ""), ("many/latest/plan.json", "")]);
     for command in ["show", "show --history", "check", "export --format csv", "shrink"] {
         dir.call(&format!("{command} notes")).exits(2).logs("notes is neither a run nor a campaign");

@@ -102,7 +102,7 @@ fn a_check_that_reaches_a_limit_is_undecided() {
 }
 
 #[test]
-fn a_history_cut_at_any_byte_can_still_be_judged() {
+fn a_history_that_is_cut_short_is_undecided() {
     let dir = Folder::new();
     memory_run(&dir, "");
     let whole = dir.read("run/history.jsonl").into_bytes();

@@ -198,7 +198,7 @@ fn a_short_recording_comes_first_and_its_states_stay_repeatable() {
 
 #[test]
 #[ignore = "long"]
-fn every_node_of_a_cluster_must_start_again() {
+fn a_node_without_clients_must_start_again_too() {
     let dir = store(
         "roles.front.clients = true\nroles.front.args = ['{data_dir}', 'none']\nroles.front.program = './store.py'\nroles.back = {}",
     );

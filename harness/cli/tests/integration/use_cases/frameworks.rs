@@ -40,7 +40,7 @@ fn a_stock_fastapi_service_is_valid_unless_technical_limits_are_demanded() {
 
 #[test]
 #[ignore = "long"]
-fn a_wrong_token_names_the_remedy_and_stays_secret() {
+fn a_wrong_token_names_the_remedy_and_is_masked_in_the_error_and_the_history() {
     let dir = service(&HEADERS.replace("opensesame", "openbarley"));
     dir.call("run --target . --out run")
         .exits(4)
