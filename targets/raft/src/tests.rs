@@ -227,7 +227,10 @@ async fn without_a_majority_nothing_is_answered() {
     let mut cluster = Cluster::new(3, Defects::default()).await;
     cluster.timeout = Duration::from_secs(1);
     let mut nodes = cluster.start_all().await;
-    while nodes[0].consensus.propose("r", &1).await.is_err() {}
+    let begun = std::time::Instant::now();
+    while nodes[0].consensus.propose("r", &1).await.is_err() {
+        assert!(begun.elapsed() < TIMEOUT, "no proposal was accepted");
+    }
     stop(nodes.drain(1..)).await;
     let alone = nodes.remove(0);
     // An answer would need a majority.
@@ -357,7 +360,10 @@ async fn a_node_with_a_full_disk_acknowledges_nothing_and_reports_its_failure() 
     let database = redb::Database::builder().create_with_backend(disk).unwrap();
     let log = Log::with_database(database, LogOptions::default()).unwrap();
     let node = Consensus::<Numbers>::start_on(log, cluster.options(0)).await.unwrap();
-    while node.propose("r1", &1).await.is_err() {}
+    let begun = std::time::Instant::now();
+    while node.propose("r1", &1).await.is_err() {
+        assert!(begun.elapsed() < TIMEOUT, "no proposal was accepted");
+    }
     full.store(true, Ordering::Relaxed);
     let refused = node.propose("r2", &2).await;
     assert!(matches!(refused, Err(Refused::MaybeDone(_))), "{refused:?}");

@@ -54,6 +54,7 @@ impl TestCluster {
 
     /// Repeats a request until it succeeds, which is safe because of its request id.
     async fn until_done(&self, node: usize, path: &str, body: Value) -> Value {
+        let begun = std::time::Instant::now();
         loop {
             let (status, answer) = self.post(node, path, &body).await;
             match status {
@@ -61,6 +62,7 @@ impl TestCluster {
                 StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {}
                 _ => panic!("{path} {body}: {status} {answer}"),
             }
+            assert!(begun.elapsed() < PATIENCE, "{path} {body}: still {status} {answer}");
         }
     }
 

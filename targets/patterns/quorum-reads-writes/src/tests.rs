@@ -249,6 +249,7 @@ async fn concurrent_clients_lose_nothing_and_reads_only_grow() {
         });
     }
     let mut seen = 0;
+    let begun = std::time::Instant::now();
     for turn in 0_usize.. {
         let now = cluster.entries(turn % 5).await.as_array().unwrap().len();
         assert!(now >= seen, "{now} after {seen}");
@@ -256,6 +257,7 @@ async fn concurrent_clients_lose_nothing_and_reads_only_grow() {
         if seen == 50 {
             break;
         }
+        assert!(begun.elapsed() < PATIENCE, "only {seen} of 50 entries arrived");
     }
     writers.join_all().await;
     let (_, body) = cluster.get(0, "/patients/p1/summary").await;

@@ -41,6 +41,7 @@ impl TestCluster {
     /// Retries until a node serves the customer, following redirects.
     async fn put(&self, node: usize, customer: &str, request: &str, cost: u64) -> Value {
         let body = json!({"request_id": request, "plan": request, "cost": cost});
+        let begun = std::time::Instant::now();
         loop {
             let (status, answer) = self.ask(Method::PUT, node, &path(customer), body.clone()).await;
             if status == StatusCode::OK {
@@ -50,6 +51,7 @@ impl TestCluster {
             let passing =
                 [StatusCode::SERVICE_UNAVAILABLE, StatusCode::MISDIRECTED_REQUEST].contains(&status);
             assert!(passing && answer["definite"] == true, "{status} {answer}");
+            assert!(begun.elapsed() < PATIENCE, "{customer}: still {status} {answer}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
