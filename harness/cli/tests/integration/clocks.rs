@@ -41,8 +41,10 @@ const DIFFERENCES: [(&str, &str); 4] = [
     ("raw-clock_gettime", "raw system call"),
     ("timerfd-cancel-on-set", "`TFD_TIMER_CANCEL_ON_SET`"),
 ];
-/// The probe's units of time. The next is only tried if the probe has measured that the machine was too slow for one.
-const UNITS_MS: [u32; 3] = [2_000, 6_000, 18_000];
+/// The probe's unit of time. A step of the clock must take less than half of it, also on a busy machine.
+const UNIT_MS: u32 = 12_000;
+/// The same where Ordeal itself runs in the emulator.
+const EMULATED_UNIT_MS: u32 = 18_000;
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 /// The kernel that runs this machine's programs.
 const OWN_KERNEL: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
@@ -99,30 +101,19 @@ fn with_probes() -> Folder {
 fn compare_with_linux(
     kernel: &str,
     dir: &Folder,
+    unit_ms: u32,
     speed: u32,
     under_ordeal: impl Fn(&Folder) -> String + Sync,
 ) {
-    let on_linux = |unit_ms| on_kernel(kernel, dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES);
-    let on_ordeal = |unit_ms| {
-        dir.write("steps.sh", format!("UNIT_MS={}{ON_ORDEAL}{STEPS}", unit_ms * speed));
-        under_ordeal(dir)
-    };
-    let [mut linux, mut ordeal] = [LATE; 2].map(str::to_owned);
-    for unit_ms in UNITS_MS {
-        std::thread::scope(|scope| {
-            if is_late(&ordeal) {
-                scope.spawn(|| ordeal = on_ordeal(unit_ms));
-            }
-            if is_late(&linux) {
-                linux = on_linux(unit_ms);
-            }
-        });
-        if mismatch(&linux, &ordeal).is_none() {
-            return;
-        }
+    dir.write("steps.sh", format!("UNIT_MS={}{ON_ORDEAL}{STEPS}", unit_ms * speed));
+    let (linux, ordeal) = std::thread::scope(|scope| {
+        let ordeal = scope.spawn(|| under_ordeal(dir));
+        let linux = on_kernel(kernel, dir, &format!("UNIT_MS={unit_ms}{ON_LINUX}{STEPS}"), &PROBES);
+        (linux, ordeal.join().unwrap())
+    });
+    if let Some(mismatch) = mismatch(&linux, &ordeal) {
+        panic!("too slow on Linux, under Ordeal: {:?}; {mismatch}", [is_late(&linux), is_late(&ordeal)]);
     }
-    let late = [&linux, &ordeal].map(|printed| is_late(printed));
-    panic!("too slow on Linux, under Ordeal: {late:?}; {}", mismatch(&linux, &ordeal).unwrap());
 }
 
 fn is_late(printed: &str) -> bool {
@@ -149,7 +140,6 @@ fn way_of(line: &str) -> &str {
 const RUN: &str = "run --target . --prepare clock --for 30m --load 'sh steps.sh' --out run";
 
 fn on_this_kernel(dir: &Folder, flags: &str) -> String {
-    _ = std::fs::remove_dir_all(dir.path("run"));
     dir.call(&format!("{RUN} {flags}")).says("clock faults on some waits").says("TFD_TIMER_CANCEL_ON_SET");
     dir.read("run/checks/load.log")
 }
@@ -159,13 +149,13 @@ fn on_this_kernel(dir: &Folder, flags: &str) -> String {
 fn waits_and_timers_end_as_on_linux_except_where_the_manual_says_so() {
     let manual = include_str!("../../../manual/reference/clock-faults.md");
     assert!(DIFFERENCES.iter().all(|(_, words)| manual.contains(words)));
-    compare_with_linux(OWN_KERNEL, &with_probes(), 1, |dir| on_this_kernel(dir, ""));
+    compare_with_linux(OWN_KERNEL, &with_probes(), UNIT_MS, 1, |dir| on_this_kernel(dir, ""));
 }
 
 #[test]
 #[ignore = "takes a minute"]
 fn waits_and_timers_also_end_so_in_faster_time() {
-    compare_with_linux(OWN_KERNEL, &with_probes(), 2, |dir| {
+    compare_with_linux(OWN_KERNEL, &with_probes(), UNIT_MS, 2, |dir| {
         let printed = on_this_kernel(dir, "--speed 2");
         assert!(dir.read("run/plan.json").contains(r#""speed""#), "the machine is too busy");
         printed
@@ -186,7 +176,7 @@ fn waits_and_timers_also_end_so_on_arm64() {
     let script =
         format!("su user -c \"ordeal {RUN}\" >log 2>&1 || {{ cat log; exit 1; }}; cat run/checks/load.log");
     let files = [&programs[..], &["target.toml", "steps.sh"]].concat();
-    compare_with_linux(&kernel, &dir, 1, |dir| on_kernel(&kernel, dir, &script, &files));
+    compare_with_linux(&kernel, &dir, EMULATED_UNIT_MS, 1, |dir| on_kernel(&kernel, dir, &script, &files));
 }
 
 /// There, one process in ten has its vDSO directly above its stack.

@@ -93,7 +93,7 @@ fn an_audit_finds_planted_bugs_and_can_be_continued() {
 fn a_node_that_is_short_of_memory_ends_without_a_panic() {
     let dir = tempfile::tempdir().unwrap();
     let mut ended_early = 0;
-    for mb in (16..).step_by(2) {
+    for mb in (16..1024).step_by(2) {
         let node = "ulimit -v $1; shift; exec \"$@\"";
         let mut command = Command::new("sh");
         command.args(["-c", node, "sh", &(mb * 1024).to_string(), env!("CARGO_BIN_EXE_ordeal"), "node"]);
@@ -117,11 +117,12 @@ fn a_node_that_is_short_of_memory_ends_without_a_panic() {
         child.kill().unwrap();
         child.wait().unwrap();
         if serves {
-            break;
+            assert!(ended_early > 0, "even the lowest limit was enough");
+            return;
         }
         ended_early += 1;
     }
-    assert!(ended_early > 0, "even the lowest limit was enough");
+    panic!("even the highest limit was too low");
 }
 
 #[test]

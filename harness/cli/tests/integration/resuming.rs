@@ -202,8 +202,8 @@ fn the_author_of_a_client_learns_that_writes_are_repeated() {
 
 #[test]
 #[ignore = "waits for a long outage"]
-fn a_default_run_outlasts_the_patience_of_a_worker() {
-    run("jobs --promise acks=advisory -o flaw=impatient").exits(1).says("lost-job");
+fn the_outage_outlasts_the_patience_of_a_worker() {
+    run("jobs --promise acks=advisory --stages outage -o flaw=impatient").exits(1).says("lost-job");
 }
 
 #[test]
@@ -228,10 +228,10 @@ fn a_long_outage_waits_until_a_consumer_is_back() {
 }
 
 #[test]
-#[ignore = "makes a default run"]
-fn a_default_run_fails_over_in_each_way() {
+#[ignore = "waits for three failovers"]
+fn a_primary_is_replaced_after_each_kind_of_fault() {
     need_sandbox();
-    let verdict = Folder::new().call("run iot --json").exits(0).json();
+    let verdict = Folder::new().call("run iot --stages failover --json").exits(0).json();
     assert!(!verdict["not_tested"].to_string().contains("failover"), "{}", verdict["not_tested"]);
 }
 

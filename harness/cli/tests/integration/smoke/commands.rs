@@ -175,7 +175,7 @@ fn invoke() {
 fn load() {
     let has_answer = "grep -q type.:.ok. $ORDEAL_RUN/history.jsonl";
     let wait = format!("for it in $(seq 1200); do {has_answer} && break; sleep 0.1; done");
-    in_cluster(&format!("ordeal load start; {wait}; ordeal load stop")).says(" ok");
+    in_cluster(&format!("ordeal load start; {wait}; {has_answer} && ordeal load stop")).says(" ok");
 }
 
 #[test]
