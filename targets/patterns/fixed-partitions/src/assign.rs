@@ -124,7 +124,9 @@ mod tests {
     #[test]
     fn an_unbalanced_assignment_is_balanced_with_the_fewest_moves() {
         // n0 has six of eight.
-        let wanted = assign(&[0, 1, 2], &[0, 0, 0, 0, 0, 0, 1, 2]);
+        let before = [0, 0, 0, 0, 0, 0, 1, 2];
+        let wanted = assign(&[0, 1, 2], &before);
         assert_eq!(counts(&[0, 1, 2], &wanted), [3, 3, 2]);
+        assert_eq!(before.iter().zip(&wanted).filter(|(was, is)| was != is).count(), 3);
     }
 }
