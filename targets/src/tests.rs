@@ -198,7 +198,7 @@ impl Drop for Nodes {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_reference_nodes_serve_the_workload_from_every_node() {
+async fn every_node_of_the_quorum_reference_serves_its_workload() {
     let dir = tempfile::tempdir().unwrap();
     let [.., high, low] = std::process::id().to_be_bytes();
     let mut cluster = cluster(3);

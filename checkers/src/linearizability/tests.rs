@@ -379,7 +379,7 @@ fn the_verifier_refuses_wrong_orders() {
 
 #[test]
 #[ignore = "long"]
-fn every_search_agrees_on_ten_million_histories() {
+fn every_search_agrees_on_many_histories() {
     let n = ordeal_testing::cases(1_000_000);
     every_search_agrees(&Register::default(), n, &ask_register);
     every_search_agrees(&Counter { hints: true }, n, &ask_count(0, 8));

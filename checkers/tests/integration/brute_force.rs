@@ -312,7 +312,7 @@ fn a_model_without_hints() {
 
 #[test]
 #[ignore = "long"]
-fn all_models_on_ten_million_histories() {
+fn all_models_on_many_histories() {
     agree::<_, Plain>(&Register::default(), "register", ordeal_testing::cases(2_500_000));
     agree::<_, Counted<1>>(&VersionedRegister::default(), "versioned", ordeal_testing::cases(2_500_000));
     agree::<_, Counted<2>>(&VersionedRegister::default(), "half-versioned", ordeal_testing::cases(2_500_000));

@@ -103,7 +103,7 @@ fn headlines_name_the_falsified_operation() {
 /// `ORDEAL_MODELS=queue,stack` selects models.
 #[test]
 #[ignore = "takes minutes"]
-fn headlines_name_the_falsified_operation_in_95_of_100_seeds() {
+fn headlines_miss_the_falsified_operation_in_at_most_five_seeds() {
     let only = std::env::var("ORDEAL_MODELS").ok();
     let seeds = ordeal_testing::cases(100).max(20);
     let mut most = 0;

@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_is_described() {
+    fn the_main_fields_are_in_the_schemas() {
         for (schema, fields) in [
             (plan(), &["version", "workload", "faults", "faults_skipped"][..]),
             (

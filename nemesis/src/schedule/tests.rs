@@ -319,7 +319,7 @@ fn all_primaries_are_only_hit_on_request() {
 }
 
 #[test]
-fn a_fault_is_in_force_for_its_stated_duration() {
+fn a_fault_with_a_stated_duration_gets_no_arguments_that_shorten_it() {
     let drawn = |text: &str, field: &str| -> BTreeSet<String> {
         let steps = (0..60).flat_map(|seed| with(text, 30_000, seed));
         steps.filter_map(|step| Some(step.args[field].as_str()?.to_owned())).collect()

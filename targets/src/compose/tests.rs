@@ -225,7 +225,7 @@ fn what_cannot_work_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_malformed_file_is_refused_quickly() {
+fn a_malformed_file_is_refused_with_the_reason() {
     let levels = (1..30).map(|n| format!("a{n}: &a{n} [*a{0}, *a{0}, *a{0}]\n", n - 1));
     let nested = (1..200).map(|n| format!("a{n}: &a{n} [*a{}]\n", n - 1));
     for (yaml, reason) in [
@@ -278,7 +278,7 @@ fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
 
 #[test]
 #[ignore = "long"]
-fn what_multiplies_is_refused_within_bounded_memory() {
+fn what_multiplies_is_refused_at_its_limit() {
     // V16 has 1 MiB.
     let doubled = "V0=0123456789abcdef\n".to_owned() + &lines(16, |n| format!("V{}=$V{n}$V{n}", n + 1));
     let services = |key: &str| SERVICE.to_owned() + &lines(90, |n| format!("  s{n}: {{image: a, {key}}}"));

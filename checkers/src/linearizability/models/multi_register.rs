@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     #[ignore = "long"]
-    fn every_small_legal_history_gets_a_valid_order() {
+    fn small_legal_histories_get_a_valid_order() {
         let missed = orders_missed(&MultiRegister::default(), 30_000, |rng| {
             let (n, width) = (rng.between(1, 7) as usize, rng.between(1, 5) as usize);
             let times = intervals(rng, n, width, 0.1);

@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     #[ignore = "long"]
-    fn agrees_with_brute_force_on_ten_million_histories() {
+    fn agrees_with_brute_force_on_many_histories() {
         differential(&FencedLock, ordeal_testing::cases(10_000_000), |rng| draw(rng, 12));
     }
 

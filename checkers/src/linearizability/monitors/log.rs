@@ -217,7 +217,7 @@ mod tests {
     /// Histories of at most nine calls: with more appends the verifier cannot try every order.
     #[test]
     #[ignore = "long"]
-    fn agrees_with_brute_force_on_ten_million_histories() {
+    fn agrees_with_brute_force_on_many_histories() {
         differential(&AppendList, ordeal_testing::cases(10_000_000), |rng| draw(rng, 9));
     }
 

@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     #[ignore = "long"]
-    fn it_agrees_with_brute_force_on_ten_million_histories() {
+    fn it_agrees_with_brute_force_on_many_histories() {
         compare_at_length(&Queue, false);
     }
 }

@@ -412,7 +412,7 @@ mod tests {
 
     #[test]
     #[ignore = "long"]
-    fn agrees_with_brute_force_on_ten_million_histories() {
+    fn agrees_with_brute_force_on_many_histories() {
         differential(&Set, ordeal_testing::cases(8_000_000), |rng| draw(rng, 12));
         differential(&Lock, ordeal_testing::cases(2_000_000), |rng| draw_lock(rng, 12));
     }

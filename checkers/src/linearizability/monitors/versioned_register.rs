@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     #[ignore = "long"]
-    fn agrees_with_brute_force_on_millions_of_histories() {
+    fn agrees_with_brute_force_on_many_histories() {
         agrees(ordeal_testing::cases(5_000_000));
     }
 

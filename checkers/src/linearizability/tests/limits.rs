@@ -173,7 +173,7 @@ fn more_than_128_concurrent_operations_are_supported() {
 
 #[test]
 #[ignore = "long"]
-fn a_long_history_keeps_its_order() {
+fn a_long_history_gets_a_complete_order() {
     // Each write runs while the previous one is read, so there are always several configurations.
     let mut calls = Vec::new();
     for at in 0..20_000_u64 {

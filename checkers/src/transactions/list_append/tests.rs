@@ -29,7 +29,7 @@ fn agrees_with_the_definition_of_every_level() {
 
 #[test]
 #[ignore = "long"]
-fn agrees_with_brute_force_on_ten_million_small_histories() {
+fn agrees_with_brute_force_on_many_small_histories() {
     let (.., unknown) =
         differential(1_000_000..1_000_000 + ordeal_testing::cases(10_000_000), true, checker, (7, 3, 4));
     assert_eq!(unknown, 0);

@@ -81,7 +81,7 @@ fn a_long_history_gets_only_the_stronger_levels_that_cost_nothing() {
 
 #[test]
 #[ignore = "long"]
-fn agrees_with_brute_force_on_ten_million_small_histories() {
+fn agrees_with_brute_force_on_many_small_histories() {
     for shape in [(7, 3, 4), (8, 2, 2)] {
         let (.., unknown) =
             differential(1_000_000..1_000_000 + ordeal_testing::cases(5_000_000), false, checker, shape);

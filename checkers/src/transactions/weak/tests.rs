@@ -35,7 +35,7 @@ fn agrees_with_the_definitions_on_small_histories() {
 
 #[test]
 #[ignore = "long"]
-fn agrees_with_the_definitions_on_millions_of_small_histories() {
+fn agrees_with_the_definitions_on_many_small_histories() {
     compare(1_000_000..1_000_000 + ordeal_testing::cases(3_000_000), 7);
 }
 

@@ -283,42 +283,42 @@ fn expect_same_end_after_interruptions(flaw: Flaw, every_seconds: usize) {
 }
 
 #[test]
-fn a_correct_program_passes_after_any_interruption() {
+fn a_correct_program_passes_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::None, 1);
 }
 
 #[test]
-fn a_blind_check_is_noticed_after_any_interruption() {
+fn a_blind_check_is_noticed_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::ChecksNothing, 2);
 }
 
 #[test]
-fn a_failed_state_is_confirmed_after_any_interruption() {
+fn a_failed_state_is_confirmed_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::RenamesWithoutSync, 2);
 }
 
 #[test]
-fn a_flaky_state_is_undecided_after_any_interruption() {
+fn a_flaky_state_is_undecided_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::FailsOnce, 1);
 }
 
 #[test]
-fn a_suspected_hang_is_confirmed_after_any_interruption() {
+fn a_suspected_hang_is_confirmed_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::Hangs, 6);
 }
 
 #[test]
-fn a_failed_load_is_confirmed_after_any_interruption() {
+fn a_failed_load_is_confirmed_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::IgnoresFailedSync, 1);
 }
 
 #[test]
-fn rare_damage_is_confirmed_after_any_interruption() {
+fn rare_damage_is_confirmed_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::IgnoresFailedSyncOnce, 2);
 }
 
 #[test]
-fn a_slow_load_is_confirmed_as_a_hang_after_any_interruption() {
+fn a_slow_load_is_confirmed_as_a_hang_after_interruptions() {
     expect_same_end_after_interruptions(Flaw::HangsAfterFailedSync, 4);
 }
 

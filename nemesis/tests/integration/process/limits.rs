@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 #[ignore = "long"]
-fn a_slow_process_gets_only_its_share() {
+fn a_slow_process_gets_at_most_three_times_its_share() {
     sandboxed(async {
         let cluster = TestCluster::started(2, BUSY);
         let fault = make("slow-process");

@@ -50,7 +50,7 @@ impl TestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_accepts_every_request() {
+async fn every_node_accepts_writes_and_reads_of_policies_and_claims() {
     let cluster = TestCluster::start(None).await;
     for (n, policy) in ["p0", "p1", "p2", "p3", "p4", "p5"].into_iter().enumerate() {
         let put = cluster.put(n, policy, &format!("h{n}")).await;

@@ -98,7 +98,7 @@ fn total(snapshot: &Value) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_accepts_every_request_and_a_retry_has_no_further_effect() {
+async fn every_node_accepts_transfers_and_reads_and_a_retry_has_no_further_effect() {
     let cluster = TestCluster::start(None).await;
     let mut made = 0;
     for (n, from) in ACCOUNTS.iter().enumerate() {
@@ -276,7 +276,7 @@ async fn malformed_requests_are_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_the_bug_all_partitions_are_reassigned() {
+async fn with_the_bug_a_join_moves_more_partitions_than_necessary() {
     let mut cluster = TestCluster::start(Some("all-partitions-moved")).await;
     cluster.start_node(3).await;
     cluster.join(0, 3).await;

@@ -154,7 +154,7 @@ async fn an_outdated_token_is_rejected_unless_the_bug_skips_the_check() {
 
 /// The contract lists exactly the node's paths, and its status codes.
 #[test]
-fn the_contract_matches_the_node() {
+fn the_contract_has_the_expected_paths_and_statuses() {
     let contract = include_str!("../../../../workloads/src/use_cases/stocks/openapi.yaml");
     let paths = ["leases/{symbol}:", "prices/{symbol}:", "audit/{symbol}:", "health:"];
     assert_contract(contract, &paths, &[200, 400, 409, 413, 421, 429, 500, 503, 504]);

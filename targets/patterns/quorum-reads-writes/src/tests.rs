@@ -288,7 +288,7 @@ fn quorums_that_do_not_overlap_are_rejected() {
 
 /// The contract lists exactly the node's paths, and its status codes.
 #[test]
-fn the_contract_matches_the_node() {
+fn the_contract_has_the_expected_paths_and_statuses() {
     let contract = include_str!("../../../../workloads/src/use_cases/patients/openapi.yaml");
     let paths = ["patients/{id}/entries:", "patients/{id}/summary:", "copy:", "health:"];
     assert_contract(contract, &paths, &[200, 400, 409, 413, 429, 500, 503, 504]);

@@ -260,7 +260,7 @@ fn too_few_nodes_for_all_roles_are_rejected() {
 
 /// The contract lists exactly the node's paths, and its status codes.
 #[test]
-fn the_contract_matches_the_node() {
+fn the_contract_has_the_expected_paths_and_statuses() {
     let contract = include_str!("../../../../workloads/src/use_cases/trades/openapi.yaml");
     let paths = [
         "trades:",

@@ -78,7 +78,7 @@ impl TestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_answers_or_redirects_every_request() {
+async fn every_node_answers_or_redirects_calls_and_shows_the_routing() {
     let cluster = TestCluster::start(1_000_000, None).await;
     let mut owners = std::collections::BTreeSet::new();
     for customer in ["r1/a", "r2/b"] {
@@ -192,7 +192,7 @@ async fn a_node_leaves_after_its_shards_have_moved() {
 
 /// The contract lists exactly the node's paths, and its status codes.
 #[test]
-fn the_contract_matches_the_node() {
+fn the_contract_has_the_expected_paths_and_statuses() {
     let contract = include_str!("../../../../workloads/src/use_cases/telecom/openapi.yaml");
     let paths = ["customers/{region}/{id}:", "routing:", "nodes:", "leaving:", "load:", "health:"];
     assert_contract(contract, &paths, &[200, 307, 400, 409, 413, 421, 429, 500, 503, 504]);

@@ -180,7 +180,7 @@ async fn arguments_that_contradict_each_other_are_refused() {
 
 /// The contract lists exactly the node's paths, and its status codes.
 #[test]
-fn the_contract_matches_the_node() {
+fn the_contract_has_the_expected_paths_and_statuses() {
     let contract = include_str!("../../../../workloads/src/use_cases/inventory/openapi.yaml");
     let paths = ["stock/{sku}:", "stock/{sku}/movements:", "stock/{sku}/count:", "conflicts:", "health:"];
     assert_contract(contract, &paths, &[200, 400, 409, 413, 429, 500, 503]);

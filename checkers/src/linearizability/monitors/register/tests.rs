@@ -158,7 +158,7 @@ fn every_monitor_agrees_with_brute_force() {
 
 #[test]
 #[ignore = "long"]
-fn every_monitor_agrees_with_brute_force_on_millions_of_histories() {
+fn every_monitor_agrees_with_brute_force_on_many_histories() {
     all_agree(ordeal_testing::cases(1_500_000));
 }
 

@@ -34,7 +34,7 @@ fn agrees_with_brute_force() {
 
 #[test]
 #[ignore = "long"]
-fn agrees_with_brute_force_on_ten_million_histories() {
+fn agrees_with_brute_force_on_many_histories() {
     differential(&Counter::default(), ordeal_testing::cases(10_000_000), |rng| draw(rng, 12));
 }
 
@@ -108,7 +108,7 @@ fn every_kind_of_violation_has_a_core() {
 }
 
 #[test]
-fn long_histories_of_one_amount_need_one_configuration() {
+fn long_histories_of_one_amount_get_an_order() {
     let mut calls = Vec::new();
     for n in 0..20_000_u64 {
         calls.push((Add(1), 4 * n, 4 * n + 90));

@@ -326,7 +326,7 @@ fn anomaly(completed: &[Completed]) -> Option<String> {
 
 #[test]
 #[ignore = "long"]
-fn all_interleavings_of_reads_and_appends_are_linearizable() {
+fn random_interleavings_of_reads_and_appends_are_linearizable() {
     let mut reads = 0;
     for seed in 1..=300 {
         let completed = interleave(seed, true);

@@ -173,7 +173,7 @@ fn concurrent_counts_remain_until_a_count_that_has_seen_them() {
 }
 
 #[test]
-fn every_bug_changes_the_result() {
+fn bugs_of_merges_levels_and_conflicts_change_the_result() {
     let (mut a, mut b) = (Site::default(), Site::default());
     a.move_by("a", 10);
     b.pull(&a);

@@ -241,7 +241,7 @@ fn run(bug: Option<Bug>) -> (u64, u64, u64) {
 }
 
 #[test]
-fn no_schedule_leads_to_an_outdated_score() {
+fn no_random_schedule_leads_to_an_outdated_score() {
     let (stale, hits, written) = run(None);
     assert_eq!(stale, 0);
     assert!(hits > 20 * SCHEDULES && written > 2 * SCHEDULES, "{hits} hits, {written} writes");

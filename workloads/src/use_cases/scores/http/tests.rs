@@ -93,7 +93,7 @@ async fn scores_and_streams_are_recorded_for_the_checkers() {
 }
 
 #[tokio::test]
-async fn a_foreign_operation_is_not_sent() {
+async fn a_foreign_operation_fails() {
     let (mut client, _) = serve().await;
     let outcome = client.invoke(&Op::new("delete", Key::Int(1), Value::Null)).await;
     assert!(matches!(outcome, Outcome::Fail(_)));

@@ -28,7 +28,7 @@ fn places(script: &Script) -> Vec<String> {
 }
 
 #[test]
-fn each_timing_has_its_requests() {
+fn timings_at_writes_reads_and_retries_have_their_requests() {
     let suite = "GET /healthz 200; POST /a 201 key; PUT /b 200; PUT /c 422; GET /a 200; POST /j 202; GET /j 404; GET /j 200";
     for (weights, expected) in [
         (WRITES, &["during 3 requests from POST /a #1", "during POST /j #1"][..]),
