@@ -11,7 +11,7 @@ fn a_slow_process_gets_at_most_three_times_its_share() {
         untouched(&*fault, &cluster).await;
         until("both run", || (0..2).all(|node| cluster.usage(node).len() == 2)).await;
         let used = |node: usize| cluster.usage(node).values().sum::<u64>();
-        for (share, period_ms) in [(0.1, 50), (0.5, 20), (0.05, 200)] {
+        for (share, period_ms) in [(0.1, 50), (0.25, 20), (0.05, 200)] {
             let args = json!({"nodes": [0], "share": share, "period_ms": period_ms});
             prove(&*fault, &cluster, args).await;
             assert_eq!(slow_threads(), 1);

@@ -237,7 +237,7 @@ fn a_limited_rate_slows_traffic_and_drops_the_excess() {
         assert!(took >= Duration::from_millis(800), "{took:?}");
         assert!(took < Duration::from_secs(20), "{took:?}");
         // The queue of 200 ms holds 250,000 bytes, and a few packets leave it during the burst.
-        until("the queue is empty again", || net.round_trip(CLIENTS, C, 1) > Duration::ZERO);
+        assert!(net.reaches(A, B), "a datagram behind the transfer shows that the queue is empty again");
         let (before, burst) = (net.counters(A, B), Instant::now());
         let (sender, receiver) = (net.udp(A), net.udp(B));
         let sent = 600;

@@ -45,7 +45,7 @@ fn no_interruption_loses_a_suspicion() {
 }
 
 #[test]
-fn a_clean_search_passes_after_any_interruption() {
+fn a_clean_search_passes_after_interruptions() {
     for moment_s in [0, 5, 10, 11, 18, 19] {
         let mut fixture = Fixture::new(20, |_| Behaviour::Passes);
         fixture.jobs = 2;
