@@ -9,7 +9,7 @@ use ordeal_campaign::Usage;
 use crate::pool::limits::available_bytes;
 
 /// The time over which usage is averaged.
-const WINDOW: Duration = Duration::from_secs(4);
+pub const WINDOW: Duration = Duration::from_secs(4);
 /// The unit of times in `/proc`, on every architecture that Ordeal runs on.
 const TICKS_PER_S: f64 = 100.0;
 

@@ -14,6 +14,7 @@ mod crash_turns;
 mod crashes;
 mod failing;
 mod findings;
+mod first_runs;
 mod folder_size;
 mod follow_up;
 mod journal;

@@ -17,20 +17,17 @@ use ordeal_campaign::explore::Tactic;
 use ordeal_campaign::internal::{KEPT_RUNS, Order};
 use ordeal_core::Verdict;
 use ordeal_engine::error::Result;
-use ordeal_engine::pool::limits::cores;
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::pool::stage::{Completion, Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::{RunOutcome, beside, discard, log};
 use ordeal_judge::SkipFinalReads;
 
+use crate::first_runs::FirstRuns;
 use crate::plans::PlannedRun;
 use crate::repetitions::{AttemptResult, Reason, RepetitionId};
 use crate::reserve::overtime;
 use crate::state::Search;
 use crate::stuck;
-
-/// The most parallel runs for each core, until one of them has ended.
-const FIRST_RUNS_PER_CORE: usize = 2;
 
 /// Without names, a run stops at any anomaly.
 const ANY_ANOMALY: &[&str] = &[];
@@ -85,7 +82,7 @@ struct RunStage<'s, 'a> {
     has_announced_overtime: bool,
     /// Whether a plan was too long for the time that was left. Only a postponed turn brings more time.
     is_out_of_room: bool,
-    has_job_ended: bool,
+    first_runs: FirstRuns,
 }
 
 impl RunStage<'_, '_> {
@@ -131,11 +128,12 @@ impl Stage for RunStage<'_, '_> {
         if let Some(dir) = &self.search.saved_dir {
             backend = backend.with_saved_dir(dir.path());
         }
+        self.first_runs.add(&out);
         Ok(Some(Job::new(run, backend, out)))
     }
 
     fn ended(&mut self, run: ActiveRun, ended: Ended<'_>) -> Result<()> {
-        self.has_job_ended = true;
+        self.first_runs = FirstRuns::Measured;
         self.search.end_run(run, &ended)?;
         if ended.out.exists() {
             self.search.limit_folder();
@@ -143,13 +141,12 @@ impl Stage for RunStage<'_, '_> {
         Ok(())
     }
 
-    /// The first runs start together, and their clusters may all idle until a first election. That says nothing about
-    /// what they need under load.
     fn parallel_max(&self) -> usize {
-        if self.has_job_ended { usize::MAX } else { FIRST_RUNS_PER_CORE * cores() }
+        self.first_runs.parallel_max()
     }
 
     fn poll(&mut self) -> Result<()> {
+        self.first_runs.poll();
         if self.search.postpone_overdue_turn(self.began) {
             self.is_out_of_room = false;
         }
@@ -186,7 +183,7 @@ impl Search<'_> {
             began,
             has_announced_overtime: false,
             is_out_of_room: false,
-            has_job_ended: false,
+            first_runs: FirstRuns::Starting(Vec::new()),
         })
     }
 
