@@ -118,14 +118,12 @@
     let y = 18;
     const take = height => (y += height + GAP) - height - GAP;
     const kinds = distinct(data.faults, faultRow);
-    const all = ops ? ops.lanes.reduce((sum, lanes) => sum + lanes, 0) : 0;
-    const lane = clamp(Math.floor(400 / Math.max(all, 1)), 1, 12);
-    tracks = {kinds, lane, anomalies: take(data.anomalies.length ? 8 : -GAP), nodes: []};
+    tracks = {kinds, laneTop: laneTops(ops ? ops.lanes : []), anomalies: take(data.anomalies.length ? 8 : -GAP), nodes: []};
     tracks.tests = take(testRows.length * TEST_ROW || -GAP);
     tracks.stages = take(data.stages.length ? ROW : -GAP);
     tracks.faults = take(kinds.length * ROW || -GAP);
     data.nodes.forEach((_, node) => {
-      const height = Math.max((ops ? ops.lanes[node] || 0 : 0) * lane, ROW);
+      const height = Math.max(tracks.laneTop(ops ? ops.lanes[node] || 0 : 0), ROW);
       tracks.nodes.push({y, height});
       y += height + 4;
     });
@@ -277,19 +275,33 @@
     });
   }
 
+  // Where each lane begins within its node. A burst on one node needs many lanes for a moment, so those are thin.
+  function laneTops(counts) {
+    const used = counts.filter(Boolean).sort((a, b) => a - b), tall = 2 * (used[(used.length - 1) >> 1] || 0);
+    const all = used.reduce((sum, count) => sum + Math.min(count, tall), 0);
+    const height = clamp(Math.floor(400 / Math.max(all, 1)), 1, 12);
+    return lane => Math.min(lane, tall) * height + Math.max(lane - tall, 0);
+  }
+
+  // The top and the height of an operation's lane.
+  function laneOf(i) {
+    const top = tracks.laneTop(ops.lane[i]);
+    return [tracks.nodes[ops.node[i]].y + top, tracks.laneTop(ops.lane[i] + 1) - top];
+  }
+
   function operations(colour) {
-    const [first, last] = seen(), {lane} = tracks;
+    const [first, last] = seen();
     const counts = [0, 0, 0];
     for (let i = first; i < last; i++) if (passes(i)) counts[ops.outcome[i]]++;
     const drawn = counts.reduce((sum, n) => sum + n);
     canvas.dataset.drawn = drawn;
     loud = counts.map(n => n < drawn / 50);
-    const line = i => tracks.nodes[ops.node[i]].y + ops.lane[i] * lane;
     if (drawn <= SINGLE) {
       for (let i = first; i < last; i++) {
         if (!passes(i)) continue;
-        const bar = box(ops.from[i], end(i), line(i), Math.max(lane - 1, 1), colour[OUTCOMES[ops.outcome[i]]], 0.55);
-        if (bar && lane > 9 && bar[2] > 24) text(words(i), bar[0] + 2, line(i) + lane - 2, colour.text, bar[2] - 4);
+        const [y, lane] = laneOf(i);
+        const bar = box(ops.from[i], end(i), y, Math.max(lane - 1, 1), colour[OUTCOMES[ops.outcome[i]]], 0.55);
+        if (bar && lane > 9 && bar[2] > 24) text(words(i), bar[0] + 2, y + lane - 2, colour.text, bar[2] - 4);
       }
       return;
     }
@@ -297,14 +309,14 @@
     const across = Math.ceil(right - left), rows = new Map();
     for (let i = first; i < last; i++) {
       if (!passes(i)) continue;
-      const y = line(i);
-      if (!rows.has(y)) rows.set(y, new Uint8Array(across + 1));
+      const [y, lane] = laneOf(i);
+      if (!rows.has(y)) rows.set(y, {lane, row: new Uint8Array(across + 1)});
       const from = clamp(Math.floor(x(ops.from[i]) - left), 0, across), to = clamp(Math.floor(x(end(i)) - left), 0, across);
-      const row = rows.get(y);
+      const {row} = rows.get(y);
       for (let at = from; at <= to; at++) row[at] = seenOf(row[at], ops.outcome[i]);
     }
     pen.globalAlpha = 0.7;
-    for (const [y, row] of rows) {
+    for (const [y, {lane, row}] of rows) {
       for (let at = 0, next; at <= across; at = next) {
         for (next = at + 1; next <= across && row[next] === row[at]; next++);
         if (!row[at]) continue;
@@ -421,10 +433,10 @@
       for (const i of anomaly.rows || []) {
         const x0 = x(ops.from[i]), x1 = Math.max(x(end(i)), x0 + 3);
         if (x1 < left || x0 > right || !passes(i)) continue;
-        const y = tracks.nodes[ops.node[i]].y + ops.lane[i] * tracks.lane;
+        const [y, lane] = laneOf(i);
         pen.strokeStyle = colour.bad;
         pen.lineWidth = 2;
-        pen.strokeRect(Math.max(x0 - 1, left), y - 1, Math.min(x1, right) - Math.max(x0, left) + 2, tracks.lane + 1);
+        pen.strokeRect(Math.max(x0 - 1, left), y - 1, Math.min(x1, right) - Math.max(x0, left) + 2, lane + 1);
         pen.lineWidth = 1;
       }
     }
@@ -440,13 +452,13 @@
 
   // The operation at a position of the canvas, if any.
   function operationAt(px, py) {
-    const [first, last] = seen(), {lane, latency} = tracks;
+    const [first, last] = seen(), {latency} = tracks;
     let best = -1, nearest = 5;
     const node = tracks.nodes.findIndex(({y, height}) => py >= y && py < y + height);
     if (node >= 0) {
-      const at = Math.floor((py - tracks.nodes[node].y) / lane);
       for (let i = first; i < last; i++) {
-        if (ops.node[i] !== node || ops.lane[i] !== at || !passes(i)) continue;
+        const [y, lane] = laneOf(i);
+        if (py < y || py >= y + lane || !passes(i)) continue;
         const distance = Math.max(x(ops.from[i]) - px, px - x(end(i)), 0);
         if (distance < nearest) [best, nearest] = [i, distance];
       }
