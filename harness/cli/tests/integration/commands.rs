@@ -92,8 +92,7 @@ fn an_audit_finds_planted_bugs_and_can_be_continued() {
 #[test]
 fn a_node_that_is_short_of_memory_ends_without_a_panic() {
     let dir = tempfile::tempdir().unwrap();
-    let mut ended_early = 0;
-    for mb in (16..1024).step_by(2) {
+    for (ended_early, mb) in (16..1024).step_by(2).enumerate() {
         let node = "ulimit -v $1; shift; exec \"$@\"";
         let mut command = Command::new("sh");
         command.args(["-c", node, "sh", &(mb * 1024).to_string(), env!("CARGO_BIN_EXE_ordeal"), "node"]);
@@ -120,7 +119,6 @@ fn a_node_that_is_short_of_memory_ends_without_a_panic() {
             assert!(ended_early > 0, "even the lowest limit was enough");
             return;
         }
-        ended_early += 1;
     }
     panic!("even the highest limit was too low");
 }

@@ -6,15 +6,14 @@ use serde_json::{Value, json};
 
 use crate::stack::Stack;
 
-/// Three proxies that take four seconds to start again.
-const SLOW_PROXIES: [(&str, &str, &str); 2] = [
-    ("target.toml", "count = 2", "count = 3"),
-    (
-        "target.toml",
-        r#"["test", "-e", "{dir}/schema"]"#,
-        r#"["sh", "-c", "test ! -e {data_dir}/ran || sleep 4; touch {data_dir}/ran"]"#,
-    ),
-];
+const THREE_PROXIES: (&str, &str, &str) = ("target.toml", "count = 2", "count = 3");
+
+/// The delay is in the program, because a restart waits for the commands of `before`.
+const SLOW_RESTART: &str = r#"import os, time
+ran = sys.path[0] + '/ran-' + sys.argv[1]
+if os.path.exists(ran): time.sleep(4)
+open(ran, 'w').close()
+Server(("#;
 
 /// Of four proxies, n1 and n2 are primaries. Three seconds after one stops listening, n3 or n4 takes its place.
 const SHARDS: &str = r#"
@@ -48,7 +47,7 @@ fn run_edited(stack: &Stack, faults: &str, edit: impl FnOnce(&mut Value)) {
 #[test]
 #[ignore = "long"]
 fn a_fault_on_a_minority_takes_the_node_that_is_not_ready_yet() {
-    let stack = Stack::new(&SLOW_PROXIES);
+    let stack = Stack::new(&[THREE_PROXIES, ("proxy.py", "Server((", SLOW_RESTART)]);
     run_edited(&stack, "kill(minority, api) at 100ms, 500ms, 900ms for 100ms", |plan| {
         for (step, node) in ["n1", "n2", "n3"].into_iter().enumerate() {
             plan["faults"][step]["args"]["nodes"] = json!([node]);
@@ -62,7 +61,7 @@ fn a_fault_on_a_minority_takes_the_node_that_is_not_ready_yet() {
 fn so_does_one_on_request() {
     // A proxy that restarts is not ready before the last kill, however slow the machine is.
     let held = "import os, time\nwhile os.path.exists(sys.path[0] + '/hold'): time.sleep(0.05)\nServer((";
-    let stack = Stack::new(&SLOW_PROXIES[..1]);
+    let stack = Stack::new(&[THREE_PROXIES]);
     stack.dir.replace("stack/proxy.py", "Server((", held);
     let kills = "for turn in 1 2 3 4 5 6; do ordeal inject 'kill(minority, api)' && ordeal heal; done";
     stack.dir.write("kills.sh", format!("touch stack/hold; {kills}; rm stack/hold"));
