@@ -1,7 +1,8 @@
 //! Holds the program to what its releases wrote and offered. Their files in `tests/released` are never edited, except for
 //! the plans whose change is in the upgrade notes.
 //!
-//! Each archive has `runs/` and the `flags.txt` of one release, and the campaigns that it could store. `plans.jsonl` and
+//! Each archive has `runs/` and the `flags.txt` of one release, the campaigns that it could store, and the targets
+//! of its runs. `plans.jsonl` and
 //! `control.jsonl` are what be676f1 answered to `run --dry-run` and on its control socket.
 
 use std::fs::{self, File};
@@ -15,7 +16,8 @@ use tempfile::TempDir;
 
 use crate::common::{Printed, need_sandbox, ordeal, output, stderr, stdout, words};
 
-const RELEASES: [&str; 7] = ["6a282c0", "b504447", "be676f1", "c5eac34", "b601317", "c75684f", "b4954d5"];
+const RELEASES: [&str; 8] =
+    ["6a282c0", "b504447", "be676f1", "c5eac34", "b601317", "c75684f", "b4954d5", "acd1e71"];
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
@@ -64,8 +66,8 @@ fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
             // Some plans need more of the machine.
             let is_demanding =
                 ["regions", "strict-disk", "connections"].iter().any(|name| run.ends_with(name));
-            let planned =
-                ordeal(&["run", "--dry-run", "--plan"]).arg(run.join("plan.json")).output().unwrap();
+            let mut plan = ordeal(&["run", "--dry-run", "--plan"]);
+            let planned = plan.arg(run.join("plan.json")).current_dir(&folder).output().unwrap();
             assert!(planned.status.success() || is_demanding, "{run:?}: {}", stderr(&planned));
         }
     }
