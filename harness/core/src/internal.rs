@@ -32,7 +32,9 @@ mod typed_plan;
 mod upsets;
 
 pub use crate::workload::{LaterProbes, PROBE_EVENT, ProbeHost, Probes};
-pub use anomalies::{Alternatives, EXPLANATION, KNOWN_AS, SCRIPT, TABLE, TimeBound};
+pub use anomalies::{
+    Alternatives, EXPLANATION, KNOWN_AS, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE, TimeBound,
+};
 pub use arming::{Arming, Latch};
 pub use availability::{AvailabilityRequirement, Disruption, RequestKind};
 pub use caveat::{Caveat, CaveatKind};

@@ -64,10 +64,10 @@ fn describe(finding: &mut Finding, log: &[u8], when: Option<String>) {
     let Some(anomaly) = finding.anomalies.first_mut().filter(|it| it.name == Plan::LOAD) else {
         return;
     };
-    let end = secrets::mask_bytes(&log[log.len().saturating_sub(SEARCHED_BYTES_MAX)..]);
-    let mut reasons = excerpt(&String::from_utf8_lossy(&end));
+    let end = secrets::mask_log(&log[log.len().saturating_sub(SEARCHED_BYTES_MAX)..]);
+    let mut reasons = excerpt(&end);
     let test = reasons.first().filter(|line| names_a_test(line)).cloned();
-    let first = test.or_else(|| lines(&end).last().map(|(_, line)| quoted(line.trim_ascii())));
+    let first = test.or_else(|| lines(end.as_bytes()).last().map(|(_, line)| quoted(line.trim_ascii())));
     let how = match first {
         Some(first) => {
             reasons.retain(|reason| !first.contains(reason.trim_start_matches("E ").trim()));
@@ -82,7 +82,7 @@ fn describe(finding: &mut Finding, log: &[u8], when: Option<String>) {
 }
 
 fn quoted(line: &[u8]) -> String {
-    secrets::mask(&String::from_utf8_lossy(line)).chars().take(LINE_CHARS_MAX).collect()
+    secrets::mask_log(line).chars().take(LINE_CHARS_MAX).collect()
 }
 
 /// The lines that are not blank, each with its offset.

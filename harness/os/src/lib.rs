@@ -8,6 +8,7 @@ pub mod assertions;
 pub mod beneath;
 pub mod cache;
 pub mod files;
+pub mod logs;
 pub mod mutex;
 pub mod netlink;
 pub mod pids;
@@ -21,6 +22,7 @@ pub mod tail;
 pub mod tcp;
 pub mod text;
 pub mod threads;
+pub mod variables;
 
 /// The timeout of a program that sets a system up. Its target enforces it, and the progress of a run names it.
 pub const SETUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(120);

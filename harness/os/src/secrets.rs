@@ -3,11 +3,19 @@
 //! They belong to the process, because a text can be recorded anywhere. Masking replaces each byte of a secret with `*`,
 //! so that positions in a log stay valid. A plan gets placeholders instead, because it must be carried out again.
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+mod kinds;
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::fs::File;
+use std::io::{self, Read, Seek, Write as _};
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use serde_json::Value;
+
+pub use self::kinds::{BYTES_MIN, Naming, is_harmless_header, is_short, is_token};
 
 /// A longer secret is looked for in parts of this length. That bounds the search, and finds it in a shortened quotation.
 const PART_BYTES: usize = 48;
@@ -17,15 +25,33 @@ const PLACEHOLDER: &str = "${secret:";
 const OWN_WORDS: &str =
     "anomaly by checker condition demand effect effects fault kind name signal status verdict version";
 
-static KNOWN: RwLock<Known> =
-    RwLock::new(Known { parts: Vec::new(), begins: Vec::new(), named: BTreeMap::new() });
+/// The field of an anomaly's details with a script. That takes its secrets from the environment, and must stay runnable.
+const SCRIPT: &str = ordeal_core::internal::SCRIPT;
+/// The size of the filter of beginnings, in bits of its index.
+const FILTER_BITS: u32 = 22;
+
+static KNOWN: RwLock<Known> = RwLock::new(Known {
+    parts: Patterns::NONE,
+    words: Patterns::NONE,
+    named: BTreeMap::new(),
+    journal: None,
+});
 
 struct Known {
-    /// What is looked for; sorted.
-    parts: Vec<Vec<u8>>,
-    /// Whether a part begins with these two bytes.
-    begins: Vec<bool>,
+    parts: Patterns,
+    words: Patterns,
     named: BTreeMap<String, NamedValue>,
+    /// Where what is learnt is noted for the parent process.
+    journal: Option<File>,
+}
+
+/// Where a secret is looked for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Reach {
+    /// Within any text.
+    Everywhere,
+    /// Only in logs, and only as a whole word, because it would match other text.
+    WordInLogs,
 }
 
 /// A value that a placeholder can stand for.
@@ -40,56 +66,78 @@ fn known() -> RwLockReadGuard<'static, Known> {
     KNOWN.read().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn known_mut() -> RwLockWriteGuard<'static, Known> {
+    KNOWN.write().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Makes values known by their names.
 pub fn add(named: BTreeMap<String, NamedValue>) {
-    let secrets = named.values().filter(|named| named.is_secret);
-    let mut parts = Vec::new();
-    for spelling in secrets.flat_map(|named| spellings(&named.value)) {
-        let (bytes, length) = (spelling.as_bytes(), spelling.len().min(PART_BYTES));
-        parts.extend(
-            bytes.chunks_exact(PART_BYTES).chain([&bytes[bytes.len() - length..]]).map(<[u8]>::to_vec),
-        );
+    named.values().filter(|named| named.is_secret).for_each(|named| learn(&named.value, Reach::Everywhere));
+    known_mut().named.extend(named);
+}
+
+/// Masks a secret from now on.
+pub fn learn(secret: &str, reach: Reach) {
+    let Known { parts, words, journal, .. } = &mut *known_mut();
+    let mut is_new = false;
+    for spelling in spellings(secret).iter().filter(|it| !it.is_empty()) {
+        let bytes = spelling.as_bytes();
+        if reach == Reach::WordInLogs {
+            is_new |= words.insert(bytes);
+        } else {
+            let last = &bytes[bytes.len().saturating_sub(PART_BYTES)..];
+            bytes.chunks_exact(PART_BYTES).chain([last]).for_each(|part| is_new |= parts.insert(part));
+        }
     }
-    add_parts(parts);
-    KNOWN.write().unwrap_or_else(PoisonError::into_inner).named.extend(named);
-}
-
-/// What another process needs to mask the same secrets.
-pub fn export() -> Vec<u8> {
-    known().parts.iter().flat_map(|part| [&[part.len() as u8], &part[..]].concat()).collect()
-}
-
-/// Makes the secrets of another process known.
-pub fn import(mut exported: &[u8]) {
-    let mut parts = Vec::new();
-    while let [length, rest @ ..] = exported
-        && let Some((part, rest)) = rest.split_at_checked(usize::from(*length))
-    {
-        parts.push(part.to_vec());
-        exported = rest;
+    if is_new && let Some(journal) = journal {
+        let _ =
+            journal.write_all(serde_json::json!([secret, reach == Reach::Everywhere]).to_string().as_bytes());
     }
-    add_parts(parts);
 }
 
-fn add_parts(new: Vec<Vec<u8>>) {
-    let Known { parts, begins, .. } = &mut *KNOWN.write().unwrap_or_else(PoisonError::into_inner);
-    for part in new {
-        let [first, second, ..] = part[..] else { continue };
-        begins.resize(1 << 16, false);
-        begins[pair(first, second)] = true;
-        parts.push(part);
+/// Masks a secret that the user has given. If it is short, only a credential is masked, and only as a word in logs.
+pub fn learn_given(secret: &str, is_credential: bool) {
+    // The mask of this usual password would hit the names of fields.
+    if !is_short(secret) && !secret.eq_ignore_ascii_case("password") {
+        learn(secret, Reach::Everywhere);
+    } else if is_credential {
+        learn(secret, Reach::WordInLogs);
     }
-    parts.sort_unstable();
-    parts.dedup();
 }
 
-fn pair(first: u8, second: u8) -> usize {
-    (first as usize) << 8 | second as usize
+/// Lets the children that are forked from now on hand back what they learn, even if they are killed.
+///
+/// # Errors
+/// If the kernel refuses a file in memory.
+pub fn share_with_children() -> io::Result<()> {
+    known_mut().journal = Some(memfd_create("secrets", MFdFlags::MFD_CLOEXEC)?.into());
+    Ok(())
 }
 
-/// Whether there is anything to mask.
+/// Takes over what those children have learnt, after their end.
+///
+/// # Errors
+/// If that cannot be read.
+pub fn learn_from_children() -> io::Result<()> {
+    let Some(mut journal) = known_mut().journal.take() else { return Ok(()) };
+    let mut noted = Vec::new();
+    journal.rewind()?;
+    journal.read_to_end(&mut noted)?;
+    let entries = serde_json::Deserializer::from_slice(&noted).into_iter::<(String, bool)>();
+    for (secret, is_everywhere) in entries.map_while(Result::ok) {
+        learn(&secret, if is_everywhere { Reach::Everywhere } else { Reach::WordInLogs });
+    }
+    Ok(())
+}
+
+/// Whether there is anything to mask in any text.
 pub fn any() -> bool {
-    !known().parts.is_empty()
+    !known().parts.all.is_empty()
+}
+
+/// Whether there is anything to mask in a log.
+pub fn any_in_logs() -> bool {
+    any() || !known().words.all.is_empty()
 }
 
 /// A secret as it is, in a string of JSON (also twice, and as Python, Go and PHP write it), in a URL, and in a shell's quotes.
@@ -123,6 +171,7 @@ fn spellings(secret: &str) -> Vec<String> {
         with_numbers(|character| "<>&".contains(character)),
         json.replace('/', "\\/"),
         json,
+        String::from_iter(secret.bytes().map(in_url)).replace("%20", "+"),
         secret.bytes().map(in_url).collect(),
         secret.replace('\'', "'\\''"),
     ];
@@ -135,30 +184,66 @@ fn is_unreserved(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~".contains(&byte)
 }
 
-impl Known {
-    /// The length of the longest part with which these bytes begin, and whether more bytes could make a longer one.
-    fn longest(&self, bytes: &[u8]) -> (usize, bool) {
-        let (mut left, mut longest) = (&self.parts[..], 0);
-        for (at, byte) in bytes.iter().enumerate() {
-            left = &left[left.partition_point(|part| part.get(at) < Some(byte))..];
-            left = &left[..left.partition_point(|part| part.get(at) == Some(byte))];
-            match left.first() {
-                None => break,
-                Some(part) if part.len() == at + 1 => longest = at + 1,
-                Some(_) => {}
-            }
+/// What is looked for.
+struct Patterns {
+    all: BTreeSet<Vec<u8>>,
+    /// Whether a pattern may begin with some four bytes, by their hash. It spares most searches.
+    filter: Vec<bool>,
+    has_shorter: bool,
+}
+
+impl Patterns {
+    const NONE: Self = Patterns { all: BTreeSet::new(), filter: Vec::new(), has_shorter: false };
+
+    /// Returns whether it is new.
+    fn insert(&mut self, pattern: &[u8]) -> bool {
+        if self.filter.is_empty() {
+            self.filter = vec![false; 1 << FILTER_BITS];
         }
-        (longest, left.last().is_some_and(|part| part.len() > bytes.len()))
+        match filter_index(pattern) {
+            Some(index) => self.filter[index] = true,
+            None => self.has_shorter = true,
+        }
+        self.all.insert(pattern.to_vec())
+    }
+
+    fn may_begin(&self, bytes: &[u8]) -> bool {
+        !self.all.is_empty()
+            && (self.has_shorter || filter_index(bytes).is_none_or(|index| self.filter[index]))
+    }
+
+    /// The length of the longest pattern with which these bytes begin, and whose length is acceptable; or else 0.
+    fn longest(&self, mut bytes: &[u8], is_acceptable: impl Fn(usize) -> bool) -> usize {
+        while let Some(before) = self.all.range::<[u8], _>((Unbounded, Included(bytes))).next_back() {
+            let common = before.iter().zip(bytes).take_while(|(ours, theirs)| ours == theirs).count();
+            if common == before.len() && is_acceptable(common) {
+                return common;
+            }
+            bytes = &bytes[..common.min(before.len() - 1)];
+        }
+        0
+    }
+
+    /// Whether what follows these bytes can change what they match.
+    fn may_continue(&self, bytes: &[u8]) -> bool {
+        let next = self.all.range::<[u8], _>((Included(bytes), Unbounded)).next();
+        next.is_some_and(|pattern| pattern.starts_with(bytes))
     }
 }
 
-/// Masks a stream whose pieces may end within a secret.
+fn filter_index(bytes: &[u8]) -> Option<usize> {
+    let hash = u32::from_le_bytes(*bytes.first_chunk()?).wrapping_mul(0x9e37_79b1);
+    Some((hash >> (u32::BITS - FILTER_BITS)) as usize)
+}
+
+/// Masks a log whose pieces may end within a secret.
 #[derive(Default)]
 pub struct Stream {
     /// The end of the last piece, which may be the beginning of a secret.
     held: Vec<u8>,
     /// How many of those bytes belong to a secret that began earlier.
     covered: usize,
+    is_within_word: bool,
     has_masked: bool,
 }
 
@@ -166,23 +251,34 @@ impl Stream {
     /// Takes a piece, and returns the bytes that are final. An empty piece returns all that was held back.
     pub fn push(&mut self, piece: &[u8]) -> Vec<u8> {
         let known = known();
+        self.search(piece, &known.parts, &known.words)
+    }
+
+    fn search(&mut self, piece: &[u8], parts: &Patterns, words: &Patterns) -> Vec<u8> {
         let mut bytes = std::mem::take(&mut self.held);
         bytes.extend_from_slice(piece);
-        if known.parts.is_empty() {
+        if parts.all.is_empty() && words.all.is_empty() {
             return bytes;
         }
-        let (text, begins) = (&mut bytes[..], &known.begins[..]);
         let mut at = 0;
-        while at < text.len() {
-            if at + 1 == text.len() || begins[pair(text[at], text[at + 1])] {
-                let (length, may_grow) = known.longest(&text[at..]);
-                if may_grow && !piece.is_empty() {
+        while at < bytes.len() {
+            let rest = &bytes[at..];
+            if parts.may_begin(rest) {
+                if !piece.is_empty() && parts.may_continue(rest) {
                     break;
                 }
-                self.covered = self.covered.max(length);
+                self.covered = self.covered.max(parts.longest(rest, |_| true));
             }
+            if !self.is_within_word && words.may_begin(rest) {
+                if !piece.is_empty() && words.may_continue(rest) {
+                    break;
+                }
+                let ends_word = |length| !rest.get(length).is_some_and(u8::is_ascii_alphanumeric);
+                self.covered = self.covered.max(words.longest(rest, ends_word));
+            }
+            self.is_within_word = bytes[at].is_ascii_alphanumeric();
             if self.covered > 0 {
-                text[at] = b'*';
+                bytes[at] = b'*';
                 self.covered -= 1;
                 self.has_masked = true;
             }
@@ -190,11 +286,6 @@ impl Stream {
         }
         self.held = bytes.split_off(at);
         bytes
-    }
-
-    /// Whether bytes are held back.
-    pub fn is_holding(&self) -> bool {
-        !self.held.is_empty()
     }
 
     /// Whether it has met a secret.
@@ -205,12 +296,17 @@ impl Stream {
 
 /// Bytes without the secrets.
 pub fn mask_bytes(bytes: &[u8]) -> Vec<u8> {
-    Stream { held: bytes.to_vec(), ..Stream::default() }.push(&[])
+    Stream { held: bytes.to_vec(), ..Stream::default() }.search(&[], &known().parts, &Patterns::NONE)
 }
 
 /// A text without the secrets.
 pub fn mask(text: &str) -> String {
     String::from_utf8_lossy(&mask_bytes(text.as_bytes())).into_owned()
+}
+
+/// What a program has printed, without the secrets, and without the short credentials.
+pub fn mask_log(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(&Stream { held: bytes.to_vec(), ..Stream::default() }.push(&[])).into_owned()
 }
 
 /// Masks the texts in an event of the harness or in a finding. Keys, numbers and Ordeal's own words stay.
@@ -227,7 +323,7 @@ fn mask_within(value: &mut Value, spared: &str) {
                 fields.iter_mut().filter(|(key, _)| spared.split_whitespace().all(|it| it != *key))
             {
                 // The user's programs choose the keys of their details.
-                mask_within(value, if key == "details" { "" } else { spared });
+                mask_within(value, if key == "details" { SCRIPT } else { spared });
             }
         }
         _ => {}
@@ -295,6 +391,34 @@ mod tests {
             let mut stream = Stream::default();
             let pieces = text.as_bytes().chunks(size).chain([&[][..]]);
             assert_eq!(pieces.flat_map(|piece| stream.push(piece)).collect::<Vec<_>>(), masked.as_bytes());
+        }
+    }
+
+    #[test]
+    fn a_short_credential_is_masked_only_as_a_word_of_a_log() {
+        for (secret, is_credential) in [("q7", true), ("q7-z", true), ("zq", false)] {
+            learn_given(secret, is_credential);
+        }
+        let text = "q7 aq7 q7a pin=q7-zz q7-z zq q7";
+        let masked = "** aq7 q7a pin=**-zz **** zq **";
+        assert_eq!([mask(text), mask_log(text.as_bytes())], [text, masked]);
+        for size in 1..text.len() {
+            let mut stream = Stream::default();
+            let pieces = text.as_bytes().chunks(size).chain([&[][..]]);
+            assert_eq!(pieces.flat_map(|piece| stream.push(piece)).collect::<Vec<_>>(), masked.as_bytes());
+        }
+    }
+
+    #[test]
+    fn the_search_agrees_with_trying_every_pattern() {
+        let mut rng = ordeal_core::Rng::new(1);
+        let mut draw = |length| Vec::from_iter((0..=rng.below(length)).map(|_| b'a' + rng.below(2) as u8));
+        for _ in 0..500 {
+            let mut patterns = Patterns::NONE;
+            patterns.all.extend((0..5).map(|_| draw(6)));
+            let text = draw(8);
+            let due = patterns.all.iter().filter(|it| text.starts_with(it)).map(Vec::len).max();
+            assert_eq!(patterns.longest(&text, |_| true), due.unwrap_or(0));
         }
     }
 

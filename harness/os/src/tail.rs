@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 const PART_BYTES: usize = 8192;
 
-/// The last bytes of a [log](crate::beneath::open_log), as text.
+/// The last bytes of a [log](crate::beneath::open_log), as text without secrets.
 ///
 /// # Errors
 /// If it cannot be read.
@@ -16,7 +16,7 @@ pub fn of_file(path: &Path, bytes_max: u64) -> io::Result<String> {
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(bytes_max)))?;
     let mut bytes = Vec::new();
     file.take(bytes_max).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(crate::secrets::mask_log(&bytes))
 }
 
 /// The last bytes of a stream, as text. Reads until the stream ends or fails.

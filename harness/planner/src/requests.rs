@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::Plan;
 use ordeal_core::internal::Settings;
 use ordeal_core::internal::URL_TARGET;
+use ordeal_core::{Plan, Workload};
 use ordeal_targets::internal::{requests_file, set_requests};
 use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::internal::requests::{NAME, Requests};
@@ -67,13 +67,21 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     Ok(())
 }
 
-/// What the user must know before the run, if it goes to a running service.
-pub(crate) fn warning(plan: &Plan) -> Option<String> {
-    let url = plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET)?;
-    Some(format!(
-        "the records of this run stay in the service at {url}: up to {} keys for races, and those of the replays",
-        plan.keys
-    ))
+/// What the user must know before the run: what it skips of the file, and whether it goes to a running service.
+pub(crate) fn warnings(plan: &Plan, workload: &dyn Workload) -> Vec<String> {
+    if plan.workload != NAME {
+        return Vec::new();
+    }
+    let mut warnings = Requests::notes(&workload.declaration().unwrap_or_default());
+    if plan.target == URL_TARGET
+        && let Some(url) = plan.options.get(URL_TARGET)
+    {
+        warnings.push(format!(
+            "the records of this run stay in the service at {url}: up to {} keys for races, and those of the replays",
+            plan.keys
+        ));
+    }
+    warnings
 }
 
 /// The workload `requests` of a plan, for a target with this manifest.

@@ -77,7 +77,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
         );
     }
     let workload = workload_of(&plan, system.manifest())?;
-    notes.extend(requests::warning(&plan));
+    notes.extend(requests::warnings(&plan, &*workload));
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
     let named_disk = settings.disk.or(manifest.as_ref().and_then(disk_of));
@@ -176,7 +176,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     Ok(resolved)
 }
 
-/// The commands and options of a plan, which has placeholders there for the secrets of a Compose file.
+/// The commands and options of a plan, which has placeholders there for secrets.
 fn with_secrets(plan: &mut Plan) -> impl Iterator<Item = &mut String> {
     plan.checks.iter_mut().flat_map(|check| &mut check.command).chain(plan.options.values_mut())
 }
@@ -326,8 +326,8 @@ fn reread(
     }
     if let Some(name) = with_secrets(&mut plan).find_map(|text| secrets::placeholder(text)) {
         return invalid(format!(
-            "the plan uses the secret {name}, which the Compose file no longer has; add it to .env, or give the command \
-             or option again"
+            "the plan does not store the secret {name}; give its command or option again, or add it to the .env of the \
+             Compose file"
         ));
     }
     notes.extend(moved::missing_paths(&plan));

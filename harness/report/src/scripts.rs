@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::SCRIPT;
+use ordeal_core::internal::{SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES};
 use ordeal_core::{Anomaly, Judgement};
 
 use crate::escape::shell_word;
@@ -17,5 +17,10 @@ pub fn scripts(judgement: &Judgement) -> impl Iterator<Item = (&Anomaly, String,
 /// The command that runs the script of this anomaly, if it has one.
 pub(crate) fn command(dir: &Path, judgement: &Judgement, anomaly: &Anomaly) -> Option<String> {
     let (_, name, _) = scripts(judgement).find(|(own, ..)| *own == anomaly)?;
-    Some(format!("sh {}", shell_word(&dir.join(name).to_string_lossy())))
+    let variables = anomaly.details[SCRIPT_VARIABLES].as_array().into_iter().flatten();
+    let mut words =
+        Vec::from_iter(variables.filter_map(|it| Some(format!("{}=…", shell_word(it.as_str()?)))));
+    words.push(format!("sh {}", shell_word(&dir.join(name).to_string_lossy())));
+    words.extend(anomaly.details[SCRIPT_ARGUMENT].as_str().map(|word| shell_word(word).to_string()));
+    Some(words.join(" "))
 }

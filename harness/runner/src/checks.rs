@@ -105,7 +105,8 @@ async fn run_program(
     };
     let complaints = dir.checks().join(crate::logs::log_of(&check.name));
     let log = beneath::create_dir_all(dir.path(), &dir.checks())
-        .and_then(|()| beneath::create(dir.path(), &complaints));
+        .and_then(|()| beneath::create(dir.path(), &complaints))
+        .and_then(|_| ordeal_os::logs::append(dir.path(), &complaints));
     let started = log.and_then(|log| {
         crate::assertions::prepare(home, &check.name)?;
         let mut command = Command::from(command(secrets::reveal(program)));

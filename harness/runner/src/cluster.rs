@@ -35,7 +35,7 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target, Topology, names,
 };
-use ordeal_os::{assertions, beneath, pids, signals};
+use ordeal_os::{assertions, logs, pids, signals};
 use tokio::net::unix::pipe;
 use tokio::sync::watch;
 
@@ -215,7 +215,7 @@ impl LocalCluster {
                 launch.env.insert(0, ("LSAN_OPTIONS".to_owned(), "detect_leaks=0".to_owned()));
             }
         }
-        let log = |stream| beneath::append(&home, &self.log_file(index, stream));
+        let log = |stream| logs::append(&home, &self.log_file(index, stream));
         let stdout = log("stdout").map_err(|e| fail("log", e))?;
         let stderr = log("stderr").map_err(|e| fail("log", e))?;
         let stdout_bytes = stdout.metadata().map_err(|e| fail("log", e))?.len();
@@ -253,7 +253,6 @@ impl LocalCluster {
         }
         command.stdin(std::process::Stdio::null()).stdout(stdout).stderr(stderr);
         if let Some(mut container) = container.clone() {
-            command.stdin(home::secrets_for_shim().map_err(|e| fail("create its input", e))?);
             // Faults and assertions use files there.
             container.mounts.push(Mount::new(&home, &home));
             command

@@ -294,6 +294,9 @@ impl LiveCluster {
             Some(driver) => lifecycle::stop(driver).await,
             None => Vec::new(),
         };
+        if let Err(error) = ordeal_os::logs::uncover() {
+            tracing::warn!(%error, "a log is incomplete");
+        }
         let recording = mutex::lock(&self.recording).take();
         let (recorder, mut tasks) = recording.ok_or_else(|| RunError::Harness("stopped twice".to_owned()))?;
         tasks.shutdown().await;

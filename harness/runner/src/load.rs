@@ -31,6 +31,7 @@ use ordeal_core::{
     Topology, Workload,
 };
 use serde_json::Value;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::bursts::Bursts;
@@ -68,6 +69,7 @@ pub(crate) struct Clients {
     /// How many of them are initial members.
     pub(crate) serving_founders: usize,
     pub(crate) op_timeout: Duration,
+    interrupt: watch::Receiver<bool>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) bursts: Bursts,
     pub(crate) service: Option<Service>,
@@ -115,6 +117,7 @@ impl Clients {
             serving_founders: topology.serving(spec.founders).len(),
             spec,
             op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
+            interrupt: config.interrupt.clone(),
             progress: Arc::clone(&config.progress),
             bursts: Bursts::default(),
             service: properties.availability.clone().map(Service::new),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::internal::Probes;
-use ordeal_core::{BoxFuture, CheckTime, Phase, Scheduler, scheduler_for};
+use ordeal_core::{BoxFuture, CheckTime, HarnessEvent, Phase, Scheduler, scheduler_for};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -36,7 +36,12 @@ pub fn run_on<'a>(
 ) -> BoxFuture<'a, Result<Summary, RunError>> {
     Box::pin(async move {
         let phases = async {
-            cluster.start().await?;
+            if let Err(error) = cluster.start().await {
+                if !cluster.is_interrupted() {
+                    return Err(error);
+                }
+                return Ok(cluster.journal().note(&HarnessEvent::Interrupted).await?);
+            }
             if !cluster.is_interrupted() {
                 // A scenario tries one thing only, on a load that may rest.
                 let probing = if cluster.plan.has_scenarios() { Probing::Off } else { Probing::On };

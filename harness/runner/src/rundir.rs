@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// The topology and the workload's declaration are within this many lines and bytes at the start of a history.
 const HEAD_LINES: usize = 3;
-const HEAD_BYTES: u64 = 1 << 20;
+const HEAD_BYTES: u64 = 32 << 20;
 
 /// A run directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

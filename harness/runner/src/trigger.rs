@@ -133,8 +133,6 @@ async fn pause_after(begun: Instant) {
 
 /// Follows the logs until a new line contains the text, and returns the node that logged it.
 fn find(mut logs: Vec<(usize, Log)>, text: &str, stopped: &AtomicBool) -> Result<Option<usize>, String> {
-    // The logs have no secrets.
-    let text = &ordeal_os::secrets::mask(text);
     while !stopped.load(Ordering::Relaxed) {
         for (node, log) in &mut logs {
             let lines = log.fresh().map_err(|e| format!("cannot read {}: {e}", log.path.display()))?;

@@ -77,8 +77,6 @@ type Watched = (Trigger, Vec<(&'static str, Tail)>);
 /// Reads what is added to all logs until one has a line with the text, and kills that node.
 fn read_logs(mut watched: Vec<Watched>, text: &str, wait: &PointWait) -> Result<Option<Found>, FaultError> {
     let start = Instant::now();
-    // The logs have no secrets.
-    let text = &ordeal_os::secrets::mask(text);
     loop {
         let is_over = wait.is_over();
         for (trigger, tails) in &mut watched {

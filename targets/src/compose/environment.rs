@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_os::variables::{Format, Scope};
+
 use super::fields::Fields;
 use super::project::Project;
-use super::variables::{Format, Scope};
 use super::yaml::Node;
 
 impl Project<'_> {

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use ordeal_core::internal::Settings;
 use ordeal_core::{Plan, TargetError};
+use ordeal_os::variables::of_process;
 
 use super::paths::{normal, relative};
 use super::project::Project;
-use super::variables::of_process;
 use super::yaml::is_compose_file;
 
 /// The name of the manifest in a folder.

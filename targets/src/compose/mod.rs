@@ -15,12 +15,11 @@ mod paths;
 mod ports;
 mod project;
 mod roles;
-mod secrets;
+pub(crate) mod secrets;
 mod service;
 mod services;
 #[cfg(test)]
 mod tests;
-mod variables;
 mod words;
 mod write;
 pub(crate) mod yaml;
@@ -94,10 +93,16 @@ fn import_files(
     place: Option<&Path>,
 ) -> Result<Imported, TargetError> {
     let mut secrets = Secrets::default();
-    let imported =
-        import_with(files::folder_of(target), files, selection, place, variables::of_process(), &mut secrets);
+    let imported = import_with(
+        files::folder_of(target),
+        files,
+        selection,
+        place,
+        ordeal_os::variables::of_process(),
+        &mut secrets,
+    );
     selection.files.iter().chain(&selection.without).for_each(|name| secrets.name(name.clone()));
-    ordeal_os::secrets::add(secrets.named());
+    secrets.publish();
     // It is no part of the manifest, whose digest must not depend on files that are not read.
     let note = files::note(target, selection);
     match imported {

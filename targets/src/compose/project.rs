@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use ordeal_os::variables::{Format, Scope, Variables};
+
 use super::notes::Notes;
 use super::secrets::Secrets;
-use super::variables::{Format, Scope, Variables};
 use super::yaml::Node;
 use crate::manifest::text;
 use crate::names::plain_name;

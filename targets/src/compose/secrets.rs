@@ -1,4 +1,4 @@
-//! Decides which values of a project are secret.
+//! Decides which values of a Compose project or a manifest are secret.
 //!
 //! Any variable may hold a secret. But masking a number, a short word or a name would only make a run unreadable.
 
@@ -6,15 +6,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::io::Read;
 use std::path::Path;
 
-use ordeal_os::secrets::NamedValue;
+use ordeal_os::secrets::{self, BYTES_MIN, NamedValue, Naming, Reach, is_short};
 
 use super::yaml::Node;
 
-/// The shortest secret, and the shortest plain word that is taken for one without another sign.
-const BYTES_MIN: usize = 6;
-const WORD_BYTES_MIN: usize = 8;
-/// The most digits in a row of a number that is harmless.
-const DIGITS_MAX: usize = 10;
 /// How much of the file of a secret or a config is read.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The most values with their parts, and the longest name.
@@ -23,8 +18,6 @@ const NAME_CHARS_MAX: usize = 64;
 /// The most characters of all names that are compared with values, and of one.
 const PUBLIC_CHARS_MAX: usize = 200_000;
 const PUBLIC_LINE_CHARS_MAX: usize = 256;
-/// How the names of secrets end.
-const NAME_ENDS: &str = "pass passwd passphrase pwd pw token key credentials auth cookie salt";
 /// What verdicts look for in logs, and usual settings. No part of this is secret.
 const PUBLIC: &str = "thread ' panicked at\npanic: runtime error: \nfatal error: \ngoroutine \n[running]:\nSIGSEGV\n\
     assertion failed\nAssertion `\nindex out of bounds\nout of range for slice\nwith overflow\nException in thread\n\
@@ -35,7 +28,7 @@ const PUBLIC: &str = "thread ' panicked at\npanic: runtime error: \nfatal error:
 
 /// The values that may be secret.
 #[derive(Default)]
-pub(super) struct Secrets {
+pub(crate) struct Secrets {
     /// Each with its name, and whether something says that it is secret.
     values: Vec<(String, String, bool)>,
     seen: HashSet<(String, String, bool)>,
@@ -86,7 +79,7 @@ impl Secrets {
     }
 
     /// An entry of a service's environment, which may be written in the file.
-    pub(super) fn environment(&mut self, name: &str, value: &str) {
+    pub(crate) fn environment(&mut self, name: &str, value: &str) {
         match is_name_of_secret(name) {
             true => self.add(name, value, true),
             false => self.settings(name, value),
@@ -106,25 +99,25 @@ impl Secrets {
     }
 
     /// What a run must be able to name.
-    pub(super) fn name(&mut self, name: String) {
+    pub(crate) fn name(&mut self, name: String) {
         self.names.insert(name);
     }
 
     /// The words of a text that follow the name of a secret, and the passwords of its URLs.
-    pub(super) fn settings(&mut self, name: &str, text: &str) {
+    pub(crate) fn settings(&mut self, name: &str, text: &str) {
         for line in text.lines().filter(|line| !line.trim_start().starts_with('#')) {
             let words =
                 line.split([' ', '\t', '=', ':', '"', '\'', ',', ';']).filter(|word| !word.is_empty());
             let words: Vec<&str> = words.collect();
             for pair in words.windows(2).filter(|pair| is_name_of_secret(pair[0])) {
-                if !pair[1].starts_with(['/', '-', '$']) {
+                if !pair[1].starts_with(['/', '-', '$', '{']) {
                     self.add_one(name, pair[1], false);
                 }
             }
             for url in line.split("://").skip(1) {
                 let user = url.split(['/', ' ']).next().and_then(|authority| authority.rsplit_once('@'));
                 if let Some((_, password)) = user.and_then(|(user, _)| user.split_once(':')) {
-                    self.add_one(name, password, true);
+                    self.add_one(name, password, !password.starts_with('{'));
                 }
             }
         }
@@ -162,7 +155,12 @@ impl Secrets {
         }
     }
 
-    /// All values, each under a name of its own: `NAME`, `NAME.2`, and so on.
+    /// Has the secrets masked in all that this process records.
+    pub(crate) fn publish(self) {
+        secrets::add(self.named());
+    }
+
+    /// All values, each under a name of its own: `NAME`, `NAME.2`, and so on. Short credentials are masked in logs.
     pub(super) fn named(self) -> BTreeMap<String, NamedValue> {
         let public = self.names.iter().fold(PUBLIC.to_owned(), |all, name| all + "\n" + name);
         let public: BTreeSet<&str> =
@@ -172,7 +170,10 @@ impl Secrets {
         let mut counts = HashMap::<String, usize>::new();
         let named = |(name, value, is_declared): (String, String, bool)| {
             let is_secret =
-                value.len() >= BYTES_MIN && (is_declared || !is_plain(&value)) && !is_public(&value);
+                value.len() >= BYTES_MIN && (is_declared || !is_short(&value)) && !is_public(&value);
+            if is_declared && Naming::of(&name) != Naming::Possible && !is_secret && !is_public(&value) {
+                secrets::learn(&value, Reach::WordInLogs);
+            }
             let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
             let name = match *counts.entry(name.clone()).and_modify(|count| *count += 1).or_insert(1) {
                 1 => name,
@@ -193,20 +194,5 @@ fn line_at(text: &str, at: usize) -> &str {
 }
 
 fn is_name_of_secret(name: &str) -> bool {
-    let name = name.trim_end_matches(|c: char| !c.is_ascii_alphabetic()).to_ascii_lowercase();
-    !name.ends_with("file")
-        && (name.contains("password")
-            || name.contains("secret")
-            || NAME_ENDS.split(' ').any(|end| name.ends_with(end)))
-}
-
-/// Whether it is a short word, or a number, size, time, version or address.
-fn is_plain(value: &str) -> bool {
-    let number = value.trim_start_matches('v').trim_end_matches(char::is_alphabetic);
-    let is_number = number.starts_with(|c: char| c.is_ascii_digit())
-        && value.len() - number.len() <= "MiB".len()
-        && number
-            .split(['.', ':', '/', ','])
-            .all(|digits| digits.len() <= DIGITS_MAX && digits.bytes().all(|byte| byte.is_ascii_digit()));
-    is_number || (value.len() < WORD_BYTES_MIN && value.chars().all(char::is_alphabetic))
+    Naming::of(name) != Naming::Ordinary
 }

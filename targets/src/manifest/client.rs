@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, assertions, program_in_image};
 use ordeal_os::mutex::lock;
-use ordeal_os::{beneath, program, tail};
+use ordeal_os::{logs, program, tail};
 use ordeal_workloads::objects::{Call, wire};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -291,7 +291,7 @@ impl Program {
     fn start(&self) -> Result<ClientProcess, String> {
         let cannot = |e: std::io::Error| format!("cannot start {}: {e}", self.name());
         let stderr = match &self.complaints {
-            Some(file) => Stdio::from(beneath::append(file.parent().unwrap_or(file), file).map_err(cannot)?),
+            Some(file) => Stdio::from(logs::append(file.parent().unwrap_or(file), file).map_err(cannot)?),
             None => Stdio::null(),
         };
         let mut child = self.spawn(Stdio::piped(), stderr).map_err(cannot)?;

@@ -30,6 +30,7 @@ impl Manifest {
         }
         self.accept_binary(&config.options).map_err(|why| self.refuse(why))?;
         let options = self.chosen(config)?;
+        self.publish_secret_options(&options);
         let served = self.served()?;
         self.check_promise(&served)?;
         Ok(Box::new(ManifestTarget::new(self, config, options, served)?))

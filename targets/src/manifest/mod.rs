@@ -28,7 +28,6 @@ pub(crate) mod defaults;
 mod described;
 mod entrypoint;
 mod find;
-mod headers;
 pub(crate) mod images;
 pub(crate) mod inputs;
 pub(crate) mod promises;
@@ -38,6 +37,7 @@ mod ready;
 pub(crate) mod requests;
 mod roles;
 mod run;
+mod secrets;
 pub(crate) mod tables;
 #[cfg(test)]
 mod tests;

@@ -28,7 +28,9 @@ impl Selection {
         if !manifest.folder.is_dir() {
             return Err(wrong(format!("`folder`: there is no folder {}", manifest.folder.display())));
         }
-        Ok(Manifest { notes, imported, text: text.into(), ..manifest })
+        let manifest = Manifest { notes, imported, text: text.into(), ..manifest };
+        manifest.publish_secrets();
+        Ok(manifest)
     }
 }
 

@@ -1,8 +1,10 @@
 //! Checks a manifest, as far as this does not depend on the machine.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use ordeal_core::Plan;
+use ordeal_workloads::internal::Service;
 
 use super::Manifest;
 use super::commands::Values;
@@ -77,7 +79,7 @@ impl Manifest {
                 "`client-survives-info` needs a `client`: built-in clients are not processes".to_owned()
             );
         }
-        self.take_headers()?;
+        Service::new(&self.headers, BTreeMap::new()).map_err(|error| error.to_string())?;
         self.make_image_an_option();
         self.check_checks()?;
         self.check_options()?;

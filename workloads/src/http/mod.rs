@@ -53,7 +53,7 @@ const SLOW_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The largest response body, in bytes; a longer one counts as no response.
-const BODY_BYTES_MAX: usize = 64 << 20;
+pub(crate) const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// The most redirects that one request follows.
 const REDIRECTS_MAX: usize = 5;

@@ -3,6 +3,7 @@
 //! A key is wrong if no order of its requests, sent one at a time on a fresh key, gives the same answers. This is the
 //! method of Line-Up (Burckhardt et al., 2010) and Lincheck. The README has the guards that a real service needs.
 
+mod exact;
 mod file;
 mod judge;
 mod live;
@@ -28,7 +29,7 @@ use self::judge::spec::Specification;
 use self::live::client::RequestClient;
 use self::live::rounds::Run;
 use self::live::session::Session;
-use self::trial::Invocation;
+use self::trial::{Invocation, recorded_body};
 use crate::load::races::pairs_of;
 use crate::registry::Entry;
 
@@ -64,6 +65,11 @@ impl Requests {
     /// The workload of a recorded run, from its [declaration](Workload::declaration).
     pub fn recorded(declaration: &Value) -> Self {
         Requests::new(RequestFile::deserialize(declaration).unwrap_or_default())
+    }
+
+    /// What a file has that is skipped, from the [declaration](Workload::declaration) of its workload.
+    pub fn notes(declaration: &Value) -> Vec<String> {
+        RequestFile::deserialize(declaration).unwrap_or_default().notes
     }
 
     /// Names of functions are static, so each call leaks a few bytes for them.
@@ -112,7 +118,9 @@ pub(crate) fn exchange(invoke: &Event, output: Option<&Value>) -> Option<(String
     let (method, url) = request.split_once(' ')?;
     let response = match output {
         Some(answer) if answer["status"].as_u64().is_some_and(|status| status < 300) => {
-            answer["body"].clone()
+            // Other code knows nothing of marked numbers.
+            let body = recorded_body(answer);
+            if exact::is_plain(&body) { body } else { exact::text(&body).into() }
         }
         other => other.cloned().unwrap_or_default(),
     };
@@ -155,8 +163,8 @@ impl Workload for Requests {
         Box::new(Sequence::new(Vec::new()))
     }
 
-    fn final_write(&self, _plan: &Plan, _attempt: u64) -> Option<Op> {
-        let step = self.run.first_write()?;
+    fn final_write(&self, plan: &Plan, _attempt: u64) -> Option<Op> {
+        let step = self.run.first_write(plan)?;
         let key = Some(Key::Text(self.run.session.fresh_key()));
         Some(Op {
             f: self.file.requests[step.request].name.clone().into(),

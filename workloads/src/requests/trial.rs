@@ -1,29 +1,35 @@
 //! What has happened on each key, as the history records it. One operation is one request.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
 use ordeal_core::internal::{HttpStatus, NOT_SENT};
-use ordeal_core::{CLIENT_ERROR, Event, EventKind};
+use ordeal_core::{CLIENT_ERROR, Event, EventKind, Key};
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::exact::{self, Compact};
+use super::file::template::pattern;
 use super::file::{Kind, RequestFile};
 
 /// What stands for the key, and for a date, in an answer that is compared.
 pub(super) const ANY_KEY: &str = "{key}";
 pub(super) const ANY_TIME: &str = "{time}";
 
-/// Dates as ISO 8601, iCalendar and HTTP write them.
-static DATE: LazyLock<Regex> = LazyLock::new(|| {
-    let dates = [
-        r"\b\d{4}-\d\d-\d\d([T ][\d:.]+(Z|[+-][\d:]+)?)?",
-        r"\b\d{8}T\d{6}Z?",
-        r"\b\w{3}, \d\d \w{3} \d{4} [\d:]{8} \w+",
-    ];
-    Regex::new(&dates.join("|")).expect("the pattern is valid")
-});
+/// Dates as ISO 8601, iCalendar and HTTP write them. Scripts give this to `sed` too.
+pub(super) const DATES: &str = concat!(
+    r"\b[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9:.]+(Z|[+-][0-9:]+)?)?",
+    r"|\b[0-9]{8}T[0-9]{6}Z?",
+    r"|\b\w{3}, [0-9]{2} \w{3} [0-9]{4} [0-9:]{8} \w+",
+);
+static DATE: LazyLock<Regex> = LazyLock::new(|| pattern(DATES));
+
+/// A longer body is recorded as text.
+const STRUCTURED_BYTES_MAX: usize = 1024;
+/// A service is gone if one request gets no answer so often in a row, and for longer than a quick restart takes.
+const SILENT_ATTEMPTS: usize = 4;
+const SILENT_NS: u64 = 3_000_000_000;
 
 /// A request of the file, by its position, with the value of `{{n}}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +70,8 @@ pub(super) enum Purpose {
     Replay,
     /// It shows whether a race goes wrong again.
     Again,
+    /// It shows whether the requests stay within their key.
+    Proof,
 }
 
 /// The place of a request among those of its key.
@@ -76,6 +84,8 @@ pub(super) enum Role {
     Early,
     /// A read after the healing, or of a replay that has aged.
     Late,
+    /// A read without the cookies and headers of its key.
+    Stranger,
     /// It is not compared.
     #[default]
     Aside,
@@ -101,9 +111,9 @@ pub(super) struct Exchange {
     /// `None`: there was no answer.
     pub(super) status: Option<u16>,
     /// Without the key and without dates. Other text than JSON is an object of its lines.
-    pub(super) body: Value,
-    /// The status, and the names and types at the top of the body. It tells a result from an error with the same status.
-    pub(super) form: String,
+    pub(super) body: Compact,
+    /// A hash of the status, and of the names and types at the top of the body. It tells a result from an error with the same status.
+    pub(super) form: u64,
     pub(super) node: String,
     /// The indices of its invocation and its completion.
     pub(super) events: [u64; 2],
@@ -173,18 +183,68 @@ impl Trial {
 pub(super) struct Trials {
     pub(super) all: Vec<Trial>,
     positions: HashMap<String, usize>,
+    /// Each distinct body, by the hash of its text.
+    bodies: HashMap<u64, Compact>,
+    /// The reads and setups that have had no answer since some time.
+    silences: BTreeMap<usize, Silence>,
     /// When the last request ended.
     pub(super) now_ns: u64,
 }
 
+/// A request that has had no answer, however often it was sent.
+#[derive(Debug)]
+pub(super) struct Silence {
+    pub(super) request: usize,
+    pub(super) attempts: usize,
+    pub(super) error: String,
+    since_ns: u64,
+}
+
+/// What is compared of a completion.
+pub(super) struct Received {
+    status: Option<u16>,
+    body: Compact,
+    form: u64,
+}
+
 impl Trials {
+    pub(super) fn answer_of(&mut self, end: &Event) -> Received {
+        let (status, body) = answer(end, &end.key.as_ref().map(Key::to_string).unwrap_or_default());
+        let own = Compact::of(&body);
+        let known = self.bodies.entry(exact::hash_of(&own.as_str())).or_insert_with(|| own.clone());
+        Received { status, form: form(status, &body), body: if *known == own { known.clone() } else { own } }
+    }
+
+    /// A request that shows that the service is gone or hangs.
+    pub(super) fn silence(&self) -> Option<&Silence> {
+        let has_lasted =
+            |it: &&Silence| it.attempts >= SILENT_ATTEMPTS && self.now_ns >= it.since_ns + SILENT_NS;
+        self.silences.values().find(has_lasted)
+    }
+
     /// Adds an operation. `invoke` may be its completion, if the time of the invocation is of no interest.
-    pub(super) fn add(&mut self, file: &RequestFile, input: &Invocation, invoke: &Event, end: &Event) {
+    pub(super) fn add(
+        &mut self,
+        file: &RequestFile,
+        input: &Invocation,
+        invoke: &Event,
+        end: &Event,
+        answer: Received,
+    ) {
         let (Some(request), Some(key), false) = (file.find(&end.f), &end.key, input.role == Role::Aside)
         else {
             return;
         };
         self.now_ns = self.now_ns.max(end.time);
+        let Received { status, body, form } = answer;
+        match &end.error {
+            // Writes can hang because they race, but the service is gone if they cannot even be sent.
+            Some(error) if status.is_none() && (input.role != Role::Write || error.starts_with(NOT_SENT)) => {
+                let first = Silence { request, attempts: 0, error: error.clone(), since_ns: end.time };
+                self.silences.entry(request).or_insert(first).attempts += 1;
+            }
+            _ => _ = self.silences.remove(&request),
+        }
         let at = *self.positions.entry(key.to_string()).or_insert_with_key(|key| {
             self.all.push(Trial {
                 key: key.clone(),
@@ -205,10 +265,9 @@ impl Trials {
                 return;
             }
         }
-        let (status, body) = answer(end, &trial.key);
         let exchange = Exchange {
             step: Step { request, n: input.n },
-            form: form(status, &body),
+            form,
             status,
             body,
             node: end.node.as_deref().unwrap_or_default().to_owned(),
@@ -221,11 +280,26 @@ impl Trials {
             // The key has ended with it, so it is judged like a write of a race.
             Role::Lead if file.requests[request].kind == Kind::Write => trial.writes.push(exchange),
             Role::Write => trial.writes.push(exchange),
-            Role::Early => trial.early.push(exchange),
+            Role::Early | Role::Stranger => trial.early.push(exchange),
             Role::Late => trial.late.push(exchange),
             Role::Lead | Role::Aside => {}
         }
     }
+}
+
+/// The output of an operation. A large body is recorded as text, which takes far less memory wherever a history is read.
+/// So is one with a number that other readers would round.
+pub(super) fn recorded(status: u16, body: Value) -> Value {
+    let text = exact::text(&body);
+    if exact::is_plain(&body) && (body.is_string() || text.len() <= STRUCTURED_BYTES_MAX) {
+        json!({ "status": status, "body": body })
+    } else {
+        json!({ "status": status, "json": text })
+    }
+}
+
+pub(super) fn recorded_body(output: &Value) -> Value {
+    output["json"].as_str().and_then(exact::parse).unwrap_or_else(|| output["body"].clone())
 }
 
 /// The status and the comparable body of a completion.
@@ -234,22 +308,25 @@ fn answer(end: &Event, key: &str) -> (Option<u16>, Value) {
         return (end.error.as_deref().and_then(HttpStatus::of_error).map(|status| status.0), Value::Null);
     }
     let status = end.value["status"].as_u64().and_then(|status| status.try_into().ok());
-    let body = match &end.value["body"] {
-        Value::String(text) => {
+    let body = match recorded_body(&end.value) {
+        Value::String(text) if exact::number_in(&text).is_none() => {
             (1..).zip(text.lines()).map(|(at, line)| (format!("line {at}"), line)).collect()
         }
-        other => other.clone(),
+        other => other,
     };
     (status, general(body, key))
 }
 
+/// A text without the key and without dates.
+pub(super) fn general_text(text: &str, key: Option<&str>) -> String {
+    let text = key.map_or(text.to_owned(), |key| text.replace(key, ANY_KEY));
+    // The search is slow, and most texts have too few digits for a date.
+    let may_have_date = text.bytes().filter(u8::is_ascii_digit).count() >= 8;
+    if may_have_date { DATE.replace_all(&text, ANY_TIME).into_owned() } else { text }
+}
+
 fn general(value: Value, key: &str) -> Value {
-    let text = |text: String| {
-        let text = text.replace(key, ANY_KEY);
-        // The search is slow, and most texts have too few digits for a date.
-        let may_have_date = text.bytes().filter(u8::is_ascii_digit).count() >= 8;
-        if may_have_date { DATE.replace_all(&text, ANY_TIME).into_owned() } else { text }
-    };
+    let text = |text: String| general_text(&text, Some(key));
     match value {
         Value::String(own) => text(own).into(),
         Value::Array(items) => items.into_iter().map(|item| general(item, key)).collect(),
@@ -260,8 +337,8 @@ fn general(value: Value, key: &str) -> Value {
     }
 }
 
-fn form(status: Option<u16>, body: &Value) -> String {
+fn form(status: Option<u16>, body: &Value) -> u64 {
     let fields = body.as_object().into_iter().flatten();
     let fields = Vec::from_iter(fields.map(|(name, value)| (name, value.as_bool(), value.is_null())));
-    json!([status, body.is_null(), fields]).to_string()
+    exact::hash_of(&(status, body.is_null(), fields))
 }

@@ -94,11 +94,14 @@ fn a_signal_ends_a_slow_setup() {
     let manifest =
         format!("{IDLE}workload = 'command'\nsetup = ['sh', '-c', 'touch begun; exec sleep 1000']");
     let dir = Folder::with(&[("target.toml", &manifest)]);
-    let run = dir.command("run --target . --load true --out run").stderr(Stdio::piped()).spawn().unwrap();
+    let mut command = dir.command("run --target . --load true --out run");
+    let run = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for("the setup", || dir.path("begun").exists());
     kill(Pid::from_raw(run.id() as i32), Signal::SIGTERM).unwrap();
-    let said = crate::common::stderr(&run.wait_with_output().unwrap());
-    assert!(said.contains("it was interrupted") && !said.contains("did not end within"), "{said}");
+    let ended = run.wait_with_output().unwrap();
+    let said = crate::common::stdout(&ended) + &crate::common::stderr(&ended);
+    assert!(said.contains("was interrupted") && !said.contains("did not end within"), "{said}");
+    assert_eq!(ended.status.code(), Some(3), "{said}");
 }
 
 #[test]

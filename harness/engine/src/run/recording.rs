@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use nix::sys::resource::{Resource, getrlimit};
 use ordeal_core::{Judgement, Plan, Workload};
 use ordeal_judge::{Following, RunJudged};
-use ordeal_os::{beneath, secrets};
+use ordeal_os::{beneath, logs, secrets};
 use ordeal_planner::Resolved;
 use ordeal_report::Judged;
 use ordeal_runner::RunDir;
@@ -73,12 +73,14 @@ impl<'a> Recording<'a> {
         if !resolved.processes {
             return Ok(None);
         }
+        secrets::share_with_children()?;
         warn_of_few_files(&resolved.plan, self.events);
         let given = Given::of(resolved, &self.dir);
         let entered = sandbox::enter().inspect_err(|_| self.remove_if_unused())?;
-        if matches!(entered, Entered::Outside(_))
-            && self.dir.path().exists()
-            && let Err(error) = tidy(&self.dir, &given)
+        if matches!(entered, Entered::Inside) {
+            logs::hide_from_now_on();
+        } else if self.dir.path().exists()
+            && let Err(error) = secrets::learn_from_children().and(tidy(&self.dir, &given))
         {
             self.events.send(Event::Note(&format!("{error}; look at the run before you share it")));
         }

@@ -1,13 +1,10 @@
 //! A node's directory. The node can write to it, so the harness trusts no link there.
 
-use std::fs::File;
-use std::io::{self, Seek, Write};
+use std::io;
 use std::path::Path;
-use std::process::Stdio;
 
-use nix::sys::memfd::{MFdFlags, memfd_create};
 use ordeal_core::{Container, DISK_FILES};
-use ordeal_os::{beneath, secrets};
+use ordeal_os::{beneath, logs};
 
 use crate::sandbox::OWN_TMP;
 
@@ -25,17 +22,9 @@ pub(super) fn remove_planted_links(home: &Path) -> Option<String> {
     planted.into_iter().next()
 }
 
-/// Copies a log of the node into its directory.
+/// Copies a log of the node into its directory, without secrets.
 pub(super) fn keep_log(home: &Path, log: &Path) -> io::Result<()> {
-    let mut original = beneath::open_log(log)?;
+    let original = beneath::open_log(log)?;
     let mut copy = beneath::create(home, &home.join(log.file_name().unwrap_or_default()))?;
-    io::copy(&mut original, &mut copy).map(drop)
-}
-
-/// The standard input of a container's shim: the secrets that it masks in the node's output.
-pub(super) fn secrets_for_shim() -> io::Result<Stdio> {
-    let mut file = File::from(memfd_create("secrets", MFdFlags::MFD_CLOEXEC)?);
-    file.write_all(&secrets::export())?;
-    file.rewind()?;
-    Ok(file.into())
+    logs::copy_masked(original, &mut copy)
 }

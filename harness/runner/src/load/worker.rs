@@ -18,6 +18,8 @@ use crate::pause::wait_until;
 
 /// Pause before asking a generator that had no operation again.
 const GENERATOR_POLL: Duration = Duration::from_millis(5);
+/// After an interrupt, an open operation has this long. It is the default timeout, so only longer ones are cut.
+const INTERRUPT_GRACE: Duration = Duration::from_secs(2);
 /// Timers are no finer than this, so a shorter delay of a race's second write is left out.
 const DELAY_MIN: Duration = Duration::from_millis(1);
 /// The most operations that a worker draws in search of the second write of a race.
@@ -73,6 +75,19 @@ pub(crate) struct Worker<'a> {
 }
 
 impl Clients {
+    /// The least time that an operation has had if it times out now.
+    fn timeout_now(&self) -> Duration {
+        if *self.interrupt.borrow() { self.op_timeout.min(INTERRUPT_GRACE) } else { self.op_timeout }
+    }
+
+    /// Ends when an interrupt no longer waits for an open operation.
+    async fn abandon(&self) {
+        if self.interrupt.clone().wait_for(|is_interrupted| *is_interrupted).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+        tokio::time::sleep(INTERRUPT_GRACE).await;
+    }
+
     /// Runs workers until `stop` becomes true or the generator is exhausted for each.
     pub(crate) async fn load(
         self: &Arc<Self>,
@@ -379,11 +394,15 @@ impl<'a> Worker<'a> {
         tell_service(&invocation);
         clients.journal.record(invocation).await?;
         tell_triggers(false, bound);
-        let answered = answer(&mut **client, op, clients.op_timeout).await;
+        let answered = tokio::select! {
+            biased;
+            answered = answer(&mut **client, op, clients.op_timeout) => answered,
+            () = clients.abandon() => None,
+        };
         let timed_out = answered.is_none();
         let node = bound.or_else(|| clients.find_node(client.answered_by().filter(|_| !timed_out)?));
         let outcome = answered.unwrap_or_else(|| {
-            let why = no_answer(clients.op_timeout);
+            let why = no_answer(clients.timeout_now());
             match clients.workload.mutates(&op.f) {
                 true => Outcome::Info(why),
                 false => Outcome::Fail(why),

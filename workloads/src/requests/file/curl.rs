@@ -1,13 +1,17 @@
 //! Reads a pasted `curl` command. No shell runs it.
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use regex_lite::{Captures, Regex};
+use super::shell;
+use super::syntax::Files;
+use super::template::Encoding;
+use super::variables::first_placeholder;
 
 /// The options that do not change the request: short ones, long ones, and those with a value.
 const SHORT_FLAGS: &str = "sSLkivfgN#";
 const LONG_FLAGS: &str =
-    "silent show-error location insecure include verbose fail fail-with-body compressed globoff http1.1";
+    "silent show-error location insecure include verbose fail fail-with-body compressed http1.1";
 const WITH_VALUE: &str = "o output w write-out m max-time connect-timeout c cookie-jar";
+
+const FORM: &str = "application/x-www-form-urlencoded";
 
 #[derive(Default)]
 pub(super) struct Command {
@@ -18,21 +22,26 @@ pub(super) struct Command {
     pub(super) body: String,
 }
 
-/// `read` returns the text of a file that the command names.
-pub(super) fn parse(text: &str, read: &dyn Fn(&str) -> Result<String, String>) -> Result<Command, String> {
-    let words = shlex::split(&with_placeholders(text)?).ok_or("a quotation in this command does not end")?;
-    // A program that formats the output is no part of the request.
-    let mut words = words.into_iter().skip(1).take_while(|word| word != "|");
-    let mut command = Command::default();
-    let mut data = Vec::new();
-    let mut content_type = "application/x-www-form-urlencoded";
-    let mut is_query = false;
+/// What the options have said so far.
+#[derive(Default)]
+struct Options {
+    command: Command,
+    data: Option<String>,
+    is_json: bool,
+    is_query: bool,
+    is_literal_url: bool,
+}
+
+pub(super) fn parse(text: &str, files: &Files<'_>) -> Result<Command, String> {
+    let mut words = shell::words(text)?.into_iter().skip(1);
+    let mut options = Options::default();
     while let Some(word) = words.next() {
         let (option, attached) = match (word.strip_prefix("--"), word.strip_prefix('-')) {
             (Some(long), _) => (long, ""),
             (None, Some(short)) => {
-                let short = short.trim_start_matches(|flag| SHORT_FLAGS.contains(flag));
-                short.split_at_checked(1).unwrap_or((short, ""))
+                let rest = short.trim_start_matches(|flag| SHORT_FLAGS.contains(flag));
+                options.is_literal_url |= short[..short.len() - rest.len()].contains('g');
+                rest.split_at_checked(1).unwrap_or((rest, ""))
             }
             (None, None) => ("url", &*word),
         };
@@ -40,86 +49,126 @@ pub(super) fn parse(text: &str, read: &dyn Fn(&str) -> Result<String, String>) -
             "" => words.next().ok_or(format!("`{word}` needs a value")),
             _ => Ok(attached.to_owned()),
         };
-        let from_file = |value: String| value.strip_prefix('@').map_or(Ok(value.clone()), read);
+        if !options.take(option, &mut value, files)? {
+            return Err(format!(
+                "Ordeal does not know curl's `{word}`; remove it, or write the request as text"
+            ));
+        }
+    }
+    options.finish()
+}
+
+impl Options {
+    /// Returns whether the option is known.
+    fn take(
+        &mut self,
+        option: &str,
+        value: &mut dyn FnMut() -> Result<String, String>,
+        files: &Files<'_>,
+    ) -> Result<bool, String> {
+        let Command { method, url, headers, .. } = &mut self.command;
         match option {
-            "url" if command.url.is_empty() => command.url = value()?,
+            "url" if url.is_empty() => *url = value()?,
             "url" => return Err("this command has two URLs; put `###` between two requests".to_owned()),
-            "X" | "request" => command.method = value()?.to_uppercase(),
-            "H" | "header" => command.headers.push(value()?),
+            "X" | "request" => *method = value()?.to_uppercase(),
+            "I" | "head" => "HEAD".clone_into(method),
+            "H" | "header" => headers.push(value()?),
             "b" | "cookie" => {
                 let cookies = value()?;
                 // Otherwise it names a file of cookies, which Ordeal keeps itself.
-                if cookies.contains('=') {
-                    command.headers.push(format!("Cookie: {cookies}"));
+                if cookies.contains('=') || cookies.contains("{{") {
+                    headers.push(format!("Cookie: {cookies}"));
                 }
             }
-            "u" | "user" => command.headers.push(format!("Authorization: Basic {}", value()?)),
-            "A" | "user-agent" => command.headers.push(format!("User-Agent: {}", value()?)),
-            "d" | "data" | "data-binary" => data.push(from_file(value()?)?),
-            "data-raw" => data.push(value()?),
-            "data-urlencode" => data.push(encoded(&value()?)),
-            "json" => {
-                data.push(from_file(value()?)?);
-                content_type = "application/json";
+            "u" | "user" => match value()? {
+                login if login.contains(':') || login.contains("{{") => {
+                    headers.push(format!("Authorization: Basic {login}"));
+                }
+                _ => return Err("curl would ask for a password; write `-u USER:PASSWORD`".to_owned()),
+            },
+            "oauth2-bearer" => headers.push(format!("Authorization: Bearer {}", value()?)),
+            "A" | "user-agent" => headers.push(format!("User-Agent: {}", value()?)),
+            "e" | "referer" => headers.push(format!("Referer: {}", value()?)),
+            "d" | "data" | "data-ascii" | "data-binary" | "data-raw" | "data-urlencode" | "json" => {
+                self.is_json |= option == "json";
+                let separator = if self.data.is_none() || option == "json" { "" } else { "&" };
+                self.data.get_or_insert_default().extend([separator, &data(option, &value()?, files)?]);
             }
-            "G" | "get" => is_query = true,
+            "G" | "get" => self.is_query = true,
+            "globoff" => self.is_literal_url = true,
             _ if WITH_VALUE.split(' ').any(|it| it == option) => _ = value()?,
-            _ if option.is_empty() || LONG_FLAGS.split(' ').any(|it| it == option) => {}
-            _ => {
-                return Err(format!(
-                    "Ordeal does not know curl's `{word}`; remove it, or write the request as text"
-                ));
+            _ => return Ok(option.is_empty() || LONG_FLAGS.split(' ').any(|it| it == option)),
+        }
+        Ok(true)
+    }
+
+    fn finish(self) -> Result<Command, String> {
+        let Options { mut command, mut data, .. } = self;
+        if command.url.is_empty() {
+            return Err("this command has no URL".to_owned());
+        }
+        if !self.is_literal_url {
+            for bracket in ["[", "]", "{", "}"] {
+                command.url = command.url.replace(&format!("\\{bracket}"), bracket);
             }
         }
+        if let Some(query) = data.take_if(|_| self.is_query) {
+            command.url += if command.url.contains('?') { "&" } else { "?" };
+            command.url += &query;
+        }
+        if command.method.is_empty() {
+            command.method = if data.is_none() { "GET" } else { "POST" }.to_owned();
+        }
+        let defaults: &[_] = match data {
+            Some(_) if self.is_json => {
+                &[("Content-Type", "application/json"), ("Accept", "application/json")]
+            }
+            Some(_) => &[("Content-Type", FORM)],
+            None => &[],
+        };
+        for (name, value) in defaults {
+            let has_name =
+                |it: &String| it.split([':', ';']).next().is_some_and(|it| it.eq_ignore_ascii_case(name));
+            if !command.headers.iter().any(has_name) {
+                command.headers.push(format!("{name}: {value}"));
+            }
+        }
+        // `Name:` removes a header, and `Name;` sends an empty one.
+        command.headers.retain(|it| it.split_once(':').is_none_or(|(_, value)| !value.trim().is_empty()));
+        for header in command.headers.iter_mut().filter(|it| !it.contains(':')) {
+            *header = header.replace(';', ":");
+        }
+        Ok(Command { body: data.unwrap_or_default(), ..command })
     }
-    if command.url.is_empty() {
-        return Err("this command has no URL".to_owned());
-    }
-    if is_query && !data.is_empty() {
-        command.url += if command.url.contains('?') { "&" } else { "?" };
-        command.url += &std::mem::take(&mut data).join("&");
-    }
-    if command.method.is_empty() {
-        command.method = if data.is_empty() { "GET" } else { "POST" }.to_owned();
-    }
-    if !data.is_empty() && !command.headers.iter().any(|it| it.to_lowercase().starts_with("content-type:")) {
-        command.headers.push(format!("Content-Type: {content_type}"));
-    }
-    command.body = data.join("&");
-    Ok(command)
 }
 
-/// Turns the shell's variables outside single quotes into placeholders.
-fn with_placeholders(text: &str) -> Result<String, String> {
-    let pattern = |text| Regex::new(text).expect("the pattern is valid");
-    let variable = pattern(r"\\.|\{\{.*?\}\}|\$\{?([A-Za-z_]\w*)\}?|(\$[('])");
-    let mut runs_code = false;
-    let mut replace = |found: &Captures<'_>| {
-        runs_code |= found.get(2).is_some();
-        found.get(1).map_or(found[0].to_owned(), |name| format!("{{{{$env.{}}}}}", name.as_str()))
+/// What an option adds to the body.
+fn data(option: &str, value: &str, files: &Files<'_>) -> Result<String, String> {
+    let read = |name: &str| match name {
+        "-" => Err("Ordeal runs no shell, so a command has no input; give the body with `-d '…'`".to_owned()),
+        _ => files.read(name),
     };
-    // An escaped character, a quotation, or the text between those.
-    let pieces = pattern(r#"(?s)\\.|'[^']*'|"(\\.|[^"\\])*"|(\$'|[^'"\\])+"#);
-    let replaced = pieces.replace_all(text, |piece: &Captures<'_>| match &piece[0] {
-        // `shlex` would make an empty word of it.
-        "\\\n" => String::new(),
-        quoted if quoted.starts_with('\'') => quoted.to_owned(),
-        other => variable.replace_all(other, &mut replace).into_owned(),
-    });
-    if runs_code {
-        return Err(
-            "Ordeal runs no shell, so it cannot read `$(…)` or `$'…'`; write the value itself".to_owned()
-        );
-    }
-    Ok(replaced.into_owned())
+    Ok(match (option, value.strip_prefix('@')) {
+        ("data-urlencode", _) => {
+            let (name, content) = match (value.split_once('='), value.split_once('@')) {
+                (Some((name, content)), _) => (name, content.to_owned()),
+                (None, Some((name, file))) => (name, read(file)?),
+                (None, None) => ("", value.to_owned()),
+            };
+            [name, if name.is_empty() { "" } else { "=" }, &encoded(&content)].concat()
+        }
+        ("data-raw", _) | (_, None) => value.to_owned(),
+        ("data-binary" | "json", Some(file)) => read(file)?,
+        (_, Some(file)) => read(file)?.replace(['\r', '\n'], ""),
+    })
 }
 
-/// A field of a form, with its value encoded but for the placeholders.
-fn encoded(field: &str) -> String {
-    let (name, value) = field.split_at(field.find('=').map_or(0, |at| at + 1));
-    let encode = |piece: &str| match piece.split_once("}}") {
-        Some((hole, text)) => format!("{{{{{hole}}}}}{}", utf8_percent_encode(text, NON_ALPHANUMERIC)),
-        None => utf8_percent_encode(piece, NON_ALPHANUMERIC).to_string(),
-    };
-    name.to_owned() + &String::from_iter(value.split("{{").map(encode))
+/// The value of a form's field. The values of its placeholders are encoded when they are known.
+fn encoded(mut rest: &str) -> String {
+    let mut text = String::new();
+    while let Some((before, name, after)) = first_placeholder(rest) {
+        text += &format!("{}{{{{%{name}}}}}", Encoding::Percent.apply(before));
+        rest = after;
+    }
+    text + &Encoding::Percent.apply(rest)
 }

@@ -4,22 +4,28 @@
 
 mod credentials;
 mod curl;
+mod environment;
+mod handlers;
+pub(super) mod keys;
+mod shell;
 mod syntax;
 pub(super) mod template;
 #[cfg(test)]
 mod tests;
 mod variables;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use ordeal_checkers::format::listed;
 use serde::{Deserialize, Serialize};
 
 use self::credentials::Credentials;
-pub(super) use self::credentials::is_credential;
-use self::syntax::{Block, Flaw, Source};
+use self::environment::Environment;
+use self::syntax::{Block, Files, Flaw, Source};
 use self::template::{Part, Reference, Template};
-use self::variables::Variables;
+use self::variables::{Syntax, Variables};
+use super::judge::words::NAMED_MAX;
 
 /// Why a file of requests cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -56,14 +62,18 @@ pub(super) struct Request {
     pub(super) is_strict: bool,
     /// The paths in its answers that are never compared.
     pub(super) ignored: Vec<Vec<String>>,
-    /// Whether it names another object for each key.
+    /// Whether its URL or its body differs between keys, as far as the file shows.
     pub(super) is_keyed: bool,
+    /// Whether it neither sends nor keeps the cookies of answers.
+    #[serde(default)]
+    pub(super) has_no_cookie_jar: bool,
 }
 
 impl Request {
+    /// What it is filled with, without the encodings.
     pub(super) fn parts(&self) -> impl Iterator<Item = &Part> {
         let headers = self.headers.iter().map(|(_, value)| value);
-        [&self.url, &self.body].into_iter().chain(headers).flatten()
+        [&self.url, &self.body].into_iter().chain(headers).flatten().map(Part::source)
     }
 
     pub(super) fn references(&self) -> impl Iterator<Item = &Reference> {
@@ -74,15 +84,6 @@ impl Request {
     pub(super) fn may_repeat(&self) -> bool {
         self.parts().any(|part| *part == Part::RequestId)
     }
-
-    /// The error for a request that is not keyed.
-    pub(super) fn shares_its_object(&self) -> String {
-        format!(
-            "`{}` is the same request for every key, so all keys would share one object; put {{{{key}}}} into it, or a \
-             value from the answer to a `# @setup` request",
-            self.name
-        )
-    }
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -91,6 +92,12 @@ pub(super) struct RequestFile {
     pub(super) requests: Vec<Request>,
     /// How late the effects of a write may come.
     pub(super) settle_ms: u64,
+    /// What of the file is skipped.
+    #[serde(default)]
+    pub(super) notes: Vec<String>,
+    /// The variables at the start of URLs that have no value.
+    #[serde(default)]
+    pub(super) unset_hosts: BTreeSet<String>,
     /// The value of each [`Part::Secret`].
     #[serde(skip)]
     pub(super) secrets: BTreeMap<String, String>,
@@ -101,28 +108,84 @@ impl RequestFile {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let folder = path.parent().unwrap_or(path);
         let text = syntax::read_text(path).map_err(|why| Flaw { line: None, why });
-        let parsed = text.and_then(|text| Self::parse(&text, folder, &|name| std::env::var(name).ok()));
+        let parsed = text.and_then(|text| Self::parse(&text, folder, &ordeal_os::variables::of_process()));
         let error = |Flaw { line, why }| FileError { file: path.display().to_string(), line, why };
         Ok(RequestFile { name, ..parsed.map_err(error)? })
     }
 
-    fn parse(text: &str, folder: &Path, environment: &dyn Fn(&str) -> Option<String>) -> Result<Self, Flaw> {
-        let source = Source::parse(text, folder)?;
-        let variables = Variables::new(&source.variables, folder, environment);
+    fn parse(text: &str, folder: &Path, process: &BTreeMap<String, String>) -> Result<Self, Flaw> {
+        let files = Files { folder, spent_bytes: 0.into() };
+        let source = Source::parse(text, &files)?;
+        let environment = Environment::new(folder, process, source.environment.as_deref());
         let mut credentials = Credentials::default();
         let mut file = RequestFile { settle_ms: source.settle_ms, ..RequestFile::default() };
         for block in &source.blocks {
-            let mut request = request(block, &variables, &mut credentials).map_err(Flaw::at(block.line))?;
-            if file.find(&request.name).is_some() {
-                request.name = format!("{}-{}", request.name, block.line);
-            }
-            file.requests.push(request);
+            let variables =
+                Variables { source: &source, environment: &environment, files: &files, line: block.line };
+            file.add(block, &variables, &mut credentials).map_err(Flaw::at(block.line))?;
         }
-        file.secrets = credentials.values;
         file.drop_early_credentials();
         file.resolve_references()?;
-        file.check_kinds()?;
+        file.requests.iter_mut().for_each(|request| credentials.hide(request));
+        for Request { url, headers, body, .. } in &mut file.requests {
+            let headers = headers.iter_mut().map(|(_, value)| value);
+            headers.chain([url, body]).for_each(|template| credentials.hide_repeats(template));
+        }
+        file.secrets = credentials.values;
+        keys::check(&file).map_err(|why| Flaw { line: None, why })?;
+        if !source.skipped_scripts.is_empty() {
+            file.notes.push(format!(
+                "Ordeal runs no scripts, and skips all but the values that they take from answers (line {})",
+                listed(&Vec::from_iter(source.skipped_scripts.iter().map(usize::to_string)), NAMED_MAX, ", ")
+            ));
+        }
         Ok(file)
+    }
+
+    fn add(
+        &mut self,
+        block: &Block,
+        variables: &Variables<'_>,
+        secrets: &mut Credentials,
+    ) -> Result<(), String> {
+        let target = variables.target(&block.url, secrets)?;
+        self.unset_hosts.extend(target.unset);
+        let mut headers = Vec::new();
+        for (name, value) in &block.headers {
+            headers.push((name.clone(), variables.expand(value, Syntax::Header(name), secrets)?));
+        }
+        if let (Some(login), None) = (target.login, block.header("Authorization")) {
+            let colon = if login.contains(':') { "" } else { ":" };
+            headers.push(("Authorization".to_owned(), vec![Part::Text(format!("Basic {login}{colon}"))]));
+        }
+        let is_safe = ["GET", "HEAD", "OPTIONS"].contains(&&*block.method);
+        self.requests.push(Request {
+            name: block.name.clone(),
+            line: block.line,
+            kind: match block.mark.as_deref() {
+                Some("once") => Kind::Once,
+                Some("setup") => Kind::Setup,
+                Some("read") => Kind::Read,
+                _ if is_safe => Kind::Read,
+                _ => Kind::Write,
+            },
+            method: block.method.clone(),
+            url: target.template,
+            headers,
+            body: variables.expand(&block.body, block.body_syntax(), secrets)?,
+            is_strict: block.is_strict,
+            ignored: block.ignored.clone(),
+            is_keyed: false,
+            has_no_cookie_jar: block.has_no_cookie_jar,
+        });
+        Ok(())
+    }
+
+    /// Why the service may not know the URLs, as a sentence to append; empty if there is no such reason.
+    pub(super) fn host_hint(&self) -> String {
+        self.unset_hosts.first().map_or(String::new(), |name| {
+            format!(". {{{{{name}}}}} has no value; if it should have a path, add a line `@{name} = http://localhost/PATH`")
+        })
     }
 
     /// The position of the request with this name.
@@ -148,7 +211,7 @@ impl RequestFile {
                 let kind = self.requests[source].kind;
                 source == at || (kind <= Kind::Setup && (kind, source) > own)
             };
-            let is_early = |part: &Part| matches!(part, Part::Answer(it) if it.is_credential && self.find(&it.request).is_some_and(is_later));
+            let is_early = |part: &Part| matches!(part.source(), Part::Answer(it) if it.is_credential && self.find(&it.request).is_some_and(is_later));
             let mut headers = self.requests[at].headers.clone();
             headers.retain(|(_, value)| !value.iter().any(is_early));
             self.requests[at].headers = headers;
@@ -164,9 +227,14 @@ impl RequestFile {
                 return Err(Flaw::at(request.line)(why));
             }
         }
-        // Each pass follows the references one step further.
-        for at in (0..self.requests.len()).cycle().take(self.requests.len().pow(2)) {
-            for source in self.sources(at) {
+        let all = 0..self.requests.len();
+        let sources = Vec::from_iter(all.clone().map(|at| BTreeSet::from_iter(self.sources(at))));
+        let has_setup = !self.of_kind(Kind::Setup).is_empty();
+        // Each pass follows the references at least one step further.
+        loop {
+            let before = Vec::from_iter(self.requests.iter().map(|it| (it.kind, it.is_keyed)));
+            for (at, source) in all.clone().flat_map(|at| sources[at].iter().map(move |&source| (at, source)))
+            {
                 match (self.requests[at].kind, self.requests[source].kind) {
                     // Nothing could be read without it.
                     (Kind::Read | Kind::Setup, Kind::Write) => self.requests[source].kind = Kind::Setup,
@@ -174,74 +242,30 @@ impl RequestFile {
                     _ => {}
                 }
             }
-            let is_keyed = self.requests[at].parts().any(|part| self.differs_by_key(part));
-            self.requests[at].is_keyed = is_keyed;
+            for at in all.clone() {
+                self.requests[at].is_keyed =
+                    keys::is_keyed(&self.requests[at], &|part| self.differs_by_key(part));
+            }
+            if self.requests.iter().map(|it| (it.kind, it.is_keyed)).ne(before) {
+                continue;
+            }
+            // In a file from an editor, nothing marks the request that creates the object of the others.
+            let creates = |it: &Request| it.kind == Kind::Write && it.method == "POST" && !it.is_keyed;
+            match sources.iter().flatten().filter(|&&at| creates(&self.requests[at])).min() {
+                Some(&creator) if !has_setup => self.requests[creator].kind = Kind::Setup,
+                _ => return Ok(()),
+            }
         }
-        Ok(())
     }
 
-    fn differs_by_key(&self, part: &Part) -> bool {
-        let Part::Answer(reference) = part else {
+    /// Whether a part can differ between keys. If a setup gives the value, only the run can tell whether it does.
+    pub(super) fn differs_by_key(&self, part: &Part) -> bool {
+        let Part::Answer(reference) = part.source() else {
             return matches!(part, Part::Key | Part::Uuid { is_per_key: true, .. });
         };
         let source = self.find(&reference.request).map(|at| &self.requests[at]);
-        source.is_some_and(|source| match source.kind {
-            Kind::Once => false,
-            // The server chooses an id, but all keys may log in as one user.
-            Kind::Setup => source.is_keyed || !reference.is_credential,
-            Kind::Write | Kind::Read => source.is_keyed,
+        source.is_some_and(|source| {
+            source.kind == Kind::Setup || (source.kind != Kind::Once && source.is_keyed)
         })
     }
-
-    fn check_kinds(&self) -> Result<(), Flaw> {
-        let lacking = |why: &str| Err(Flaw { line: None, why: why.to_owned() });
-        if self.of_kind(Kind::Write).is_empty() {
-            return lacking("there is no write that could race; add a request that changes the object");
-        }
-        if self.of_kind(Kind::Read).is_empty() {
-            return lacking("nothing shows what the writes did; add a GET, or mark a request with `# @read`");
-        }
-        // Such a setup may get a cookie that names the object. Only the run can tell.
-        let may_have_cookie = self.requests.iter().any(|it| it.kind == Kind::Setup);
-        let is_shared = |it: &&Request| matches!(it.kind, Kind::Write | Kind::Read) && !it.is_keyed;
-        match self.requests.iter().find(is_shared) {
-            Some(shared) if !may_have_cookie => Err(Flaw::at(shared.line)(shared.shares_its_object())),
-            _ => Ok(()),
-        }
-    }
-}
-
-fn request(
-    block: &Block,
-    variables: &Variables<'_>,
-    credentials: &mut Credentials,
-) -> Result<Request, String> {
-    let url = variables.expand(&variables.without_origin(&block.url), credentials)?;
-    let url = credentials.hide_fields(url);
-    let body = variables.expand(&block.body, credentials)?;
-    let body = credentials.hide_fields(body);
-    let mut headers = Vec::new();
-    for (name, value) in &block.headers {
-        let value = variables.expand(value, credentials)?;
-        headers.push((name.clone(), credentials.hide_header(name, value)));
-    }
-    let is_safe = ["GET", "HEAD", "OPTIONS"].contains(&&*block.method);
-    Ok(Request {
-        name: block.name(),
-        line: block.line,
-        kind: match block.mark.as_deref() {
-            Some("once") => Kind::Once,
-            Some("setup") => Kind::Setup,
-            Some("read") => Kind::Read,
-            _ if is_safe => Kind::Read,
-            _ => Kind::Write,
-        },
-        method: block.method.clone(),
-        url,
-        headers,
-        body,
-        is_strict: block.is_strict,
-        ignored: block.ignored.clone(),
-        is_keyed: false,
-    })
 }

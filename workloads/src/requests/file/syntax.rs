@@ -1,29 +1,37 @@
 //! Splits a `.http` file into its blocks. Placeholders stay text here.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use hyper::header::HeaderName;
 use ordeal_core::{arguments, names};
+use ordeal_os::text::invisible;
 
-use super::curl;
-use super::template::json_path;
+use super::template::path_steps;
+use super::variables::Syntax;
+use super::{curl, handlers};
 
 /// The largest file of requests, and the largest body in a file of its own.
 const FILE_BYTES_MAX: u64 = 256 << 10;
+/// The most requests, and the most bytes that are read or filled in for them.
+const REQUESTS_MAX: usize = 500;
+const EXPANDED_BYTES_MAX: usize = 4 << 20;
 const SETTLE_MS_MAX: u64 = 60_000;
-const DIRECTIVES: [&str; 8] = ["name", "once", "setup", "read", "strict", "ignore", "header", "settle"];
+const DIRECTIVES: [&str; 10] =
+    ["name", "once", "setup", "read", "strict", "ignore", "header", "settle", "disabled", "environment"];
 /// The directives of editors that would change what is sent. Ordeal skips their others, such as `@no-redirect`.
-const UNSUPPORTED: [&str; 6] = ["prompt", "import", "loop", "disabled", "graphql", "jq"];
+const UNSUPPORTED: [&str; 6] = ["prompt", "import", "loop", "graphql", "jq", "no-auto-encoding"];
+const OWN_PLACEHOLDERS: [&str; 3] = ["key", "n", "request_id"];
 /// What editors write in place of a method for other protocols.
 const PROTOCOLS: [&str; 7] = ["GRAPHQL", "GRPC", "WEBSOCKET", "WS", "SSE", "MQTT", "AMQP"];
-/// The client sets these itself. It would not unpack a compressed answer.
+/// The client sets these itself.
 const OWN_HEADERS: [&str; 4] = ["content-length", "transfer-encoding", "connection", "accept-encoding"];
-const NO_SCRIPTS: &str = "Ordeal runs no scripts; remove it, and take values from earlier answers with \
-                          {{NAME.response.body.$.field}}";
+/// The schemes of `Authorization` for which an editor computes the header.
+const COMPUTED_SCHEMES: [&str; 6] = ["digest", "aws", "cognito", "ntlm", "oauth2", "openid"];
 
 /// A line with its number.
-type Line<'t> = (usize, &'t str);
+pub(super) type Line<'t> = (usize, &'t str);
 
 /// A mistake in the file.
 #[derive(Debug)]
@@ -38,14 +46,41 @@ impl Flaw {
     }
 }
 
+/// The files that requests include, and the size of all that the requests have become.
+pub(super) struct Files<'a> {
+    pub(super) folder: &'a Path,
+    pub(super) spent_bytes: Cell<usize>,
+}
+
+impl Files<'_> {
+    pub(super) fn read(&self, name: &str) -> Result<String, String> {
+        let text = read_text(&self.folder.join(name.trim()))?;
+        self.spend(text.len()).map(|()| text)
+    }
+
+    pub(super) fn spend(&self, bytes: usize) -> Result<(), String> {
+        self.spent_bytes.update(|spent| spent + bytes);
+        if self.spent_bytes.get() <= EXPANDED_BYTES_MAX {
+            return Ok(());
+        }
+        Err(format!(
+            "with their files and variables, the requests have over {} MiB; use smaller bodies",
+            EXPANDED_BYTES_MAX >> 20
+        ))
+    }
+}
+
 /// A request as it is written.
 #[derive(Debug, Default)]
 pub(super) struct Block {
-    title: String,
+    pub(super) name: String,
     pub(super) line: usize,
     /// `once`, `setup` or `read`.
     pub(super) mark: Option<String>,
     pub(super) is_strict: bool,
+    pub(super) has_no_cookie_jar: bool,
+    is_disabled: bool,
+    is_curl: bool,
     pub(super) ignored: Vec<Vec<String>>,
     pub(super) method: String,
     pub(super) url: String,
@@ -54,14 +89,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Its title as one word, or else its method.
-    pub(super) fn name(&self) -> String {
-        let words = self.title.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
-        let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
-        if name.is_empty() { self.method.to_lowercase() } else { name }
-    }
-
-    fn header(&self, name: &str) -> Option<&str> {
+    pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| &**value)
     }
 
@@ -70,30 +98,65 @@ impl Block {
             self.headers.push((name.clone(), value.clone()));
         }
     }
+
+    fn looks_like_json(&self) -> bool {
+        self.body.starts_with(['{', '[']) && !self.body.starts_with("{{")
+    }
+
+    pub(super) fn body_syntax(&self) -> Syntax<'static> {
+        let content_type = self.header("Content-Type").unwrap_or_default();
+        if content_type.contains("json") || self.looks_like_json() {
+            Syntax::Json
+        } else if content_type.contains("x-www-form-urlencoded") {
+            // Unlike an editor, curl encodes nothing unasked.
+            if self.is_curl { Syntax::Url } else { Syntax::Form }
+        } else {
+            Syntax::Plain
+        }
+    }
+}
+
+/// A variable that a script sets.
+#[derive(Debug)]
+struct Setter {
+    line: usize,
+    /// The placeholder that has the same value, if there is one.
+    placeholder: Option<String>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Source {
     pub(super) blocks: Vec<Block>,
-    pub(super) variables: BTreeMap<String, String>,
+    variables: BTreeMap<String, String>,
+    setters: BTreeMap<String, Vec<Setter>>,
+    /// The lines of the scripts that do more than Ordeal understands.
+    pub(super) skipped_scripts: Vec<usize>,
     pub(super) settle_ms: u64,
+    pub(super) environment: Option<String>,
     /// What applies to all requests.
     headers: Vec<(String, String)>,
     ignored: Vec<Vec<String>>,
 }
 
 impl Source {
-    /// `folder`: where the files with bodies are.
-    pub(super) fn parse(text: &str, folder: &Path) -> Result<Source, Flaw> {
+    pub(super) fn parse(text: &str, files: &Files<'_>) -> Result<Source, Flaw> {
         let lines = Vec::from_iter((1..).zip(text.lines()));
         let mut source = Source::default();
-        for lines in lines.chunk_by(|_, (_, next)| !next.starts_with("###")) {
-            source.add_block(lines, folder)?;
+        for lines in lines.chunk_by(|_, (_, next)| !next.trim_start().starts_with("###")) {
+            source.add_block(lines, files).map_err(|mut flaw| {
+                let line = lines.iter().find(|(number, _)| Some(*number) == flaw.line);
+                flaw.why.extend(line.and_then(|(_, line)| invisible(line)).map(|hint| format!("; {hint}")));
+                flaw
+            })?;
         }
         let json = ("Content-Type".to_owned(), "application/json".to_owned());
+        let common_bytes = size_of::<String>()
+            * (source.headers.len().pow(2) + source.ignored.concat().len())
+            + source.headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
         for block in &mut source.blocks {
+            files.spend(common_bytes).map_err(Flaw::at(block.line))?;
             source.headers.iter().for_each(|header| block.add_missing_header(header));
-            if block.body.starts_with(['{', '[']) && !block.body.starts_with("{{") {
+            if block.looks_like_json() && !block.is_curl {
                 block.add_missing_header(&json);
             }
             block.headers.retain(|(name, _)| !OWN_HEADERS.contains(&&*name.to_lowercase()));
@@ -102,44 +165,114 @@ impl Source {
         Ok(source)
     }
 
-    fn add_block(&mut self, lines: &[Line<'_>], folder: &Path) -> Result<(), Flaw> {
+    /// The value of a variable for the request in this line. The last script before it goes first.
+    pub(super) fn variable(&self, name: &str, line: usize) -> Result<Option<String>, String> {
+        let setters = self.setters.get(name).map_or(&[][..], Vec::as_slice);
+        match setters.iter().rfind(|it| it.line < line).or(setters.first()) {
+            None => Ok(self.variables.get(name).cloned()),
+            Some(Setter { placeholder: Some(placeholder), .. }) => Ok(Some(placeholder.clone())),
+            Some(Setter { line, .. }) => Err(format!(
+                "the script in line {line} computes {{{{{name}}}}}, but Ordeal runs no scripts; write a constant, \
+                 {{{{key}}}}, or a value of an answer as in `client.global.set(\"{name}\", response.body.id)`"
+            )),
+        }
+    }
+
+    /// Whether a request has this name, and no variable has that of the placeholder.
+    pub(super) fn is_only_a_request(&self, name: &str, placeholder: &str) -> bool {
+        self.blocks.iter().any(|block| block.name == name) && !self.variables.contains_key(placeholder)
+    }
+
+    fn add_block(&mut self, lines: &[Line<'_>], files: &Files<'_>) -> Result<(), Flaw> {
+        let (lines, scripts) = handlers::split(lines, files)?;
+        let is_content = |(_, line): &Line<'_>| !is_aside(line);
+        let start = lines.iter().position(is_content).unwrap_or(lines.len());
+        let end = lines.iter().rposition(is_content).map_or(start, |last| last + 1);
+        let body_start = (start..end).find(|&at| lines[at].1.trim().is_empty()).unwrap_or(end);
         let mut block = Block::default();
-        for (at, &(number, line)) in lines.iter().enumerate() {
+        for (at, &(number, line)) in
+            lines.iter().enumerate().filter(|(at, _)| !(body_start..end).contains(at))
+        {
             let line = line.trim();
             if let Some(title) = line.strip_prefix("###") {
-                title.clone_into(&mut block.title);
+                title.clone_into(&mut block.name);
             } else if let Some(comment) = comment(line) {
-                self.take_directive(comment, &mut block).map_err(Flaw::at(number))?;
-            } else if let Some((name, value)) = line.strip_prefix('@').and_then(|it| it.split_once('=')) {
-                self.variables.insert(name.trim().to_owned(), value.trim().to_owned());
-            } else if !line.is_empty() {
-                block.line = number;
-                read_request(&mut block, &lines[at..], folder)?;
-                self.blocks.push(block);
-                return Ok(());
+                self.take_directive(comment, &mut block, at > start).map_err(Flaw::at(number))?;
+            } else if let Some((name, value)) = definition(line) {
+                if OWN_PLACEHOLDERS.contains(&name) {
+                    let why =
+                        format!("Ordeal fills in {{{{{name}}}}} itself; rename this variable, or remove it");
+                    return Err(Flaw::at(number)(why));
+                }
+                self.variables.insert(name.to_owned(), value.to_owned());
             }
         }
-        self.ignored.extend(block.ignored);
+        if start == end {
+            self.ignored.extend(block.ignored);
+        } else if !block.is_disabled {
+            block.line = lines[start].0;
+            read_request(&mut block, &lines[start..body_start], &lines[body_start..end], files)?;
+            self.add_request(block, scripts)?;
+        }
         Ok(())
     }
 
-    fn take_directive(&mut self, comment: &str, block: &mut Block) -> Result<(), String> {
+    /// Names it by its title as one word, or else by its method.
+    fn add_request(&mut self, mut block: Block, scripts: Vec<handlers::Script>) -> Result<(), Flaw> {
+        if self.blocks.len() == REQUESTS_MAX {
+            let why = format!("a file may have at most {REQUESTS_MAX} requests; keep those of one object");
+            return Err(Flaw::at(block.line)(why));
+        }
+        let words = block.name.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+        let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+        block.name = if name.is_empty() { block.method.to_lowercase() } else { name };
+        if self.blocks.iter().any(|other| other.name == block.name) {
+            block.name = format!("{}-{}", block.name, block.line);
+        }
+        for handlers::Script { line, variables, has_more } in scripts {
+            for (name, place) in variables {
+                let placeholder = place.map(|place| format!("{{{{{}.response.{place}}}}}", block.name));
+                self.setters.entry(name).or_default().push(Setter { line, placeholder });
+            }
+            if has_more {
+                self.skipped_scripts.push(line);
+            }
+        }
+        self.blocks.push(block);
+        Ok(())
+    }
+
+    /// `is_late`: whether it stands below its request, where editors do not look for it.
+    fn take_directive(&mut self, comment: &str, block: &mut Block, is_late: bool) -> Result<(), String> {
         let Some(directive) = comment.strip_prefix('@') else { return Ok(()) };
-        let (name, value) = directive.split_once([' ', '\t', '=']).unwrap_or((directive, ""));
-        let value = value.trim_start_matches([' ', '\t', '=']);
+        let (name, value) =
+            directive.split_once(|c: char| c.is_whitespace() || c == '=').unwrap_or((directive, ""));
+        let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '=');
         match name {
-            "name" => value.clone_into(&mut block.title),
-            "once" | "setup" | "read" => block.mark = Some(name.to_owned()),
-            "strict" => block.is_strict = true,
-            "ignore" if value.starts_with('$') => block.ignored.push(json_path(value)?),
-            "ignore" => return Err("`@ignore` needs the path of a field, such as `$.views`".to_owned()),
             "header" => self.headers.push(header(value)?),
+            "environment" => self.environment = Some(value.to_owned()),
             "settle" => {
                 let ms =
                     arguments::time_us(value).map(|us| us.div_ceil(1_000)).filter(|ms| *ms <= SETTLE_MS_MAX);
                 self.settle_ms = ms.ok_or("`@settle` needs a time of up to a minute, such as `60ms`")?;
             }
-            _ if UNSUPPORTED.contains(&name) => return Err(format!("Ordeal has no `@{name}`; remove it")),
+            _ if is_late && name != "name" && DIRECTIVES.contains(&name) => {
+                return Err(format!("`@{name}` must stand between `###` and the first line of its request"));
+            }
+            _ if is_late => {}
+            "name" => value.clone_into(&mut block.name),
+            "once" | "setup" | "read" => block.mark = Some(name.to_owned()),
+            "strict" => block.is_strict = true,
+            "disabled" => block.is_disabled = true,
+            "no-cookie-jar" => block.has_no_cookie_jar = true,
+            "ignore" => block.ignored.push(
+                path_steps(value)
+                    .ok_or("`@ignore` needs a path that names each step, such as `$.items[*].views`")?,
+            ),
+            _ if block.is_disabled => {}
+            _ if UNSUPPORTED.contains(&name) => {
+                return Err(format!("Ordeal has no `@{name}`; remove it, or put `# @disabled` above it"));
+            }
             // A misspelt one would silently change the test.
             _ if DIRECTIVES.iter().any(|own| strsim::osa_distance(&name.to_lowercase(), own) <= 1) => {
                 return Err(format!(
@@ -157,43 +290,55 @@ fn comment(line: &str) -> Option<&str> {
     line.strip_prefix('#').or(line.strip_prefix("//")).map(str::trim)
 }
 
-fn is_script(line: &str) -> bool {
-    let has_code = |rest: &str| rest.trim_start().starts_with("{%") || rest.trim_end().ends_with(".js");
-    line.strip_prefix(['<', '>']).is_some_and(has_code) || line.trim_end() == "{{" || line.starts_with("?? ")
+/// The name and the value in a line such as `@id = 7`.
+fn definition(line: &str) -> Option<(&str, &str)> {
+    let (name, value) = line.strip_prefix('@')?.split_once('=')?;
+    (!name.trim().contains(char::is_whitespace)).then(|| (name.trim(), value.trim()))
 }
 
-/// Reads the lines from the request line on.
-fn read_request(block: &mut Block, lines: &[Line<'_>], folder: &Path) -> Result<(), Flaw> {
-    if let Some((number, _)) = lines.iter().find(|(_, line)| is_script(line)) {
-        return Err(Flaw::at(*number)(NO_SCRIPTS.to_owned()));
-    }
-    let first = lines[0].1.trim();
+/// Whether a line before or after a request is no part of it. `>>` and `<>` name files with saved answers.
+fn is_aside(line: &str) -> bool {
+    let line = line.trim();
+    line.is_empty()
+        || comment(line).is_some()
+        || definition(line).is_some()
+        || line.starts_with(">>")
+        || line.starts_with("<> ")
+}
+
+/// `head` begins with the request line, and ends before the first empty line.
+fn read_request(
+    block: &mut Block,
+    head: &[Line<'_>],
+    rest: &[Line<'_>],
+    files: &Files<'_>,
+) -> Result<(), Flaw> {
+    let flaw = Flaw::at(block.line);
+    let first = head[0].1.trim();
     if first.starts_with("curl ") {
-        let command = Vec::from_iter(lines.iter().map(|(_, line)| *line)).join("\n");
-        let pasted =
-            curl::parse(&command, &|name| read_text(&folder.join(name))).map_err(Flaw::at(block.line))?;
-        block.headers = pasted
-            .headers
-            .iter()
-            .map(|it| header(it))
-            .collect::<Result<_, _>>()
-            .map_err(Flaw::at(block.line))?;
-        (block.method, block.url, block.body) = (pasted.method, pasted.url, pasted.body);
+        let command = Vec::from_iter(head.iter().chain(rest).map(|(_, line)| *line)).join("\n");
+        let pasted = curl::parse(&command, files).map_err(&flaw)?;
+        block.headers =
+            pasted.headers.iter().map(|it| header(it)).collect::<Result<_, _>>().map_err(&flaw)?;
+        block.method = pasted.method;
+        block.url = pasted.url;
+        block.body = pasted.body;
+        block.is_curl = true;
         return Ok(());
     }
-    (block.method, block.url) = request_line(first).map_err(Flaw::at(block.line))?;
-    let head_end = lines.iter().position(|(_, line)| line.trim().is_empty()).unwrap_or(lines.len());
-    for &(number, line) in lines[1..head_end].iter().filter(|(_, line)| comment(line.trim()).is_none()) {
-        if block.headers.is_empty() && line.trim_start().starts_with(['?', '&', '/']) {
+    (block.method, block.url) = request_line(first).map_err(&flaw)?;
+    for &(number, line) in head[1..].iter().filter(|(_, line)| !is_aside(line)) {
+        let is_open = block.url.ends_with(['?', '&']) && header(line).is_err();
+        if block.headers.is_empty() && (is_open || line.trim_start().starts_with(['?', '&', '/'])) {
             block.url += without_version(line.trim());
         } else {
             block.headers.push(header(line).map_err(Flaw::at(number))?);
         }
     }
     if block.header("X-Request-Type").is_some_and(|it| it.eq_ignore_ascii_case("graphql")) {
-        return Err(Flaw::at(block.line)(r#"write the GraphQL query as JSON: {"query": "…"}"#.to_owned()));
+        return Err(flaw(r#"write the GraphQL query as JSON: {"query": "…"}"#.to_owned()));
     }
-    block.body = body(&lines[head_end..], block.header("Content-Type").unwrap_or_default(), folder)?;
+    block.body = body(rest, block.header("Content-Type").unwrap_or_default(), files)?;
     Ok(())
 }
 
@@ -221,35 +366,42 @@ fn request_line(line: &str) -> Result<(String, String), String> {
 }
 
 fn header(line: &str) -> Result<(String, String), String> {
-    match line.trim().split_once(':') {
-        Some((name, value)) if HeaderName::try_from(name.trim()).is_ok() => {
-            Ok((name.trim().to_owned(), value.trim().to_owned()))
-        }
-        _ => {
-            Err("expected a header such as `Accept: text/plain`; an empty line must precede the body"
-                .to_owned())
-        }
+    let pair = line.split_once(':').map(|(name, value)| (name.trim(), value.trim()));
+    let Some((name, value)) = pair.filter(|(name, _)| HeaderName::try_from(*name).is_ok()) else {
+        return Err(
+            "expected a header such as `Accept: text/plain`; an empty line must precede the body".to_owned()
+        );
+    };
+    let scheme = value.split(' ').next().unwrap_or_default();
+    if name.eq_ignore_ascii_case("authorization") && COMPUTED_SCHEMES.contains(&&*scheme.to_lowercase()) {
+        return Err(format!("Ordeal does not compute a login by {scheme}; use `Basic`, or a token"));
     }
+    Ok((name.to_owned(), value.to_owned()))
 }
 
-fn body(lines: &[Line<'_>], content_type: &str, folder: &Path) -> Result<String, Flaw> {
-    // Comments after a body are about the next request. `>>` and `<>` name files with saved answers.
-    let is_trailer = |line: &str| {
-        line.trim().is_empty() || comment(line).is_some() || line.starts_with(">>") || line.starts_with("<> ")
-    };
-    let end = lines.iter().rposition(|(_, line)| !is_trailer(line)).map_or(0, |last| last + 1);
+/// As in editors, a line that is a comment is no part of the body, unless it comes from another file.
+fn body(lines: &[Line<'_>], content_type: &str, files: &Files<'_>) -> Result<String, Flaw> {
+    let lines = lines.iter().filter(|(_, line)| comment(line.trim_start()).is_none());
     let mut texts = Vec::new();
-    for &(number, line) in lines[..end].iter().skip_while(|(_, line)| line.trim().is_empty()) {
+    for &(number, line) in lines.skip_while(|(_, line)| line.trim().is_empty()) {
         texts.push(match line.strip_prefix("< ").or(line.strip_prefix("<@ ")) {
-            Some(name) => read_text(&folder.join(name.trim())).map_err(Flaw::at(number))?,
+            Some(name) => files.read(name).map_err(Flaw::at(number))?,
+            None if content_type.starts_with("multipart/") && line.starts_with("--") => {
+                line.trim_end().to_owned()
+            }
+            None if line.trim().is_empty() => String::new(),
             None => line.to_owned(),
         });
     }
-    Ok(if content_type.contains("x-www-form-urlencoded") {
+    Ok(if texts.is_empty() {
+        String::new()
+    } else if content_type.contains("x-www-form-urlencoded") {
         let field = |text: &str| Vec::from_iter(text.splitn(2, '=').map(str::trim)).join("=");
         Vec::from_iter(texts.concat().split('&').map(field)).join("&")
     } else if content_type.starts_with("multipart/") {
         texts.join("\r\n") + "\r\n"
+    } else if content_type.contains("ndjson") {
+        texts.join("\n").trim_end().to_owned() + "\n"
     } else {
         texts.join("\n")
     })
@@ -259,7 +411,8 @@ fn body(lines: &[Line<'_>], content_type: &str, folder: &Path) -> Result<String,
 pub(super) fn read_text(path: &Path) -> Result<String, String> {
     let read = || match path.metadata()? {
         file if file.is_file() && file.len() <= FILE_BYTES_MAX => {
-            ordeal_os::text::decode(&std::fs::read(path)?)
+            let text = ordeal_os::text::decode(&std::fs::read(path)?)?;
+            if text.contains('\0') { Err(std::io::Error::other("it is not text")) } else { Ok(text) }
         }
         _ => Err(std::io::Error::other(format!("it is not a file of up to {} KiB", FILE_BYTES_MAX >> 10))),
     };

@@ -1,6 +1,17 @@
 //! A text with holes, which are filled for each request that is sent.
 
+use std::fmt;
+use std::sync::LazyLock;
+
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// What a URL or a form cannot have as it is, and what one value in them cannot.
+pub(in crate::requests) const NOT_IN_URL: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+const NOT_IN_VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 pub(in crate::requests) type Template = Vec<Part>;
 
@@ -16,9 +27,57 @@ pub(in crate::requests) enum Part {
         label: String,
         is_per_key: bool,
     },
-    /// The name of a credential, or of a variable of the environment.
+    /// The name of a secret.
     Secret(String),
     Answer(Reference),
+    Encoded(Encoding, Box<Part>),
+}
+
+impl Part {
+    /// What fills it, before any encoding.
+    pub(in crate::requests) fn source(&self) -> &Part {
+        if let Part::Encoded(_, part) = self { part.source() } else { self }
+    }
+}
+
+/// As a file would write it.
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Part::Text(text) => f.write_str(text),
+            Part::Key => f.write_str("{{key}}"),
+            Part::N => f.write_str("{{n}}"),
+            Part::RequestId => f.write_str("{{request_id}}"),
+            Part::Uuid { is_per_key: false, .. } => f.write_str("{{$uuid}}"),
+            Part::Uuid { label: name, .. } | Part::Secret(name) => write!(f, "{{{{{name}}}}}"),
+            Part::Answer(it) => write!(f, "{{{{{}.response.{}}}}}", it.request, it.place),
+            Part::Encoded(_, part) => part.fmt(f),
+        }
+    }
+}
+
+/// What is done to a value to fit it into its place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(in crate::requests) enum Encoding {
+    /// The escapes of a string in JSON.
+    Json,
+    Percent,
+    /// A cookie is decoded, as a browser's script does before it copies one into a header.
+    FromPercent,
+}
+
+impl Encoding {
+    pub(in crate::requests) fn apply(self, text: &str) -> String {
+        match self {
+            Encoding::Json => {
+                let quoted = Value::from(text).to_string();
+                quoted[1..quoted.len() - 1].to_owned()
+            }
+            Encoding::Percent => utf8_percent_encode(text, NOT_IN_VALUE).to_string(),
+            Encoding::FromPercent => percent_decode_str(text).decode_utf8_lossy().into_owned(),
+        }
+    }
 }
 
 /// A value in the answer to an earlier request.
@@ -34,8 +93,24 @@ pub(in crate::requests) struct Reference {
 pub(in crate::requests) enum Place {
     /// The fields and positions that lead to it.
     Body(Vec<String>),
+    /// The first result of a JSONPath with a search or a filter.
+    Query(String),
     Header(String),
     Cookie(String),
+    /// The name of an `input` or a `meta` of a page.
+    Form(String),
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Place::Body(steps) => write!(f, "body.{}", written_path(steps)),
+            Place::Query(query) => write!(f, "body.{query}"),
+            Place::Header(name) => write!(f, "headers.{name}"),
+            Place::Cookie(name) => write!(f, "cookies.{name}"),
+            Place::Form(name) => write!(f, "form.{name}"),
+        }
+    }
 }
 
 /// Appends a text, and joins it to one before it.
@@ -47,11 +122,32 @@ pub(super) fn push_text(template: &mut Template, text: &str) {
     }
 }
 
-/// The steps of a JSON path such as `$.items[0]['id']`.
-pub(super) fn json_path(text: &str) -> Result<Vec<String>, String> {
-    if text.contains("..") || text.contains(['?', '(', ':']) {
-        return Err(format!("`{text}` needs a search or a filter; name each step, as in `$.items[0].id`"));
+pub(in crate::requests) fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("the pattern is valid")
+}
+
+/// The steps of a path such as `$.items[0]['id']`; `None` if it does more than name each. Unlike JSONPath's standard,
+/// editors accept any name after a dot, as in `$.order-id`.
+pub(super) fn path_steps(text: &str) -> Option<Vec<String>> {
+    static STEP: LazyLock<Regex> = LazyLock::new(|| {
+        pattern(r#"^(?:\.([^.\[\]()]+)|\.?\[\s*(?:(-?\d+|\*)|'([^'\\]*)'|"([^"\\]*)")\s*\])"#)
+    });
+    let mut rest = text.strip_prefix('$')?.trim_end_matches('.');
+    let mut steps = Vec::new();
+    while !rest.is_empty() {
+        let step = STEP.captures(rest)?;
+        steps.push(step.iter().skip(1).flatten().next()?.as_str().to_owned());
+        rest = &rest[step[0].len()..];
     }
-    let steps = text.strip_prefix('$').unwrap_or(text).split(['.', '[', ']']);
-    Ok(steps.filter(|step| !step.is_empty()).map(|step| step.trim_matches(['\'', '"']).to_owned()).collect())
+    Some(steps)
+}
+
+/// A path in the syntax of `@ignore`.
+pub(in crate::requests) fn written_path(steps: &[String]) -> String {
+    let written = |step: &String| match &**step {
+        "*" => "[*]".to_owned(),
+        name if name.contains(['.', '[', ']', '(', ')']) => format!("['{name}']"),
+        name => format!(".{name}"),
+    };
+    format!("${}", String::from_iter(steps.iter().map(written)))
 }

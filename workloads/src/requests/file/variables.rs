@@ -1,159 +1,306 @@
 //! Turns placeholders into the parts of a template: Ordeal's own, the file's variables, and those of the environment.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use ordeal_os::secrets::Naming;
+use percent_encoding::utf8_percent_encode;
+use serde_json_path::JsonPath;
 
-use serde_json::Value;
-
-use super::credentials::{Credentials, is_credential};
-use super::syntax::read_text;
-use super::template::{Part, Place, Reference, Template, json_path, push_text};
+use super::credentials::Credentials;
+use super::environment::Environment;
+use super::syntax::{Files, Source};
+use super::template::{Encoding, NOT_IN_URL, Part, Place, Reference, Template, path_steps, push_text};
 
 /// The most placeholders in one text, with those in its variables. It ends a variable that contains itself.
 const PLACEHOLDERS_MAX: usize = 500;
 const UUIDS: [&str; 5] = ["$uuid", "$guid", "$random.uuid", "$randomUUID", "$randomUuid"];
-/// Where editors keep variables by environment. Later files take precedence, and the last is not shared with others.
-const ENVIRONMENT_FILES: [&str; 2] = ["http-client.env.json", "http-client.private.env.json"];
-/// The environments of those files that may describe this machine.
-const LOCAL_ENVIRONMENTS: [&str; 4] = ["$shared", "development", "dev", "local"];
 
 /// The value of a variable.
 enum Definition {
     /// It may have placeholders.
     Text(String),
-    /// A name for shell scripts, and a value that is not recorded.
-    Secret(String, String),
+    /// A value that is not recorded, with a name for shell scripts. One that is `written` for the requests has its
+    /// escapes already.
+    Secret { name: String, value: String, is_written: bool },
 }
 
+/// The kind of text that has the placeholders.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Syntax<'a> {
+    Plain,
+    Url,
+    Json,
+    /// A form as an editor takes it, in which a space need not be encoded.
+    Form,
+    Header(&'a str),
+}
+
+/// A URL without its scheme and its host.
+#[derive(Default)]
+pub(super) struct Target {
+    pub(super) template: Template,
+    /// What stood before an `@` in the host.
+    pub(super) login: Option<String>,
+    /// The variables in place of the host that have no value.
+    pub(super) unset: Vec<String>,
+}
+
+/// The variables as one request sees them.
 pub(super) struct Variables<'a> {
-    of_file: &'a BTreeMap<String, String>,
-    folder: &'a Path,
-    environment: &'a dyn Fn(&str) -> Option<String>,
+    pub(super) source: &'a Source,
+    pub(super) environment: &'a Environment<'a>,
+    pub(super) files: &'a Files<'a>,
+    /// The line of the request.
+    pub(super) line: usize,
 }
 
-impl<'a> Variables<'a> {
-    pub(super) fn new(
-        of_file: &'a BTreeMap<String, String>,
-        folder: &'a Path,
-        environment: &'a dyn Fn(&str) -> Option<String>,
-    ) -> Self {
-        Variables { of_file, folder, environment }
-    }
+/// A text that is left to read.
+#[derive(Clone, Default)]
+struct Pending {
+    text: String,
+    /// The variable that it comes from, and whether `%` asked to encode that.
+    variable: Option<String>,
+    is_encoded: bool,
+}
 
-    pub(super) fn expand(&self, text: &str, credentials: &mut Credentials) -> Result<Template, String> {
+impl Variables<'_> {
+    pub(super) fn expand(
+        &self,
+        text: &str,
+        syntax: Syntax<'_>,
+        secrets: &mut Credentials,
+    ) -> Result<Template, String> {
         let mut template = Template::new();
-        // What is left to read, last first, each with the variable that it comes from.
-        let mut pending = vec![(text.to_owned(), None::<String>)];
+        let mut is_in_string = false;
+        // The last is read first.
+        let mut pending = vec![Pending { text: text.to_owned(), ..Pending::default() }];
         for count in 0..PLACEHOLDERS_MAX {
-            let Some((text, variable)) = pending.pop() else { return Ok(template) };
-            let Some((before, name, after)) = first_placeholder(&text) else {
-                push_text(&mut template, &text);
-                continue;
-            };
-            push_text(&mut template, before);
-            pending.push((after.to_owned(), variable.clone()));
-            if UUIDS.contains(&name) {
-                let is_per_key = variable.is_some();
-                template.push(Part::Uuid { label: variable.unwrap_or(count.to_string()), is_per_key });
-            } else if let Some(part) = own_part(name)? {
-                template.push(part);
-            } else {
-                match self.definition(name).ok_or_else(|| undefined(name))? {
-                    Definition::Text(value) => pending.push((value, Some(name.to_owned()))),
-                    Definition::Secret(name, value) => template.push(credentials.add(&name, &value)),
+            let Some(Pending { text, variable, is_encoded }) = pending.pop() else { return Ok(template) };
+            let placeholder = first_placeholder(&text);
+            let before = placeholder.map_or(&*text, |(before, ..)| before);
+            self.files.spend(before.len() + size_of::<Part>())?;
+            is_in_string ^= before.replace(r"\\", "").replace(r#"\""#, "").matches('"').count() % 2 == 1;
+            match syntax {
+                _ if is_encoded => push_text(&mut template, &Encoding::Percent.apply(before)),
+                Syntax::Form => {
+                    push_text(&mut template, &utf8_percent_encode(before, NOT_IN_URL).to_string())
                 }
+                _ => push_text(&mut template, before),
             }
+            let Some((_, name, after)) = placeholder else { continue };
+            pending.push(Pending { text: after.to_owned(), variable: variable.clone(), is_encoded });
+            let is_encoded = is_encoded || name.starts_with('%');
+            let name = name.trim_start_matches('%');
+            let mut needs_escapes = syntax == Syntax::Json && is_in_string;
+            let mut part = if UUIDS.contains(&name) {
+                Part::Uuid {
+                    is_per_key: variable.is_some(),
+                    label: variable.clone().unwrap_or(count.to_string()),
+                }
+            } else if let Some(part) = self.own_part(name)? {
+                part
+            } else {
+                match self.definition(name, false)?.ok_or_else(|| undefined(name))? {
+                    Definition::Text(text) => {
+                        pending.push(Pending { text, variable: Some(name.to_owned()), is_encoded });
+                        continue;
+                    }
+                    Definition::Secret { name, value, is_written } => {
+                        self.files.spend(value.len())?;
+                        needs_escapes &= !is_written;
+                        secrets.add(&name, &value, Naming::of(&name) == Naming::Credential)
+                    }
+                }
+            };
+            if let Part::Answer(reference) = &mut part {
+                let header = if let Syntax::Header(header) = syntax { Some(header) } else { None };
+                let mut names = header.into_iter().chain(variable.as_deref());
+                reference.is_credential |= names.any(|name| Naming::of(name) == Naming::Credential);
+            }
+            template.push(match encoding(&part, syntax, is_encoded, needs_escapes) {
+                Some(encoding) => Part::Encoded(encoding, Box::new(part)),
+                None => part,
+            });
         }
         Err("this request has too many placeholders; does a variable contain itself?".to_owned())
     }
 
-    /// A URL from its path on. Variables for the host need no value.
-    pub(super) fn without_origin(&self, url: &str) -> String {
+    /// Variables for the host need no value.
+    pub(super) fn target(&self, url: &str, secrets: &mut Credentials) -> Result<Target, String> {
+        let mut target = Target::default();
         let mut url = url.to_owned();
+        let mut path_start = None;
         for _ in 0..PLACEHOLDERS_MAX {
             url = match (first_placeholder(&url), url.split_once("://")) {
                 // A variable in or directly after the host may have the beginning of the path.
-                (Some((host, name, after)), _) if !host.contains(['/', '?']) => match self.definition(name) {
-                    _ if name.contains(".response.") => return url[host.len()..].to_owned(),
-                    Some(Definition::Text(value) | Definition::Secret(_, value)) => {
-                        [host, &value, after].concat()
+                (Some((host, name, after)), _) if !host.contains(['/', '?']) => {
+                    if let Some(Part::Answer(_)) = self.own_part(name)? {
+                        path_start = Some(host.len());
+                        break;
                     }
-                    None => [host, after].concat(),
-                },
+                    match self
+                        .definition(name, !after.split('/').next().is_some_and(|it| it.contains('@')))?
+                    {
+                        Some(Definition::Secret { name, value, .. }) if !path_in(&value).is_empty() => {
+                            target.template.push(secrets.add(&name, path_in(&value), false));
+                            let slash = if value.ends_with('/') { "/" } else { "" };
+                            let origin = host.to_owned() + origin_in(&value);
+                            path_start = Some(origin.len());
+                            url = [&origin, slash, after].concat();
+                            break;
+                        }
+                        Some(Definition::Text(value) | Definition::Secret { value, .. }) => {
+                            self.files.spend(value.len())?;
+                            [host, &value, after].concat()
+                        }
+                        None => {
+                            target.unset.push(name.to_owned());
+                            [host, after].concat()
+                        }
+                    }
+                }
                 (_, Some((scheme, rest))) if !scheme.contains(['/', '?']) => rest.to_owned(),
                 _ => break,
             };
         }
-        let path = &url[url.find(['/', '?']).unwrap_or(url.len())..];
-        format!("/{}", path.trim_start_matches('/'))
+        let (origin, path) = url.split_at(path_start.or(url.find(['/', '?'])).unwrap_or(url.len()));
+        target.login = origin.rsplit_once('@').map(|(login, _)| Encoding::FromPercent.apply(login));
+        if let (Some(_), [name, ..]) = (&target.login, &target.unset[..]) {
+            return Err(undefined(name));
+        }
+        let path =
+            if path_start.is_some() { path.to_owned() } else { format!("/{}", path.trim_start_matches('/')) };
+        // No client sends a fragment.
+        let path = path.split('#').next().unwrap_or_default();
+        target.template.extend(self.expand(path, Syntax::Url, secrets)?);
+        Ok(target)
     }
 
-    fn definition(&self, name: &str) -> Option<Definition> {
-        let secret = |name: &str, value| Definition::Secret(name.to_owned(), value);
-        if let Some(name) = ["$processEnv ", "$env.", "$dotenv "].iter().find_map(|it| name.strip_prefix(it))
-        {
-            let name = name.trim();
-            return Some(secret(name, (self.environment)(name).or_else(|| self.in_dotenv(name))?));
+    fn definition(&self, name: &str, is_origin: bool) -> Result<Option<Definition>, String> {
+        let secret =
+            |name: &str, value| Definition::Secret { name: name.to_owned(), value, is_written: false };
+        let of_process = |name: &str| self.environment.process.get(name).cloned();
+        if let Some(name) = name.strip_prefix("$dotenv ").map(str::trim) {
+            let value = self.environment.in_dotenv(name)?.or_else(|| of_process(name));
+            return Ok(value.map(|value| secret(name, value)));
         }
-        let [shared, private] = ENVIRONMENT_FILES;
+        if let Some(name) = name.strip_prefix("$processEnv ").or(name.strip_prefix("$env.")) {
+            let (name, default) = name.split_once(":-").map_or((name, None), |(name, it)| (name, Some(it)));
+            let name = name.trim();
+            let value =
+                of_process(name).map_or_else(|| self.environment.in_dotenv(name), |it| Ok(Some(it)))?;
+            let value = value.filter(|value| default.is_none() || !value.is_empty());
+            return Ok(value.or(default.map(str::to_owned)).map(|value| secret(name, value)));
+        }
         let public = |value: String| {
-            if is_credential(name) && !value.contains("{{") {
-                secret(name, value)
+            if Naming::of(name).hides(&value) && !value.contains("{{") {
+                Definition::Secret { name: name.to_owned(), value, is_written: true }
             } else {
                 Definition::Text(value)
             }
         };
-        let of_file = self.of_file.get(name).cloned().map(public);
-        of_file
-            .or_else(|| Some(secret(name, self.in_environment_file(private, name)?)))
-            .or_else(|| self.in_environment_file(shared, name).map(public))
-            .or_else(|| Some(secret(name, (self.environment)(name)?)))
+        if let Some(value) = self.source.variable(name, self.line)? {
+            return Ok(Some(public(value)));
+        }
+        Ok(match self.environment.in_files(name, is_origin)? {
+            Some(setting) if setting.is_private && setting.value.contains("{{") => {
+                return Err(format!(
+                    "the private value of {{{{{name}}}}} has a placeholder; move that into the requests"
+                ));
+            }
+            Some(setting) if setting.is_private => Some(secret(name, setting.value)),
+            Some(setting) => Some(public(setting.value)),
+            None => of_process(name).map(|value| secret(name, value)),
+        })
     }
 
-    fn in_dotenv(&self, name: &str) -> Option<String> {
-        let text = read_text(&self.folder.join(".env")).ok()?;
-        let lines = text.lines().filter_map(|line| line.trim_start_matches("export ").split_once('='));
-        let (_, value) = lines.rev().find(|(own, _)| own.trim() == name)?;
-        Some(value.trim().trim_matches(['"', '\'']).to_owned())
-    }
-
-    fn in_environment_file(&self, file: &str, name: &str) -> Option<String> {
-        let all: Value = read_text(&self.folder.join(file)).ok()?.parse().ok()?;
-        let value = LOCAL_ENVIRONMENTS.iter().rev().find_map(|environment| all[environment].get(name))?;
-        Some(value.as_str().map_or(value.to_string(), str::to_owned))
+    fn own_part(&self, name: &str) -> Result<Option<Part>, String> {
+        let (request, within) = match (name, name.split_once(".response."), name.split_once('.')) {
+            ("key", ..) => return Ok(Some(Part::Key)),
+            ("n", ..) => return Ok(Some(Part::N)),
+            ("request_id", ..) => return Ok(Some(Part::RequestId)),
+            (_, Some((request, within)), _) => (request, within.to_owned()),
+            _ if name.contains(".request.") => {
+                return Err(format!(
+                    "{{{{{name}}}}} takes a value from a request; use a variable in both places"
+                ));
+            }
+            // httpYac calls the body of an answer by the name of its request.
+            (.., Some((request, path))) if self.source.is_only_a_request(request, name) => {
+                (request, format!("body.{path}"))
+            }
+            _ => return Ok(None),
+        };
+        let place = place(&within)?;
+        let naming = Naming::of(within.rsplit('.').next().unwrap_or_default());
+        let is_credential = matches!(place, Place::Cookie(_)) || naming == Naming::Credential;
+        Ok(Some(Part::Answer(Reference { request: request.to_owned(), place, is_credential })))
     }
 }
 
+/// `is_asked`: whether the placeholder has a `%`.
+fn encoding(part: &Part, syntax: Syntax<'_>, is_asked: bool, needs_escapes: bool) -> Option<Encoding> {
+    let place = match part {
+        Part::Answer(reference) => Some(&reference.place),
+        Part::Secret(_) => None,
+        _ => return None,
+    };
+    match (place, syntax) {
+        _ if is_asked => Some(Encoding::Percent),
+        _ if needs_escapes => Some(Encoding::Json),
+        (Some(Place::Form(_)), Syntax::Url | Syntax::Form) => Some(Encoding::Percent),
+        (Some(Place::Cookie(_)), Syntax::Header(name)) if !name.eq_ignore_ascii_case("cookie") => {
+            Some(Encoding::FromPercent)
+        }
+        _ => None,
+    }
+}
+
+/// The host of a URL, which may lack its scheme, with any login and port.
+fn origin_in(url: &str) -> &str {
+    let rest = without_scheme(url);
+    &rest[..rest.find(['/', '?']).unwrap_or(rest.len())]
+}
+
+/// What follows the host, without a last slash.
+pub(super) fn path_in(url: &str) -> &str {
+    without_scheme(url)[origin_in(url).len()..].trim_end_matches('/')
+}
+
+fn without_scheme(url: &str) -> &str {
+    url.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])).map_or(url, |(_, rest)| rest)
+}
+
 /// The text before the first placeholder, its name, and the text after it.
-fn first_placeholder(text: &str) -> Option<(&str, &str, &str)> {
+pub(super) fn first_placeholder(text: &str) -> Option<(&str, &str, &str)> {
     let end = text.find("{{").and_then(|first| Some(first + text[first..].find("}}")?))?;
     // JSON may have a brace of its own before it.
     let start = text[..end].rfind("{{")?;
     Some((&text[..start], text[start + 2..end].trim(), &text[end + 2..]))
 }
 
-fn own_part(name: &str) -> Result<Option<Part>, String> {
-    let Some((request, within)) = name.split_once(".response.") else {
-        return Ok(match name {
-            "key" => Some(Part::Key),
-            "n" => Some(Part::N),
-            "request_id" => Some(Part::RequestId),
-            _ => None,
-        });
+fn place(within: &str) -> Result<Place, String> {
+    let wrong = |why: String| {
+        format!(
+            "`{within}` is not one value of an answer{why}; write `body.$.id`, `headers.ETag`, `cookies.NAME` or \
+             `form.NAME`"
+        )
     };
-    let place = match within.split_once('.').unwrap_or((within, "*")) {
+    Ok(match within.split_once('.').unwrap_or((within, "*")) {
         ("body", "*") => Place::Body(Vec::new()),
-        ("body", path) if !path.contains(['*', '/']) => Place::Body(json_path(path)?),
-        ("headers", header) => Place::Header(header.to_lowercase()),
-        ("cookies", cookie) => Place::Cookie(cookie.trim_end_matches(".value").to_owned()),
-        _ => {
-            return Err(format!(
-                "`{within}` is not one value of an answer; write `body.$.id`, `headers.ETag` or `cookies.NAME`"
-            ));
+        ("body", path) if !path.starts_with('/') => {
+            let path = if path.starts_with('$') { path.to_owned() } else { format!("$.{path}") };
+            match path_steps(&path).filter(|steps| steps.iter().all(|step| step != "*")) {
+                Some(steps) => Place::Body(steps),
+                None => {
+                    JsonPath::parse(&path).map_err(|error| wrong(format!(" ({error})")))?;
+                    Place::Query(path)
+                }
+            }
         }
-    };
-    let is_credential = matches!(place, Place::Cookie(_)) || is_credential(within);
-    Ok(Some(Part::Answer(Reference { request: request.to_owned(), place, is_credential })))
+        ("headers", header) if header != "*" => Place::Header(header.to_lowercase()),
+        ("cookies", cookie) if cookie != "*" => Place::Cookie(cookie.trim_end_matches(".value").to_owned()),
+        ("form", field) if field != "*" => Place::Form(field.to_owned()),
+        _ => return Err(wrong(String::new())),
+    })
 }
 
 fn undefined(name: &str) -> String {

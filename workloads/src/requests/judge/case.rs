@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::masks::{differences, is_less_at, leaves};
 use super::spec::{Sample, Specification, State};
+use crate::requests::exact::Compact;
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial};
 
 /// A read that gets the status 500 this often, and nothing else, shows the state of its key.
@@ -43,7 +42,7 @@ pub(super) struct Write<'t> {
 }
 
 /// A read, with what is compared of its answer.
-pub(super) type Read<'t> = (&'t Exchange, Value);
+pub(super) type Read<'t> = (&'t Exchange, Compact);
 
 /// A key that has been read after the healing.
 pub(super) struct Case<'t> {
@@ -58,7 +57,9 @@ pub(super) struct Case<'t> {
 
 /// Whether a key must be explained.
 pub(in crate::requests) fn is_judged(spec: &Specification<'_>, trial: &Trial) -> bool {
-    trial.purpose != Purpose::Replay && !trial.writes.is_empty() && trial.is_set_up(spec.file)
+    matches!(trial.purpose, Purpose::Load | Purpose::Again)
+        && !trial.writes.is_empty()
+        && trial.is_set_up(spec.file)
 }
 
 /// The last answer of each node to each read after the healing; `None` if a read has no answer.
@@ -130,7 +131,7 @@ impl<'t> Case<'t> {
         let is_ahead_of = |state: &State| {
             self.early.iter().chain(&self.late).all(|(read, answer)| {
                 let Some(due) = state.get(&read.step.request) else { return true };
-                let [due, own] = [due, answer].map(leaves);
+                let [due, own] = [due, answer].map(|it| leaves(&it.value()));
                 differences(&due, &own).iter().all(|path| is_less_at(path, &due, &own))
             })
         };
@@ -222,8 +223,10 @@ impl<'t> Case<'t> {
         let from = |sample: &Sample<'t>| {
             let pairs =
                 spec.state(sample).iter().filter_map(|(read, due)| Some((*read, due, state.get(read)?)));
-            let paths = |(read, due, own)| {
-                differences(&leaves(due), &leaves(own)).into_iter().map(move |path| (read, path))
+            let paths = |(read, due, own): (usize, &Compact, &Compact)| {
+                differences(&leaves(&due.value()), &leaves(&own.value()))
+                    .into_iter()
+                    .map(move |path| (read, path))
             };
             Vec::from_iter(pairs.flat_map(paths))
         };

@@ -6,24 +6,27 @@ use std::sync::Arc;
 use ordeal_checkers::format::{count, listed};
 use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::internal::suite::NOTES;
-use ordeal_core::internal::{Alternatives, EXPLANATION, KNOWN_AS, LEFT_OUT, SCRIPT, TABLE, TimeBound};
+use ordeal_core::internal::{
+    Alternatives, EXPLANATION, KNOWN_AS, LEFT_OUT, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE,
+    TimeBound,
+};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, RunEvent, Timeline,
     Verdict,
 };
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
 use super::case::{Case, Fit};
-use super::masks::written_path;
 use super::pairs::{Outcome, Pairs};
-use super::script::{Address, script};
+use super::script::{Address, Script};
 use super::spec::Specification;
 use super::words::{self, NAMED_MAX};
 use crate::http::local_host;
+use crate::requests::file::template::written_path;
 use crate::requests::file::{Kind, RequestFile};
-use crate::requests::trial::{Exchange, Invocation, Purpose, Trials};
+use crate::requests::trial::{Exchange, Invocation, Purpose, Received, Silence, Trials};
 
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
@@ -90,21 +93,31 @@ impl Checker for RequestChecker {
     }
 
     fn intake(&self) -> Option<Box<dyn Intake + '_>> {
-        Some(Box::new(Observed { checker: self, operations: Vec::new(), events: Vec::new() }))
+        Some(Box::new(Observed {
+            checker: self,
+            trials: Trials::default(),
+            operations: Vec::new(),
+            events: Vec::new(),
+        }))
     }
 }
 
 struct Observed<'c> {
     checker: &'c RequestChecker,
-    /// The invocation and the completion of each.
-    operations: Vec<[Event; 2]>,
+    trials: Trials,
+    /// The input of each, its invocation and completion without their values, and its answer.
+    operations: Vec<(Invocation, [Event; 2], Received)>,
     /// Those of the harness.
     events: Vec<Event>,
 }
 
 impl Intake for Observed<'_> {
     fn take(&mut self, op: &Operation<'_>) {
-        self.operations.push([op.invoke.clone(), op.complete.unwrap_or(op.invoke).clone()]);
+        let end = op.complete.unwrap_or(op.invoke);
+        let input =
+            Invocation { body: Value::Null, ..Invocation::deserialize(&op.invoke.value).unwrap_or_default() };
+        let events = [op.invoke, end].map(|event| Event { value: Value::Null, ..event.clone() });
+        self.operations.push((input, events, self.trials.answer_of(end)));
     }
 
     fn mark(&mut self, event: &Event) {
@@ -117,16 +130,10 @@ impl Intake for Observed<'_> {
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        let Observed { checker, mut operations, events } = *self;
-        operations.sort_by_key(|[_, end]| end.index);
-        let mut trials = Trials::default();
-        for [invoke, end] in operations {
-            trials.add(
-                &checker.file,
-                &Invocation::deserialize(&invoke.value).unwrap_or_default(),
-                &invoke,
-                &end,
-            );
+        let Observed { checker, mut trials, mut operations, events } = *self;
+        operations.sort_by_key(|(_, [_, end], _)| end.index);
+        for (input, [invoke, end], answer) in operations {
+            trials.add(&checker.file, &input, &invoke, &end, answer);
         }
         let spec = Specification::of(&checker.file, &trials);
         let analysis = Analysis::of(&spec, &trials, checker.has_faults);
@@ -135,7 +142,8 @@ impl Intake for Observed<'_> {
         let (violations, unconfirmed) = analysis.conclude(&faults);
         let given = checker.url.clone().map(|url| Address { url, host: None });
         let address = given.or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
-        Report { checker, analysis: &analysis, violations, unconfirmed, windows, address }.finding()
+        let silence = trials.silence().filter(|_| checker.url.is_some());
+        Report { checker, analysis: &analysis, violations, unconfirmed, windows, address, silence }.finding()
     }
 }
 
@@ -153,6 +161,8 @@ struct Report<'a, 't> {
     unconfirmed: Vec<&'a Suspect<'t>>,
     windows: Vec<FaultWindow>,
     address: Address,
+    /// What has ended the run, if Ordeal has not started the service.
+    silence: Option<&'a Silence>,
 }
 
 impl<'t> Report<'_, 't> {
@@ -190,6 +200,12 @@ impl<'t> Report<'_, 't> {
     fn doubt(&self) -> Option<String> {
         let Analysis { spec, unread, unreplayed, .. } = self.analysis;
         let file = spec.file;
+        if let Some(Silence { request, attempts, error, .. }) = self.silence {
+            return Some(format!(
+                "the service has stopped answering: `{}` failed {attempts} times in a row ({error}). See its log",
+                file.requests[*request].name
+            ));
+        }
         if let Some((request, [one, other])) = spec.unstable.first_key_value() {
             return Some(format!(
                 "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
@@ -298,7 +314,12 @@ impl<'t> Report<'_, 't> {
             }
             (_, Proof::Recurred { .. }) => {
                 anomaly.details[KNOWN_AS] = words::pair(spec.file, case.pair()).into();
-                anomaly.details[SCRIPT] = script(spec, case, &self.address).into();
+                let script = Script::of(spec, violation, &self.address);
+                anomaly.details[SCRIPT] = script.text().into();
+                anomaly.details[SCRIPT_VARIABLES] = script.variables().into_keys().collect();
+                if self.checker.url.is_none() {
+                    anomaly.details[SCRIPT_ARGUMENT] = "URL-OF-YOUR-SERVICE".into();
+                }
             }
             (_, Proof::Faults) => {}
         }
@@ -354,7 +375,9 @@ impl<'t> Report<'_, 't> {
     /// What is no violation, but may interest the owner of the service.
     fn notes(&self) -> Vec<String> {
         let spec = self.analysis.spec;
-        let mut notes = Vec::from_iter(words::not_compared(spec));
+        let mut notes =
+            Vec::from_iter(words::not_compared(spec).into_iter().chain(words::skipped_reads(spec)));
+        notes.extend(spec.file.notes.clone());
         let writes = || self.cases().flat_map(|case| &case.trial.writes);
         let is_calm = |it: &&Exchange| self.windows.iter().all(|window| it.ended_ns < window.from_ns);
         if let Some(errors) = words::unusual_errors(spec, writes().filter(is_calm)) {

@@ -7,6 +7,9 @@ use std::mem::discriminant;
 
 use serde_json::Value;
 
+use crate::requests::exact;
+use crate::requests::file::template::written_path;
+
 /// What stands for a value that is not compared.
 pub(super) const MASKED: &str = "*";
 /// The step of a path that stands for all items of a list.
@@ -14,7 +17,7 @@ pub(super) const ITEMS: &str = "*";
 /// A name of a field with this many characters, and with a digit, may be an id.
 const ID_CHARS_MIN: usize = 8;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum Compared {
     #[default]
     Wholly,
@@ -23,8 +26,8 @@ enum Compared {
     Not,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Mask {
+#[derive(Debug, Default, Hash)]
+pub(in crate::requests) struct Mask {
     compared: Compared,
     /// Whether it is an object whose names are ids. It is then compared like the list of its values.
     is_keyed_by_ids: bool,
@@ -43,7 +46,7 @@ static EXACT: Mask = Mask {
 impl Mask {
     pub(super) fn ignore(&mut self, path: &[String]) {
         let Some((step, rest)) = path.split_first() else { return self.compared = Compared::Not };
-        self.child(if step.parse::<usize>().is_ok() { ITEMS } else { step }).ignore(rest);
+        self.child(if step.parse::<isize>().is_ok() { ITEMS } else { step }).ignore(rest);
     }
 
     fn child(&mut self, step: &str) -> &mut Mask {
@@ -51,7 +54,7 @@ impl Mask {
     }
 
     /// Masks what differs between the values that two answers have at one path.
-    pub(super) fn widen(&mut self, ours: &[&Value], theirs: &[&Value]) {
+    pub(in crate::requests) fn widen(&mut self, ours: &[&Value], theirs: &[&Value]) {
         if self.compared == Compared::Not || ours == theirs {
             return;
         }
@@ -90,7 +93,7 @@ impl Mask {
     }
 
     /// What is compared of a value.
-    pub(super) fn apply(&self, value: &Value) -> Value {
+    pub(in crate::requests) fn apply(&self, value: &Value) -> Value {
         let child = |step: &str| self.children.get(step).unwrap_or(&EXACT);
         match (self.compared, self.items(value), value) {
             (Compared::Presence, _, Value::Null) => Value::Null,
@@ -113,24 +116,15 @@ impl Mask {
     }
 
     /// The masked paths, in the syntax of `@ignore`.
-    pub(super) fn paths(&self, own: &str) -> Vec<String> {
+    pub(super) fn paths(&self, own: &[String]) -> Vec<String> {
         if self.compared != Compared::Wholly {
-            return vec![own.to_owned()];
+            return vec![written_path(own)];
         }
         self.children
             .iter()
-            .flat_map(|(step, child)| child.paths(&format!("{own}{}", written(step))))
+            .flat_map(|(step, child)| child.paths(&[own, std::slice::from_ref(step)].concat()))
             .collect()
     }
-}
-
-/// A path in the syntax of `@ignore`.
-pub(super) fn written_path(path: &[String]) -> String {
-    format!("${}", String::from_iter(path.iter().map(|step| written(step))))
-}
-
-fn written(step: &str) -> String {
-    if step == ITEMS { "[*]".to_owned() } else { format!(".{step}") }
 }
 
 fn names<'v>(values: &[&'v Value]) -> BTreeSet<&'v str> {
@@ -157,7 +151,7 @@ fn are_alike<'v, T: Eq + std::hash::Hash>(
 /// The values at each path in a masked value. A list counts with its length.
 pub(super) type Leaves = BTreeMap<Vec<String>, Vec<String>>;
 
-pub(super) fn leaves(value: &Value) -> Leaves {
+pub(in crate::requests) fn leaves(value: &Value) -> Leaves {
     let mut leaves = Leaves::new();
     let mut pending = vec![(Vec::new(), value)];
     while let Some((path, value)) = pending.pop() {
@@ -171,7 +165,7 @@ pub(super) fn leaves(value: &Value) -> Leaves {
                 pending.extend(items.iter().map(|it| (below(ITEMS), it)));
                 format!("[{}]", items.len())
             }
-            other => other.to_string(),
+            other => exact::text(other),
         };
         leaves.entry(path).or_default().push(own);
     }
@@ -210,7 +204,7 @@ mod tests {
         let one = json!({ "id": "a", "items": [{ "id": 1, "n": 5 }, { "id": 2, "n": 6 }], "hint": 1 });
         let other = json!({ "id": "b", "items": [{ "id": 3, "n": 6 }, { "id": 4, "n": 5 }] });
         let mask = learnt(&one, &other);
-        assert_eq!(mask.paths("$"), ["$.hint", "$.id", "$.items[*].id"]);
+        assert_eq!(mask.paths(&[]), ["$.hint", "$.id", "$.items[*].id"]);
         let without_an_item = json!({ "id": "c", "items": [{ "id": 1, "n": 5 }] });
         let without_an_id = json!({ "id": null, "items": one["items"] });
         assert_ne!(mask.apply(&without_an_item), mask.apply(&one));

@@ -3,9 +3,10 @@
 pub(super) mod analysis;
 pub(super) mod case;
 pub(super) mod checker;
-mod masks;
+pub(super) mod masks;
 mod pairs;
 mod resets;
 mod script;
+mod signs;
 pub(super) mod spec;
 pub(super) mod words;

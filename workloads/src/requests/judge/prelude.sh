@@ -1,17 +1,45 @@
 set -u
+export LC_ALL=C
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
+: >"$dir/cookies"
 
-# send NAME METHOD PATH [OPTIONS OF CURL]: keeps the answer in files, and the cookies if $jar is set.
+# need VARIABLE PLACE: says so if a secret of the requests is not in the environment.
+need() {
+    printenv "$1" >/dev/null && return
+    printf '%s: set it to the value in %s, without Basic or Bearer\n' "$1" "$2" >&2
+    is_lacking=1
+}
+
+# send NAME METHOD PATH COOKIES [OPTIONS OF CURL]: keeps the answer in files, and its cookies if $jar is set.
 send() {
     name=$1 method=$2 path=$3
-    shift 3
-    case $path in http://* | https://*) path=${path#*://}; path=${path#*/} ;; esac
-    curl --silent --show-error --globoff --noproxy '*' --max-time 30 --request "$method" "$@" \
-        ${host:+-H "Host: $host"} \
-        --cookie "$dir/cookies" --cookie-jar "$dir/${jar:-unused}" --write-out '%{http_code}' \
+    case $path in /*) ;; *://*) path=${path#*://}; path=/${path#*/} ;; *) path=/$path ;; esac
+    cookies=$(cookies_for "$path" "$4")
+    shift 4
+    if [ "$method" = HEAD ]; then set -- "$@" --head; else set -- "$@" --request "$method"; fi
+    : >"$dir/$name.body"
+    curl ${gate:+--config "$dir/$name.gate"} --silent --show-error --globoff --compressed --noproxy '*' --max-time 30 \
+        "$@" ${host:+-H "Host: $host"} ${cookies:+-H "Cookie: $cookies"} --write-out '%{http_code}' \
         --dump-header "$dir/$name.head" --output "$dir/$name.body" \
-        --url "$url/$(printf %s "${path#/}" | sed 's/ /%20/g')" >"$dir/$name.status" || exit 2
+        --url "${url%/}$(printf %s "$path" | sed 's/ /%20/g; s/#/%23/g')" >"$dir/$name.status" || {
+        echo "$name got no answer from $url. The argument of this script is the URL of the service." >&2
+        exit 2
+    }
+    [ -z "${jar:-}" ] || keep_cookies "$name" "$path" >>"$dir/cookies"
+}
+
+# at_once EARLIER LATER DELAY: sends two requests. Each curl has started, and waits until its gate is closed.
+at_once() {
+    [ -p "$dir/$1.gate" ] || mkfifo "$dir/$1.gate" "$dir/$2.gate"
+    (gate=1; $1) &
+    earlier=$!
+    (gate=1; $2) &
+    exec 3>"$dir/$1.gate" 4>"$dir/$2.gate"
+    exec 3>&-
+    [ "$3" = 0 ] || sleep "$3"
+    exec 4>&-
+    wait $earlier && wait $! || exit 2
 }
 
 # succeeded NAME: ends the script if that request was refused, because all later answers would then be alike.
@@ -21,20 +49,71 @@ succeeded() {
     exit 2
 }
 
-# values NAME: prints each value in a JSON answer after its path, such as `.items.0.id=7`.
+# keep_cookies NAME PATH: prints the name, path and value of each cookie. curl's own jar would drop `Secure` ones.
+keep_cookies() {
+    tr -d '\r' <"$dir/$1.head" | path=${2%%\?*} year=$(date +%Y) awk -F '; *' 'tolower($0) ~ /^set-cookie:/ {
+        sub(/^[^:]*: */, ""); path = ENVIRON["path"]; sub(/\/[^\/]*$/, "", path); value = $1
+        for (at = 2; at <= NF; at++) {
+            if (tolower($at) ~ /^path=\//) path = substr($at, 6)
+            if (tolower($at) ~ /^max-age=(0|-)/) value = ""
+            if (tolower($at) ~ /^expires=/ && match($at, /[0-9][0-9][0-9][0-9]/) && substr($at, RSTART, 4) < ENVIRON["year"]) value = ""
+        }
+        sub(/\/$/, "", path); print substr($1, 1, index($1, "=") - 1) "\t" path "/\t" value
+    }'
+}
+
+# cookies_for PATH OTHERS: prints the value of the header `Cookie`.
+cookies_for() {
+    path=${1%%\?*}/ all=$2 awk -F '\t' 'index(ENVIRON["path"], $2) == 1 { last[$1 $2] = $3 }
+        END { all = ENVIRON["all"]; for (it in last) if (last[it] != "") all = last[it] (all == "" ? "" : "; ") all; print all }' \
+        "${no_jar:-$dir/cookies}"
+}
+
+# decode PATTERN: replaces the escapes of JSON, of a URL or of HTML that match the pattern.
+decode() {
+    escape=$1 awk '
+        function hex(text, at, n) { for (at = 1; at <= length(text); at++) n = n * 16 + index("0123456789abcdef", tolower(substr(text, at, 1))) - 1; return n }
+        function utf8(n) {
+            if (n < 128) return sprintf("%c", n)
+            return (n < 2048 ? sprintf("%c", 192 + int(n / 64)) : sprintf("%c%c", 224 + int(n / 4096), 128 + int(n / 64) % 64)) sprintf("%c", 128 + n % 64)
+        }
+        BEGIN { named["&amp;"] = "&"; named["&lt;"] = "<"; named["&gt;"] = ">"; named["&quot;"] = "\""; named["\\n"] = "\n"; named["\\t"] = "\t" }
+        {
+            for (text = ""; match($0, ENVIRON["escape"]); $0 = substr($0, RSTART + RLENGTH)) {
+                it = substr($0, RSTART, RLENGTH); text = text substr($0, 1, RSTART - 1)
+                if (it in named) text = text named[it]
+                else if (it ~ /^%/) text = text sprintf("%c", hex(substr(it, 2)))
+                else if (it ~ /^\\u/) text = text utf8(hex(substr(it, 3)))
+                else if (it ~ /^&#[xX]/) text = text utf8(hex(substr(it, 4, RLENGTH - 4)))
+                else text = text (it ~ /^&#/ ? utf8(substr(it, 3) + 0) : substr(it, 2))
+            }
+            print text $0
+        }'
+}
+
+# values NAME: prints each value in a JSON answer after its path, such as `.items.0.id=7`. A list has its length.
 values() {
-    grep -osE '"([^"\\]|\\.)*"|[][{},]|[^][{}:,"[:space:]]+' "$dir/$1.body" | awk '
-        /^[[{]$/ { list[++depth] = $0 == "["; step[depth] = 0; is_name = !list[depth]; next }
-        /^[]}]$/ { depth--; is_name = 0; next }
+    grep -aosE '"([^"\\]|\\.)*"|[][{},]|[^][{}:,"[:space:]]+' "$dir/$1.body" | awk '
+        function show(value, at, path) { for (at = 1; at <= depth; at++) path = path "." step[at]; print path "=" value }
+        /^[[{]$/ { is_empty[depth] = 0; list[++depth] = $0 == "["; step[depth] = 0; is_empty[depth] = 1; is_name = !list[depth]; next }
+        /^[]}]$/ { size = is_empty[depth] ? 0 : step[depth] + 1; depth--; is_name = 0; show($0 == "]" ? "[" size "]" : "{}"); next }
         /^,$/ { if (list[depth]) step[depth]++; else is_name = 1; next }
-        { gsub(/^"|"$/, ""); gsub(/\\"/, "\""); gsub(/\\\//, "/") }
+        { is_empty[depth] = 0; gsub(/^"|"$/, "") }
         is_name { step[depth] = $0; is_name = 0; next }
-        { path = ""; for (at = 1; at <= depth; at++) path = path "." step[at]; print path "=" $0 }'
+        { show($0) }' | decode '\\u[0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f]|\\["\\/]'
 }
 
 field() { values "$1" | start="$2=" awk 'index($0, ENVIRON["start"]) == 1 { print substr($0, length(ENVIRON["start"]) + 1); exit }'; }
 header() { grep -i "^$2:" "$dir/$1.head" | tail -n 1 | sed 's/^[^:]*: *//' | tr -d '\r'; }
-cookie() { name=$2 awk '$6 == ENVIRON["name"] { print $7 }' "$dir/cookies"; }
+cookie() { name=$2 awk -F '\t' '$1 == ENVIRON["name"] { last = $3 } END { print substr(last, length(ENVIRON["name"]) + 2) }' "$dir/cookies"; }
+form() {
+    tr '\r\n' '  ' <"$dir/$1.body" | grep -aoiE '<(input|meta)[^>]*>' | grep -aF -e "name=\"$2\"" -e "name='$2'" -e "name=$2 " |
+        grep -aoiE " (value|content)=(\"[^\"]*|'[^']*|[^ >]*)" | sed -E "s/^[^=]*=[\"']?//; q" |
+        decode '&(#[0-9]+|#[xX][0-9A-Fa-f]+|amp|lt|gt|quot);'
+}
+json() { printf '%s\n' "$1" | sed 's/[\\"]/\\&/g' | awk '{ printf "%s%s", (NR > 1 ? "\\n" : ""), $0 }'; }
+percent() { printf %s "$1" | od -An -v -tx1 | tr -d '\n' | tr ' ' % | decode '%(3[0-9]|[46][1-9a-f]|[57][0-9a]|2[de]|5f)'; }
+from_percent() { printf '%s\n' "$1" | decode '%[0-9A-Fa-f][0-9A-Fa-f]'; }
 uuid() { printf '%s' "$key $*" | md5sum | sed -E 's/(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/\1-\2-4\3-a\4-\5/'; }
 fresh_key() { key=k$(od -An -N6 -tx1 /dev/urandom | tr -d ' \n'); }
 
@@ -46,15 +125,17 @@ basic() {
     esac
 }
 
-# show NAME PATH...: prints the status of an answer, and its values at these paths.
+# show NAME PATH...: prints the status of an answer, and its values at these paths. A page has paths such as `.line 7`.
 show() {
     name=$1
     shift
     printf '%s %s' "$name" "$(cat "$dir/$name.status")"
+    { values "$name"; awk '{ print ".line " NR "=" $0 }' "$dir/$name.body"; } | sed -E "s/$key/{key}/g; s/$dates/{time}/g"'
+        :again
+        s/^([^=]*)\.[0-9]+([.=])/\1.*\2/
+        t again' >"$dir/$name.values"
     for path; do
-        values "$name" | sed -E ':again
-            s/^([^=]*)\.[0-9]+([.=])/\1.*\2/
-            t again' | start="$path=" awk 'index($0, ENVIRON["start"]) == 1 { print " " $0 }' | sort
+        start="$path=" awk 'index($0, ENVIRON["start"]) == 1 { print " " $0 }' "$dir/$name.values" | sort
     done | tr -d '\000-\037\177'
     printf '; '
 }

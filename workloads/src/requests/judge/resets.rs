@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
 use super::masks::{Leaves, differences, is_less_at, leaves};
+use crate::requests::exact::Compact;
 use crate::requests::trial::{Exchange, Purpose, Trials};
 
 /// It must show on one of this many keys. A lost write only shows on the keys that were written just before a fault.
@@ -16,7 +15,7 @@ const KEYS_PER_RESET_MAX: usize = 4;
 pub(super) type Field = (usize, Vec<String>);
 
 /// `compared`: what is compared of an answer.
-pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Value) -> Vec<Field> {
+pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Compact) -> Vec<Field> {
     let mut keys = 0;
     let mut resets: BTreeMap<Field, usize> = BTreeMap::new();
     for trial in trials.all.iter().filter(|it| it.purpose == Purpose::Load && !it.late.is_empty()) {
@@ -24,7 +23,9 @@ pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Value) -> Ve
         for early in trial.early.iter().filter(|it| it.is_success()) {
             let late = trial.late.iter().rfind(|it| it.step == early.step && it.status == early.status);
             let Some(late) = late.filter(|late| late.body != early.body) else { continue };
-            if let Some(path) = sole_decrease(&leaves(&compared(early)), &leaves(&compared(late))) {
+            if let Some(path) =
+                sole_decrease(&leaves(&compared(early).value()), &leaves(&compared(late).value()))
+            {
                 *resets.entry((early.step.request, path)).or_default() += 1;
             }
         }

@@ -1,20 +1,27 @@
 //! A shell script that sends a race again with `curl`, after the orders of its writes.
 //!
-//! Every text of the file or of the service is a quoted word. Credentials come from the environment.
+//! Every text of the file or of the service is a quoted word. Secrets come from the environment. The script only exits
+//! with 0 if it could have seen the violation.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use percent_encoding::utf8_percent_encode;
+
+use super::analysis::{Proof, Violation};
 use super::case::Case;
-use super::masks::leaves;
+use super::signs::Signs;
 use super::spec::Specification;
-use crate::requests::file::template::{Part, Place, Template};
+use crate::requests::file::template::{Encoding, NOT_IN_URL, Part, Place, Template};
 use crate::requests::file::{Kind, Request, RequestFile};
-use crate::requests::trial::{ANY_KEY, ANY_TIME, Step};
+use crate::requests::trial::{DATES, Exchange, Sequence, Step};
 
 /// The functions that every script has.
 const PRELUDE: &str = include_str!("prelude.sh");
-const TRIES: usize = 50;
+const TRIES_MIN: usize = 50;
+/// At the rate of the run, so many tries would go wrong. At half of it, none does in one case of a thousand.
+const EXPECTED_FAILURES: usize = 14;
+const LABELS: [&str; 2] = ["first", "second"];
 
 /// Where the service is, unless the script is told another place.
 #[derive(Default)]
@@ -24,104 +31,195 @@ pub(super) struct Address {
     pub(super) host: Option<String>,
 }
 
-pub(super) fn script<'t>(spec: &Specification<'t>, case: &Case<'t>, address: &Address) -> String {
-    let file = spec.file;
-    let scenario = case.scenario();
-    let once = |kind| Vec::from_iter(file.of_kind(kind).into_iter().map(|request| Step { request, n: 0 }));
-    let line = |&step: &Step| {
-        let name = name(file, step.request);
-        let is_setup = file.requests[step.request].kind == Kind::Setup;
-        let check = if is_setup { format!("; succeeded {name}") } else { String::new() };
-        format!("    {}{check}\n", send(file, step, &name))
-    };
-    let sent = |steps: &[Step]| String::from_iter(steps.iter().map(line));
-    let settle = format!("sleep {}", file.settle_ms as f64 / 1e3);
-    let mut text = format!(
-        "#!/bin/sh\n# sh THIS-FILE [URL]: sends two writes in each order, and then at once. Exits with 1 if that goes wrong.\n\
-         url=${{1:-{}}}\nhost={}\n[ $# = 0 ] || host=\n{PRELUDE}\n",
-        quoted(&address.url),
-        quoted(address.host.as_deref().unwrap_or_default())
-    );
-    let secrets = file
-        .requests
-        .iter()
-        .flat_map(Request::parts)
-        .filter_map(|it| if let Part::Secret(name) = it { Some(name) } else { None });
-    for name in BTreeSet::from_iter(secrets) {
-        let _ = writeln!(
-            text,
-            r#": "${{{}:?set it to the credential in the requests, without Basic or Bearer}}""#,
-            word(name)
+pub(super) struct Script<'a, 't> {
+    spec: &'a Specification<'t>,
+    case: &'a Case<'t>,
+    proof: Proof,
+    address: &'a Address,
+    scenario: Sequence,
+    signs: Signs,
+}
+
+impl<'a, 't> Script<'a, 't> {
+    pub(super) fn of(
+        spec: &'a Specification<'t>,
+        violation: &Violation<'a, 't>,
+        address: &'a Address,
+    ) -> Self {
+        let case = &violation.example.case;
+        Script {
+            spec,
+            case,
+            proof: violation.proof,
+            address,
+            scenario: case.scenario(),
+            signs: Signs::of(spec, case),
+        }
+    }
+
+    fn logins(&self) -> Vec<Step> {
+        self.spec.file.of_kind(Kind::Once).into_iter().map(|request| Step { request, n: 0 }).collect()
+    }
+
+    fn reads(&self) -> Vec<Step> {
+        self.signs.answers.keys().copied().filter(|step| !self.scenario.writes.contains(step)).collect()
+    }
+
+    fn requests(&self) -> impl Iterator<Item = &Request> {
+        let steps =
+            [self.logins(), self.scenario.lead.clone(), self.scenario.writes.clone(), self.reads()].concat();
+        steps.into_iter().map(|step| &self.spec.file.requests[step.request])
+    }
+
+    /// The variables from which it takes secrets, each with the line of a request that has it.
+    pub(super) fn variables(&self) -> BTreeMap<String, usize> {
+        let mut variables = BTreeMap::new();
+        for request in self.requests() {
+            for part in request.parts() {
+                if let Part::Secret(name) = part {
+                    variables.entry(word(name)).or_insert(request.line);
+                }
+            }
+        }
+        variables
+    }
+
+    /// Why a try that goes right proves nothing.
+    fn blindness(&self) -> Option<&'static str> {
+        let writes = &self.case.trial.writes;
+        if !self.signs.are_sufficient {
+            Some("it cannot compare the part of the answers that was wrong")
+        } else if matches!(self.proof, Proof::Recurred { is_alone: false, .. }) {
+            Some("the race was only seen while other keys raced too")
+        } else if writes.iter().any(|it| it.node != writes[0].node) {
+            Some("the race was seen between two servers, and it sends to one")
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let file = self.spec.file;
+        let mut text = format!(
+            "#!/bin/sh\n# sh THIS-FILE [URL]: sends two writes in each order, and then at once. It exits with 1 if that goes \
+             wrong, with 0 if not,\n# with 2 if it cannot send them, and with 3 if it cannot tell.\n\
+             url=${{1:-{}}}\nhost={}\n[ $# = 0 ] || host=\ndates={}\n{PRELUDE}\n",
+            quoted(&self.address.url),
+            quoted(self.address.host.as_deref().unwrap_or_default()),
+            quoted(DATES)
         );
+        let needs_search = |place: &Place| match place {
+            Place::Body(steps) => steps.iter().any(|step| step.parse::<i32>().is_ok_and(i32::is_negative)),
+            other => matches!(other, Place::Query(_)),
+        };
+        if self.requests().flat_map(Request::references).any(|it| needs_search(&it.place)) {
+            text += "echo 'This script cannot search an answer by JSONPath. Run Ordeal again.' >&2\nexit 3\n";
+        }
+        for (name, line) in self.variables() {
+            let _ = writeln!(text, "need {name} {}", quoted(&format!("{}:{line}", file.name)));
+        }
+        text + "[ -z \"${is_lacking:-}\" ] || exit 2\n" + &self.functions() + &self.main()
     }
-    let _ = write!(
-        text,
-        "log_in() {{\n    fresh_key; jar=cookies\n{}    touch \"$dir/cookies\"; cp \"$dir/cookies\" \"$dir/login\"\n}}\n",
-        sent(&once(Kind::Once))
-    );
-    let _ = write!(
-        text,
-        "prepare() {{\n    fresh_key; jar=cookies; cp \"$dir/login\" \"$dir/cookies\"\n{}    jar=; {settle}\n}}\n",
-        sent(&scenario.lead)
-    );
-    for (label, &step) in ["first", "second"].iter().zip(&scenario.writes) {
-        let _ = writeln!(text, "{label}() {{\n    {}\n}}", send(file, step, label));
+
+    fn settle(&self) -> String {
+        format!("sleep {}", self.spec.file.settle_ms as f64 / 1e3)
     }
-    let _ = write!(
-        text,
-        "result() {{\n    {settle}\n{}    show first; show second{}\n}}\n",
-        sent(&once(Kind::Read)),
-        shown_reads(spec, case)
-    );
-    // Once is what a request that is sent twice should amount to.
-    let orders = if case.writes.len() == 1 {
-        r#"first; cp "$dir/first.status" "$dir/second.status"; result"#.to_owned()
-    } else {
-        format!("first; {settle}; second; result; echo; prepare; second; {settle}; first; result")
-    };
-    let status = |step: &Step| {
-        case.trial.writes.iter().find(|it| it.step == *step).and_then(|it| it.status).unwrap_or(0)
-    };
-    let [first, second] = [0, 1].map(|at| scenario.writes.get(at).map_or(0, status));
-    let _ = write!(
-        text,
-        r#"
+
+    fn functions(&self) -> String {
+        let file = self.spec.file;
+        let line = |&step: &Step| {
+            let name = name(file, step.request);
+            let is_setup = file.requests[step.request].kind == Kind::Setup;
+            let check = if is_setup { format!("; succeeded {name}") } else { String::new() };
+            format!("    {}{check}\n", send(file, step, &name))
+        };
+        let [logins, lead, reads] = [&self.logins(), &self.scenario.lead, &self.reads()]
+            .map(|steps| String::from_iter(steps.iter().map(line)));
+        let settle = self.settle();
+        let mut text = format!(
+            "log_in() {{\n    fresh_key; jar=1\n{logins}    cp \"$dir/cookies\" \"$dir/login\"\n}}\n\
+             prepare() {{\n    fresh_key; jar=1; cp \"$dir/login\" \"$dir/cookies\"\n{lead}    jar=; {settle}\n}}\n\
+             read_all() {{\n    {settle}\n{reads}}}\n"
+        );
+        for (label, &step) in LABELS.iter().zip(&self.scenario.writes) {
+            let _ = writeln!(text, "{label}() {{\n    {}\n}}", send(file, step, label));
+        }
+        text += "result() {\n    read_all";
+        for (step, paths) in &self.signs.answers {
+            let label = self.scenario.writes.iter().position(|it| it == step).map(|at| LABELS[at].to_owned());
+            let _ = write!(text, "\n    show {}", label.unwrap_or(name(file, step.request)));
+            paths.iter().for_each(|path| {
+                text += &format!(" {}", quoted(&dotted(path).replace(char::is_control, "")))
+            });
+        }
+        text + "\n    echo\n}\n"
+    }
+
+    /// The write of the race that has this label.
+    fn write(&self, label: usize) -> Option<&Exchange> {
+        let step = self.scenario.writes.get(label)?;
+        self.case.trial.writes.iter().find(|it| it.step == *step)
+    }
+
+    /// The commands for one order. A write that it leaves out counts as answered like that of the race.
+    fn order(&self, order: &Sequence) -> String {
+        let mut commands = vec!["prepare".to_owned()];
+        for (at, label) in LABELS.iter().enumerate() {
+            let status = self.write(at).and_then(|it| it.status).unwrap_or(0);
+            commands.push(format!(r#"printf {status} >"$dir/{label}.status"; : >"$dir/{label}.body""#));
+        }
+        let replay = self.spec.samples(order).first().and_then(|it| it.trial.writes.first());
+        for (place, step) in order.writes.iter().enumerate() {
+            let label = LABELS[self.scenario.writes.iter().position(|it| it == step).unwrap_or(0)];
+            commands.extend([label.to_owned(), self.settle()]);
+            if place == 0 && replay.is_some_and(Exchange::is_success) {
+                commands.push(format!("succeeded {label}"));
+            }
+        }
+        format!("    {}; result\n", commands.join("; "))
+    }
+
+    fn main(&self) -> String {
+        let orders = String::from_iter(self.case.orders().iter().map(|order| self.order(order)));
+        let tries = match self.proof {
+            Proof::Recurred { wrong, tries, .. } => TRIES_MIN.max(EXPECTED_FAILURES * tries / wrong.max(1)),
+            Proof::Faults => TRIES_MIN,
+        };
+        let [first, second] = [0, 1].map(|at| self.write(at).and_then(|it| it.status).unwrap_or(0));
+        let began_ns = [0, 1].map(|at| self.write(at).map_or(0, |it| it.began_ns));
+        let race = if began_ns[0] <= began_ns[1] { "first second" } else { "second first" };
+        let delay = began_ns[0].abs_diff(began_ns[1]) as f64 / 1e9;
+        let mut doubt = format!("doubt={}", quoted(self.blindness().unwrap_or_default()));
+        if self.signs.are_changing {
+            doubt += r#"
+# If nothing, one write and both writes look alike, the answers have changed their form.
+sights=$(prepare; result; prepare; first; result; prepare; second; result; printf '%s\n' "$orders") || exit 2
+[ "$(printf '%s\n' "$sights" | sed -E 's/(first|second) [0-9]+; //g' | sort -u | wc -l)" -gt 1 ] || doubt='it sees no effect of the writes'"#;
+        }
+        format!(
+            r#"
 log_in
-orders=$(prepare; {orders}) || exit 2
+orders=$(
+{orders}) || exit 2
 printf 'One at a time:\n%s\n' "$orders"
-for try in $(seq {TRIES}); do
+{doubt}
+for try in $(seq {tries}); do
     prepare
-    first & second & wait
+    if [ $((try % 2)) = 1 ]; then at_once {race} 0; else at_once {race} {delay:.4}; fi
+    [ "$(cat "$dir/first.status") $(cat "$dir/second.status")" = '{first} {second}' ] || continue
     got=$(result) || exit 2
-    case $got in 'first {first}; second {second};'*) ;; *) continue ;; esac
-    printf '%s\n' "$orders" | grep -qxF -- "$got" && continue
+    printf '%s\n' "$orders" | grep -aqxF -- "$got" && continue
     printf 'At once, in try %s, on the key %s:\n%s\n' "$try" "$key" "$got"
     exit 1
 done
-echo 'It did not go wrong in {TRIES} tries.'
+if [ -n "$doubt" ]; then
+    echo "This script cannot tell whether the race is gone, because $doubt. Run Ordeal again."
+    exit 3
+fi
+echo 'It did not go wrong in {tries} tries.'
 "#
-    );
-    text
-}
-
-/// The commands that print the reads, each with the values that tell the key from its orders.
-fn shown_reads<'t>(spec: &Specification<'t>, case: &Case<'t>) -> String {
-    let differing = BTreeSet::from_iter(case.differences(spec).into_iter().flatten());
-    let mut text = String::new();
-    for (read, answer) in case.state(spec) {
-        let orders = case.orders();
-        let due = orders.iter().filter_map(|order| spec.state(spec.samples(order).first()?).get(&read));
-        let all = Vec::from_iter(due.chain([&answer]).map(leaves));
-        let varies = |value: &String| value == "\"*\"" || value.contains(ANY_KEY) || value.contains(ANY_TIME);
-        let is_fixed = |path: &Vec<String>| !all.iter().filter_map(|it| it.get(path)).flatten().any(varies);
-        let _ = write!(text, "; show {}", name(spec.file, read));
-        for (_, path) in
-            differing.iter().filter(|(of, path)| *of == read && !path.is_empty() && is_fixed(path))
-        {
-            let _ = write!(text, " {}", quoted(&dotted(path).replace(char::is_control, "")));
-        }
+        )
     }
-    text
 }
 
 fn dotted(path: &[String]) -> String {
@@ -142,36 +240,63 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-fn send(file: &RequestFile, Step { request, n }: Step, label: &str) -> String {
-    let Request { method, url, headers, body, .. } = &file.requests[request];
-    let own = name(file, request);
-    let part = |part: &Part| match part {
-        Part::Text(text) => quoted(text),
-        Part::Key => r#""$key""#.to_owned(),
-        Part::N => n.to_string(),
-        Part::RequestId => format!(r#""$(uuid {own} {n})""#),
-        Part::Uuid { label, is_per_key: true } => format!(r#""$(uuid {})""#, word(label)),
-        Part::Uuid { label, is_per_key: false } => format!(r#""$(uuid {own} {n} {})""#, word(label)),
-        Part::Secret(name) => format!(r#""${}""#, word(name)),
+fn send(file: &RequestFile, step: Step, label: &str) -> String {
+    let Request { method, url, headers, body, has_no_cookie_jar, .. } = &file.requests[step.request];
+    let filled = |template: &Template| match &template[..] {
+        [] => quoted(""),
+        parts => String::from_iter(parts.iter().map(|part| shell_word(file, step, part))),
+    };
+    let encoded = |part: &Part| match part {
+        Part::Text(text) => Part::Text(utf8_percent_encode(text, NOT_IN_URL).to_string()),
+        other => other.clone(),
+    };
+    let header =
+        |name: &str| headers.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value);
+    let cookies = header("cookie").map_or(quoted(""), filled);
+    let mut command =
+        format!("send {label} {} {} {cookies}", word(method), filled(&url.iter().map(encoded).collect()));
+    for (name, value) in headers {
+        let _ = match &*name.to_lowercase() {
+            "cookie" => Ok(()),
+            _ if value.is_empty() => write!(command, " -H {}", quoted(&format!("{name};"))),
+            "authorization" => write!(command, r#" -H 'Authorization: '"$(basic {})""#, filled(value)),
+            _ => write!(command, " -H {}{}", quoted(&format!("{name}: ")), filled(value)),
+        };
+    }
+    if !body.is_empty() || ["POST", "PUT", "PATCH"].contains(&&**method) {
+        // Otherwise curl calls the body a form.
+        let no_type = if header("content-type").is_none() { " -H Content-Type:" } else { "" };
+        let _ = write!(command, "{no_type} --data-raw {}", filled(body));
+    }
+    if *has_no_cookie_jar { format!("(jar= no_jar=/dev/null; {command}) || exit 2") } else { command }
+}
+
+fn shell_word(file: &RequestFile, step: Step, part: &Part) -> String {
+    let own = format!("{} {}", name(file, step.request), step.n);
+    let command = match part {
+        Part::Text(text) => return quoted(text),
+        Part::Key => return r#""$key""#.to_owned(),
+        Part::N => return step.n.to_string(),
+        Part::Secret(name) => return format!(r#""${}""#, word(name)),
+        Part::RequestId => format!("uuid {own}"),
+        Part::Uuid { label, is_per_key: true } => format!("uuid {}", word(label)),
+        Part::Uuid { label, is_per_key: false } => format!("uuid {own} {}", word(label)),
+        Part::Encoded(Encoding::Json, part) => format!("json {}", shell_word(file, step, part)),
+        Part::Encoded(Encoding::Percent, part) => format!("percent {}", shell_word(file, step, part)),
+        Part::Encoded(Encoding::FromPercent, part) => {
+            format!("from_percent {}", shell_word(file, step, part))
+        }
         Part::Answer(it) => match &it.place {
-            Place::Body(path) if path.is_empty() => format!(r#""$(cat "$dir/{}.body")""#, word(&it.request)),
-            Place::Body(path) => format!(r#""$(field {} {})""#, word(&it.request), quoted(&dotted(path))),
-            Place::Header(name) => format!(r#""$(header {} {})""#, word(&it.request), quoted(name)),
-            Place::Cookie(name) => format!(r#""$(cookie {} {})""#, word(&it.request), quoted(name)),
+            Place::Body(path) if path.is_empty() => {
+                format!(r#"sed 's/^"//; s/"$//' "$dir/{}.body""#, word(&it.request))
+            }
+            Place::Body(path) => format!("field {} {}", word(&it.request), quoted(&dotted(path))),
+            Place::Header(name) => format!("header {} {}", word(&it.request), quoted(name)),
+            Place::Cookie(name) => format!("cookie {} {}", word(&it.request), quoted(name)),
+            Place::Form(name) => format!("form {} {}", word(&it.request), quoted(name)),
+            // The script has ended before.
+            Place::Query(_) => "false".to_owned(),
         },
     };
-    let filled = |template: &Template| String::from_iter(template.iter().map(part));
-    let mut command = format!("send {label} {} {}", word(method), filled(url));
-    for (name, value) in headers {
-        let value = if name.eq_ignore_ascii_case("authorization") {
-            format!(r#""$(basic {})""#, filled(value))
-        } else {
-            filled(value)
-        };
-        let _ = write!(command, " -H {}{value}", quoted(&format!("{name}: ")));
-    }
-    if !body.is_empty() {
-        let _ = write!(command, " --data-raw {}", filled(body));
-    }
-    command
+    format!(r#""$({command})""#)
 }

@@ -4,10 +4,10 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::internal::HttpStatus;
-use serde_json::Value;
 
 use super::masks::{Mask, differences, leaves};
 use super::resets::{self, Field};
+use crate::requests::exact::{self, Compact};
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
 
@@ -15,7 +15,7 @@ use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
 const ERRORS_MIN: usize = 3;
 
 /// What is compared of the answer to each read.
-pub(super) type State = BTreeMap<usize, Value>;
+pub(super) type State = BTreeMap<usize, Compact>;
 
 /// A replay that counts.
 pub(in crate::requests) struct Sample<'t> {
@@ -33,8 +33,8 @@ pub(in crate::requests) struct Specification<'t> {
     /// The counters that are not compared because they were reset.
     pub(super) resets: Vec<Field>,
     /// The forms of answer that each request gets, and those with which a write has changed the state.
-    usual: BTreeSet<(usize, &'t str)>,
-    effective: BTreeSet<(usize, &'t str)>,
+    usual: BTreeSet<(usize, u64)>,
+    effective: BTreeSet<(usize, u64)>,
     changing: OnceCell<BTreeSet<(usize, Vec<String>)>>,
 }
 
@@ -84,7 +84,7 @@ impl<'t> Specification<'t> {
                     .for_each(|(ours, theirs)| spec.compare(ours, theirs));
                 let aged = trial.late.iter().filter(|late| late.is_decided());
                 aged.zip(&trial.early).for_each(|(late, early)| spec.compare(late, early));
-                spec.usual.extend(exchanges(trial).map(|it| (it.step.request, &*it.form)));
+                spec.usual.extend(exchanges(trial).map(|it| (it.step.request, it.form)));
             }
             let samples = replays.into_iter().map(|trial| Sample { trial, state: OnceCell::new() });
             spec.samples.insert(sequence, samples.collect());
@@ -92,7 +92,7 @@ impl<'t> Specification<'t> {
         let changing = spec.samples.iter().filter(|(sequence, _)| spec.has_effect(sequence));
         let last_writes =
             changing.flat_map(|(_, samples)| samples.iter().filter_map(|it| it.trial.writes.last()));
-        spec.effective = last_writes.map(|it| (it.step.request, &*it.form)).collect();
+        spec.effective = last_writes.map(|it| (it.step.request, it.form)).collect();
         spec
     }
 
@@ -108,7 +108,9 @@ impl<'t> Specification<'t> {
         } else if ours.is_success() {
             let ignored = || ignoring(self.file, &self.resets, request);
             let mask = self.masks.entry((request, status)).or_insert_with(ignored);
-            mask.widen(&[&ours.body], &[&theirs.body]);
+            if ours.body != theirs.body {
+                mask.widen(&[&ours.body.value()], &[&theirs.body.value()]);
+            }
         }
     }
 
@@ -117,15 +119,16 @@ impl<'t> Specification<'t> {
     }
 
     /// What is compared of an answer. Of an error, that is only the status.
-    pub(super) fn answer(&self, exchange: &Exchange) -> Value {
+    pub(super) fn answer(&self, exchange: &Exchange) -> Compact {
         let request = exchange.step.request;
+        let masked = |mask: &Mask| exchange.body.derived(mask, |body| mask.apply(body));
         match exchange.status {
             Some(status @ ..300) => match self.masks.get(&(request, status)) {
-                Some(mask) => mask.apply(&exchange.body),
-                None => ignoring(self.file, &self.resets, request).apply(&exchange.body),
+                Some(mask) => masked(mask),
+                None => masked(&ignoring(self.file, &self.resets, request)),
             },
-            Some(status) => HttpStatus(status).to_string().into(),
-            None => "no answer".into(),
+            Some(status) => Compact::of(&HttpStatus(status).to_string().into()),
+            None => Compact::of(&"no answer".into()),
         }
     }
 
@@ -171,12 +174,12 @@ impl<'t> Specification<'t> {
 
     /// Whether the request also gets such an answer when it is alone. Another answer may mean anything.
     pub(super) fn is_usual(&self, exchange: &Exchange) -> bool {
-        self.usual.contains(&(exchange.step.request, &exchange.form))
+        self.usual.contains(&(exchange.step.request, exchange.form))
     }
 
     /// Whether the answer is one that has come with an effect. Some services refuse with the status 200.
     pub(super) fn is_acknowledged(&self, write: &Exchange) -> bool {
-        self.effective.contains(&(write.step.request, &write.form))
+        self.effective.contains(&(write.step.request, write.form))
     }
 
     /// Whether the replays show different values at this path of a read. Otherwise, no write is known to change it.
@@ -187,7 +190,8 @@ impl<'t> Specification<'t> {
             for (&read, answer) in
                 self.samples.values().flat_map(|all| all.first()).flat_map(|it| self.state(it))
             {
-                if !answer.is_string() {
+                let answer = &answer.value();
+                if !answer.is_string() || exact::number_in(answer.as_str().unwrap_or_default()).is_some() {
                     let first = firsts.entry(read).or_insert_with(|| leaves(answer));
                     changing.extend(differences(first, &leaves(answer)).into_iter().map(|path| (read, path)));
                 }
@@ -199,7 +203,7 @@ impl<'t> Specification<'t> {
 
     /// The paths in the answers to a request that are not compared.
     pub(super) fn masked_paths(&self, request: usize) -> BTreeSet<String> {
-        self.masks.range((request, 0)..(request, 300)).flat_map(|(_, mask)| mask.paths("$")).collect()
+        self.masks.range((request, 0)..(request, 300)).flat_map(|(_, mask)| mask.paths(&[])).collect()
     }
 }
 

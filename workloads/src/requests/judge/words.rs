@@ -9,13 +9,14 @@ use super::analysis::{Flaw, Proof, TRIES_ALONE, Violation};
 use super::case::Case;
 use super::masks::MASKED;
 use super::spec::{Specification, State};
+use crate::requests::exact::{self, Compact};
 use crate::requests::file::template::Part;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Exchange, Step};
 
 /// The most characters of one answer, and the most paths in a sentence.
 const ANSWER_CHARS: usize = 700;
-pub(super) const NAMED_MAX: usize = 12;
+pub(in crate::requests) const NAMED_MAX: usize = 12;
 
 /// How verdicts and `--known` name two writes.
 pub(super) fn pair(file: &RequestFile, [first, second]: [usize; 2]) -> String {
@@ -109,7 +110,11 @@ fn answers(spec: &Specification<'_>, writes: &[Exchange], separator: &str) -> St
     let answer = |write: &Exchange| {
         let request = &spec.file.requests[write.step.request];
         let status = status_of(write.status);
-        let body = if request.is_strict { format!(" {}", shown(&spec.answer(write))) } else { String::new() };
+        let body = if request.is_strict {
+            format!(" {}", shown(&spec.answer(write).value()))
+        } else {
+            String::new()
+        };
         let has_namesake =
             writes.iter().any(|it| it.step.request == write.step.request && it.step != write.step);
         let n = if has_namesake && request.parts().any(|it| *it == Part::N) {
@@ -126,8 +131,9 @@ fn answers(spec: &Specification<'_>, writes: &[Exchange], separator: &str) -> St
 fn contrasted(file: &RequestFile, states: &[&State]) -> Vec<String> {
     let mut texts = vec![String::new(); states.len()];
     for read in file.of_kind(Kind::Read) {
-        let answers =
-            Vec::from_iter(states.iter().map(|state| state.get(&read).cloned().unwrap_or_default()));
+        let answers = Vec::from_iter(
+            states.iter().map(|state| state.get(&read).map(Compact::value).unwrap_or_default()),
+        );
         if answers.iter().any(|answer| *answer != answers[0]) {
             for (text, answer) in texts.iter_mut().zip(contrast(answers)) {
                 *text += &format!(" {} → {}", file.requests[read].name, shown(&answer));
@@ -186,7 +192,7 @@ fn shown(value: &Value) -> String {
         }
         Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(shown)).join(", ")),
         Value::String(text) if text == "…" || text.starts_with("HTTP ") => text.clone(),
-        other => other.to_string(),
+        other => exact::text(other),
     };
     cut(&text, ANSWER_CHARS).into_owned()
 }
@@ -221,6 +227,20 @@ pub(super) fn not_compared(spec: &Specification<'_>) -> Option<String> {
     (!reads.is_empty()).then(|| format!("not compared, besides dates: {}", reads.join("; ")))
 }
 
+/// The reads that no replay has ended with; `None` if there are none.
+pub(super) fn skipped_reads(spec: &Specification<'_>) -> Option<String> {
+    let replays = Vec::from_iter(spec.samples.values().flat_map(|all| all.first()).map(|it| it.trial));
+    let mut reads = spec.file.of_kind(Kind::Read);
+    reads.retain(|&read| replays.iter().flat_map(|it| &it.early).all(|it| it.step.request != read));
+    let names = Vec::from_iter(reads.iter().map(|&read| format!("`{}`", spec.file.requests[read].name)));
+    (!names.is_empty() && !replays.is_empty()).then(|| {
+        format!(
+            "reads that are not compared, because they name no key or lack a value: {}",
+            listed(&names, NAMED_MAX, ", ")
+        )
+    })
+}
+
 /// A line for each request of the setup, for each read after it, and for each write that was sent alone.
 pub(in crate::requests) fn tour(spec: &Specification<'_>) -> Vec<String> {
     let file = spec.file;
@@ -233,7 +253,7 @@ pub(in crate::requests) fn tour(spec: &Specification<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some((_, fresh)) = sequences.first() {
         let line = |it: &Exchange| {
-            format!("{} → {}", answers(spec, std::slice::from_ref(it), ""), shown(&it.body))
+            format!("{} → {}", answers(spec, std::slice::from_ref(it), ""), shown(&it.body.value()))
                 .replace(" → null", "")
         };
         lines.extend(fresh.lead.iter().chain(&fresh.early).map(line));
@@ -251,6 +271,6 @@ pub(in crate::requests) fn tour(spec: &Specification<'_>) -> Vec<String> {
         };
         lines.push(format!("{after}{}{effect}", answers(spec, &trial.writes, "")));
     }
-    lines.extend(not_compared(spec));
+    lines.extend(not_compared(spec).into_iter().chain(skipped_reads(spec)));
     lines
 }

@@ -8,54 +8,39 @@
 //!
 //! The checker goes by the status alone.
 
+use std::io::Read;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use flate2::read::MultiGzDecoder;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
-use hyper::header::{CONTENT_LENGTH, COOKIE, LOCATION, TRANSFER_ENCODING};
+use hyper::header::{CONTENT_ENCODING, CONTENT_LENGTH, COOKIE, LOCATION, TRANSFER_ENCODING};
 use ordeal_core::{BoxFuture, CLIENT_ERROR, Client, Op, Outcome};
+use ordeal_os::logs::Hold;
 use ordeal_os::secrets;
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use regex_lite::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use url::{Position, Url};
 
-use super::session::{Filling, Session, Values, mask_from_now_on};
-use crate::http::{Effect, Failure, HttpClient, HttpError, Reply};
-use crate::requests::file::template::Part;
-use crate::requests::file::{Kind, Request, is_credential};
-use crate::requests::trial::{Invocation, Role, is_decision};
+use super::masking;
+use super::session::{Filling, Session};
+use super::values::{Answer, Values};
+use crate::http::{BODY_BYTES_MAX, Effect, Failure, HttpClient, HttpError, Reply};
+use crate::requests::exact;
+use crate::requests::file::template::{Part, pattern};
+use crate::requests::file::{Kind, Request};
+use crate::requests::trial::{Invocation, Role, is_decision, recorded};
 
-/// What a URL cannot have as it is.
-const NOT_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'#').add(b'<').add(b'>').add(b'`');
 /// Of a larger body, only the size is recorded.
-const BODY_BYTES_MAX: usize = 256 << 10;
+const RECORDED_BYTES_MAX: usize = 256 << 10;
 
 pub(in crate::requests) struct RequestClient {
     session: Arc<Session>,
     node: SocketAddr,
     http: HttpClient,
-}
-
-struct Answer {
-    reply: Reply,
-    headers: HeaderMap,
-    body: Value,
-}
-
-impl Answer {
-    /// The status and the beginning of the body, without credentials.
-    fn quote(&self) -> String {
-        let body = masked(self.body.clone());
-        let text = match body {
-            Value::Null => String::new(),
-            Value::String(text) => without_markup(&text),
-            json => json.to_string(),
-        };
-        Reply { status: self.reply.status, body: text.into() }.quote()
-    }
 }
 
 impl Client for RequestClient {
@@ -65,23 +50,26 @@ impl Client for RequestClient {
             let (Some(at), Some(key)) = (session.file.find(&op.f), &op.key) else {
                 return Outcome::Fail(format!("{CLIENT_ERROR}: it needs the name of a request, and a key"));
             };
+            let key = key.to_string();
             let request = &session.file.requests[at];
             let effect = if request.kind == Kind::Read { Effect::Read } else { Effect::Mutation };
             let input = Invocation::deserialize(&op.value).unwrap_or_default();
-            let answer = match self.send_logged_in(request, &key.to_string(), input.n).await {
+            let _until_learnt = Hold::begin();
+            let answer = match self.send_logged_in(request, &key, &input).await {
                 Ok(answer) => answer,
                 Err(failure) => return failure.outcome(effect),
             };
-            let status = answer.reply.status;
+            let status = answer.status;
             if status < 400 && input.role == Role::Lead {
-                session.edit_key(&key.to_string(), |it| {
-                    it.take(&session.file, request, &answer.headers, &answer.body);
+                session.edit_key(&key, |own| {
+                    own.take(&session.file, request, &answer);
+                    masking::learn_taken(own, false);
                 });
             }
             match effect {
-                _ if !is_decision(status) => Failure::Unknown(answer.quote()).outcome(effect),
-                Effect::Mutation if status >= 400 => Outcome::Fail(answer.quote()),
-                _ => Outcome::Ok(json!({ "status": status, "body": masked(answer.body) })),
+                _ if !is_decision(status) => Failure::Unknown(self.quote(&answer, &key)).outcome(effect),
+                Effect::Mutation if status >= 400 => Outcome::Fail(self.quote(&answer, &key)),
+                _ => Outcome::Ok(recorded(status, self.masked(&answer, &key))),
             }
         })
     }
@@ -92,27 +80,51 @@ impl RequestClient {
         RequestClient { session, node, http: HttpClient::new(node).on_localhost() }
     }
 
+    fn masked(&self, answer: &Answer, key: &str) -> Value {
+        if answer.bytes > RECORDED_BYTES_MAX {
+            return json!(format!("{} bytes", answer.bytes));
+        }
+        self.session.pseudonyms(key).masked(&answer.body, "", false)
+    }
+
+    /// The status and the beginning of the body, without secrets.
+    fn quote(&self, answer: &Answer, key: &str) -> String {
+        let text = match self.masked(answer, key) {
+            Value::Null => String::new(),
+            other => without_markup(&exact::unquoted(&other)),
+        };
+        Reply { status: answer.status, body: secrets::mask_log(text.as_bytes()).into() }.quote()
+    }
+
     /// Sends a request, and once more after a new login if the service has turned it away.
-    async fn send_logged_in(&mut self, request: &Request, key: &str, n: u32) -> Result<Answer, Failure> {
+    async fn send_logged_in(
+        &mut self,
+        request: &Request,
+        key: &str,
+        input: &Invocation,
+    ) -> Result<Answer, Failure> {
         let session = Arc::clone(&self.session);
         let login = self.log_in(None).await?;
-        let answer = self.send(request, key, n, &session.values(login.clone(), key)).await?;
-        if !self.asks_for_login(&answer) {
+        let is_stranger = input.role == Role::Stranger;
+        let values = if is_stranger { login.clone() } else { session.values(login.clone(), key) };
+        let filling = Filling { file: &session.file, request, key, n: input.n, values: &values, is_stranger };
+        let answer = self.send(&filling).await?;
+        if is_stranger || !self.asks_for_login(&answer) {
             return Ok(answer);
         }
         let login = self.log_in(Some(login)).await?;
         // The service may have renewed the ended session's cookie in an answer on this key.
         session.edit_key(key, |own| own.cookies.retain(|name, _| !login.cookies.contains_key(name)));
-        self.send(request, key, n, &session.values(login, key)).await
+        self.send(&Filling { values: &session.values(login, key), ..filling }).await
     }
 
     fn asks_for_login(&self, answer: &Answer) -> bool {
-        let location = answer.headers.get(LOCATION).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        let page = path_of(location).split('?').next().unwrap_or_default();
-        let is_redirect = (300..400).contains(&answer.reply.status);
-        let leads_to = |once: &Request| is_redirect && once.url == [Part::Text(page.to_owned())];
+        let location = answer.headers.get(LOCATION).filter(|_| (300..400).contains(&answer.status));
+        let goal = location.and_then(|it| answer.url.join(it.to_str().ok()?).ok());
+        let leads_to =
+            |once: &Request| goal.as_ref().is_some_and(|it| once.url == [Part::Text(it.path().to_owned())]);
         let mut logins = self.session.file.requests.iter().filter(|it| it.kind == Kind::Once);
-        logins.any(|once| matches!(answer.reply.status, 401 | 403) || leads_to(once))
+        logins.any(|once| matches!(answer.status, 401 | 403) || leads_to(once))
     }
 
     /// The login for this node. It is made if there is none, or only the `refused` one.
@@ -134,18 +146,28 @@ impl RequestClient {
             let unsent = |why| {
                 Failure::NotDone(HttpError::NotSent(format!("`{}` has failed: {why}", once.name)).to_string())
             };
-            let answer = self.send(once, &session.own_key, 0, &login).await;
+            let key = &session.own_key;
+            let filling =
+                Filling { file: &session.file, request: once, key, n: 0, values: &login, is_stranger: false };
+            let answer = self.send(&filling).await;
             let answer = answer.map_err(|(Failure::NotDone(why) | Failure::Unknown(why))| unsent(why))?;
-            match answer.reply.status {
-                ..400 => login.take(&session.file, once, &answer.headers, &answer.body),
+            // A later answer may list what has been recorded meanwhile.
+            masking::learn_tokens(&answer.body, session.login(None).is_none());
+            match answer.status {
+                ..400 => {
+                    login.take(&session.file, once, &answer);
+                    masking::learn_taken(&login, true);
+                }
                 // What it creates, such as a user, may be there already.
                 409 | 412 => {}
                 400 | 422 if requests.last() != Some(&at) => {}
-                status if !is_decision(status) => return Err(unsent(answer.quote())),
+                status if !is_decision(status) => return Err(unsent(self.quote(&answer, key))),
                 _ => {
                     let Request { name, line, .. } = once;
-                    let why =
-                        format!("{CLIENT_ERROR}: `{name}` in line {line} was refused: {}", answer.quote());
+                    let why = format!(
+                        "{CLIENT_ERROR}: `{name}` in line {line} was refused: {}",
+                        self.quote(&answer, key)
+                    );
                     return Err(Failure::NotDone(why));
                 }
             }
@@ -154,40 +176,56 @@ impl RequestClient {
         Ok(session.login(Some(node)).unwrap_or_default())
     }
 
-    async fn send(
-        &mut self,
-        request: &Request,
-        key: &str,
-        n: u32,
-        values: &Values,
-    ) -> Result<Answer, Failure> {
-        let filling = Filling { file: &self.session.file, request, key, n, values };
-        let built = build(&filling).map_err(|why| Failure::NotDone(format!("{CLIENT_ERROR}: {why}")))?;
-        let (reply, headers) = self.http.exchange(built).await.map_err(|error| match error {
-            HttpError::NotSent(_) => Failure::NotDone(error.to_string()),
-            HttpError::NoAnswer(_) => Failure::Unknown(error.to_string()),
-        })?;
-        let text = String::from_utf8_lossy(&reply.body);
-        let body = match text.parse() {
-            _ if text.len() > BODY_BYTES_MAX => format!("{} bytes", text.len()).into(),
-            Ok(json) => json,
-            // Without a length, the death of a server looks like the end of its answer.
-            Err(_) if headers.is_empty() || (text.starts_with(['{', '[']) && !has_length(&headers)) => {
-                return Err(Failure::Unknown(HttpError::NoAnswer("it was cut off".to_owned()).to_string()));
+    async fn send(&mut self, filling: &Filling<'_>) -> Result<Answer, Failure> {
+        let unsendable = |why| Failure::NotDone(format!("{CLIENT_ERROR}: {why}"));
+        let url = filling.url().map_err(unsendable)?;
+        let built = build(filling, &url).map_err(unsendable)?;
+        let (Reply { status, body }, headers) =
+            self.http.exchange(built).await.map_err(|error| match error {
+                HttpError::NotSent(_) => Failure::NotDone(error.to_string()),
+                HttpError::NoAnswer(_) => Failure::Unknown(error.to_string()),
+            })?;
+        let unreadable = |why| Failure::Unknown(HttpError::NoAnswer(why).to_string());
+        let body = unpacked(body, &headers).map_err(unreadable)?;
+        let text = String::from_utf8_lossy(&body);
+        let bytes = text.len();
+        // Without a length, the death of a server looks like the end of its answer.
+        let may_be_cut = !has_length(&headers) && !matches!(status, 204 | 304);
+        let parsed = if bytes > RECORDED_BYTES_MAX { None } else { exact::parse(&text) };
+        let body = match parsed {
+            Some(json) => json,
+            None if bytes > RECORDED_BYTES_MAX => text.into(),
+            None if may_be_cut && (headers.is_empty() || text.starts_with(['{', '['])) => {
+                return Err(unreadable("it was cut off".to_owned()));
             }
-            Err(_) if text.is_empty() => Value::Null,
-            Err(_) => text.into(),
+            None if text.is_empty() => Value::Null,
+            None => text.into(),
         };
-        Ok(Answer { reply, headers, body })
+        let answer = Answer { status, url, headers, body, bytes };
+        masking::learn_from(&answer);
+        Ok(answer)
+    }
+}
+
+/// A service may compress its answer without being asked.
+fn unpacked(body: Bytes, headers: &HeaderMap) -> Result<Bytes, String> {
+    match headers.get(CONTENT_ENCODING).map(|it| it.to_str().unwrap_or_default()) {
+        Some("gzip") if !body.is_empty() => {
+            let mut plain = Vec::new();
+            let read = MultiGzDecoder::new(&*body).take(BODY_BYTES_MAX as u64).read_to_end(&mut plain);
+            read.map(|_| plain.into()).map_err(|error| format!("its gzip is damaged: {error}"))
+        }
+        Some(other @ ("br" | "deflate" | "zstd")) => {
+            Err(format!("it is compressed with {other}; turn that off"))
+        }
+        _ => Ok(body),
     }
 }
 
 /// The words of a page in one line. The beginning of its source would say nothing about an error.
 fn without_markup(text: &str) -> String {
-    static MARKUP: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"(?is)<style.*?</style>|<script.*?</script>|<[a-z/!][^>]*>")
-            .expect("the pattern is valid")
-    });
+    static MARKUP: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r"(?is)<style.*?</style>|<script.*?</script>|<[a-z/!][^>]*>"));
     let is_page = text.trim_start().starts_with('<');
     let text = if is_page { MARKUP.replace_all(text, " ") } else { text.into() };
     Vec::from_iter(text.split_whitespace()).join(" ")
@@ -197,37 +235,28 @@ fn has_length(headers: &HeaderMap) -> bool {
     headers.contains_key(CONTENT_LENGTH) || headers.contains_key(TRANSFER_ENCODING)
 }
 
-/// A URL without its scheme and host, which one from an answer may have.
-fn path_of(url: &str) -> &str {
-    match url.split_once("://").filter(|(scheme, _)| !scheme.contains('/')) {
-        Some((_, rest)) => rest.find('/').map_or("/", |at| &rest[at..]),
-        None => url,
-    }
-}
-
-fn build(filling: &Filling<'_>) -> Result<hyper::Request<Bytes>, String> {
-    let Request { method, url, headers, body, .. } = filling.request;
-    let fill = |template| {
-        filling
-            .filled(template)
-            .map_err(|it| format!("the answer to `{}` lacks a value that it needs", it.request))
-    };
-    let url = fill(url)?;
-    let url = format!("/{}", utf8_percent_encode(path_of(&url).trim_start_matches('/'), NOT_IN_URL));
-    let mut built = hyper::Request::builder().method(&**method).uri(url);
-    let mut cookies =
-        Vec::from_iter(filling.values.cookies.iter().map(|(name, value)| format!("{name}={value}")));
+fn build(filling: &Filling<'_>, url: &Url) -> Result<hyper::Request<Bytes>, String> {
+    let Request { method, headers, body, has_no_cookie_jar, .. } = filling.request;
+    let mut built = hyper::Request::builder().method(&**method).uri(&url[Position::BeforePath..]);
+    let mut cookies = if *has_no_cookie_jar { Vec::new() } else { filling.values.cookies_for(url) };
     for (name, value) in headers {
-        if COOKIE == **name {
-            cookies.push(fill(value)?);
+        if filling.is_stranger && value.iter().any(|part| filling.file.differs_by_key(part)) {
+            continue;
+        } else if COOKIE == **name {
+            cookies.push(filling.filled(value)?);
         } else {
-            built = built.header(name, with_encoded_password(fill(value)?));
+            built = built.header(name, with_encoded_password(filling.filled(value)?));
         }
     }
     if !cookies.is_empty() {
         built = built.header(COOKIE, cookies.join("; "));
     }
-    built.body(fill(body)?.into()).map_err(|error| error.to_string())
+    let body = filling.filled(body)?;
+    // Some servers refuse these methods without a length (RFC 9110, 8.6).
+    if body.is_empty() && ["POST", "PUT", "PATCH"].contains(&&**method) {
+        built = built.header(CONTENT_LENGTH, 0);
+    }
+    built.body(body.into()).map_err(|error| error.to_string())
 }
 
 /// Editors accept `Basic USER:PASSWORD` and `Basic USER PASSWORD`.
@@ -235,22 +264,8 @@ fn with_encoded_password(header: String) -> String {
     let login = header.strip_prefix("Basic ").and_then(|it| it.split_once(':').or(it.split_once(' ')));
     let Some((user, password)) = login else { return header };
     let encoded = BASE64_STANDARD.encode(format!("{user}:{password}"));
-    mask_from_now_on(&encoded);
+    secrets::learn_given(&encoded, true);
     format!("Basic {encoded}")
-}
-
-/// A body without the known credentials, and without the texts in fields that are named like one.
-fn masked(body: Value) -> Value {
-    let field = |(name, value): (String, Value)| {
-        let value = if value.is_string() && is_credential(&name) { "***".into() } else { masked(value) };
-        (secrets::mask(&name), value)
-    };
-    match body {
-        Value::String(text) => secrets::mask(&text).into(),
-        Value::Array(items) => items.into_iter().map(masked).collect(),
-        Value::Object(fields) => fields.into_iter().map(field).collect(),
-        other => other,
-    }
 }
 
 #[cfg(test)]

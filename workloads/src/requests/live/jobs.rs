@@ -6,14 +6,14 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::{Race, Turn};
+use ordeal_core::internal::{Race, Turn, URL_TARGET};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
 
 use super::session::{Filling, Session};
-use crate::requests::file::template::Part;
-use crate::requests::file::{Kind, RequestFile};
+use crate::requests::exact;
+use crate::requests::file::Kind;
 use crate::requests::trial::{Invocation, Purpose, Role, Sequence, Step, Trials};
 
 /// How long some keys rest between two writes. That is enough for most servers to restart.
@@ -47,7 +47,7 @@ impl Job {
     pub(super) fn replay(session: &Session, sequence: &Sequence, place: usize) -> Self {
         let lead = leading(&sequence.lead, place);
         let writes = sequence.writes.iter().map(|&step| Action::Send(place, Role::Write, step));
-        let reads = reads(&session.file, place, Role::Early);
+        let reads = reads(session, place, Role::Early);
         Job::new(session.fresh_key(), Purpose::Replay, lead.chain(writes).chain(reads))
     }
 
@@ -72,8 +72,8 @@ fn leading(lead: &[Step], place: usize) -> impl Iterator<Item = Action> {
 }
 
 /// All reads of a key at one node.
-pub(super) fn reads(file: &RequestFile, place: usize, role: Role) -> impl Iterator<Item = Action> + use<> {
-    file.of_kind(Kind::Read).into_iter().map(move |request| Action::Send(place, role, Step { request, n: 0 }))
+pub(super) fn reads(session: &Session, place: usize, role: Role) -> impl Iterator<Item = Action> {
+    session.reads().iter().map(move |&request| Action::Send(place, role, Step { request, n: 0 }))
 }
 
 /// Keys that are worked on together.
@@ -124,6 +124,8 @@ pub(in crate::requests) struct Jobs {
     places: usize,
     /// Those at which the load has clients.
     used_places: usize,
+    /// Whether Ordeal has not started the service, so that nothing heals it.
+    is_running_service: bool,
     rng: Rng,
     failure: Option<String>,
 }
@@ -146,6 +148,7 @@ impl Jobs {
             second: None,
             places: plan.all_nodes().max(1),
             used_places: plan.all_nodes().min(plan.concurrency).max(1),
+            is_running_service: plan.target == URL_TARGET,
             rng: Rng::fork(plan.seed, "requests"),
             failure: None,
         }
@@ -167,6 +170,12 @@ impl Jobs {
         }
     }
 
+    fn has_lost_service(&self) -> bool {
+        self.is_running_service
+            && self.session.reads.get().is_some()
+            && lock(&self.trials).silence().is_some()
+    }
+
     fn fail(&mut self, why: String) {
         self.supply = None;
         self.failure = Some(why);
@@ -179,19 +188,18 @@ impl Jobs {
             self.races = None;
             return false;
         };
-        let file = &self.session.file;
         let reader = self.rng.below(self.used_places as u64) as usize;
         let mut actions = Vec::from_iter(leading(&lead, place));
         if reader != place {
             // A cache of the other node can only be stale if it has the key.
-            actions.extend(reads(file, reader, Role::Aside));
+            actions.extend(reads(&self.session, reader, Role::Aside));
         }
         self.rng.shuffle(&mut writes);
         match writes[..] {
             [first, second] => actions.push(Action::Race(place, [first, second], same_node)),
             _ => actions.extend(writes.into_iter().map(|step| Action::Send(place, Role::Write, step))),
         }
-        actions.extend(reads(file, reader, Role::Early));
+        actions.extend(reads(&self.session, reader, Role::Early));
         self.jobs.push_back(Job::new(self.session.fresh_key(), *purpose, actions));
         true
     }
@@ -218,24 +226,21 @@ impl Jobs {
         let Job { key, purpose, .. } = &self.jobs[job];
         let file = &self.session.file;
         let request = &file.requests[step.request];
-        if !request.is_keyed
-            && request.kind != Kind::Setup
-            && self.session.edit_key(key, |own| own.cookies.is_empty())
-        {
-            self.fail(format!("{}:{}: {}", file.name, request.line, request.shares_its_object()));
-            return None;
-        }
         let values = self.session.values(self.session.login(None).unwrap_or_default(), key);
-        let filling = Filling { file, request, key, n: step.n, values: &values };
+        let filling = Filling { file, request, key, n: step.n, values: &values, is_stranger: false };
         // The client logs in when it needs to.
         let is_of_key = |name: &str| file.find(name).is_some_and(|at| file.requests[at].kind != Kind::Once);
-        if request.parts().any(|part: &Part| filling.part(part).is_err_and(|it| is_of_key(&it.request))) {
+        if request.parts().any(|part| filling.part(part).is_err_and(|it| is_of_key(&it.request))) {
             return None;
         }
         let body = filling.shown(&request.body);
         let input = Invocation {
             request: format!("{} {}", request.method, filling.shown(&request.url)),
-            body: body.parse().unwrap_or(if body.is_empty() { Value::Null } else { body.into() }),
+            body: exact::parse(&body).filter(exact::is_plain).unwrap_or(if body.is_empty() {
+                Value::Null
+            } else {
+                body.into()
+            }),
             n: step.n,
             role,
             purpose: *purpose,
@@ -252,7 +257,8 @@ impl Generator for Jobs {
     fn next(&mut self, ask: Ask) -> Next {
         self.second = None;
         let place = ask.thread % self.places;
-        while self.supply.as_ref().is_some_and(|supply| !supply.is_out_of_time()) {
+        while self.supply.as_ref().is_some_and(|supply| !supply.is_out_of_time()) && !self.has_lost_service()
+        {
             if self.overlap == Overlap::None && !self.open.is_empty() {
                 return Next::Pending;
             }
@@ -292,7 +298,10 @@ impl Generator for Jobs {
     fn observe(&mut self, end: &Event) {
         let Some(input) = end.process.client().and_then(|process| self.open.remove(&process)) else { return };
         let file = &self.session.file;
-        lock(&self.trials).add(file, &input, end, end);
+        let mut trials = lock(&self.trials);
+        let answer = trials.answer_of(end);
+        trials.add(file, &input, end, end, answer);
+        drop(trials);
         let Some(at) = self.job_of(end.key.as_ref()) else { return };
         let job = &mut self.jobs[at];
         job.open -= 1;

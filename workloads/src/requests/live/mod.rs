@@ -2,6 +2,9 @@
 
 pub(super) mod client;
 pub(super) mod jobs;
+mod masking;
+mod proof;
 pub(super) mod rounds;
 pub(super) mod session;
 pub(super) mod tour;
+mod values;

@@ -9,9 +9,10 @@ use ordeal_core::{CLIENT_ERROR, Plan, Rng};
 use ordeal_os::mutex::lock;
 
 use super::jobs::{Action, Batch, Job, Jobs, Supply, reads};
-use super::session::Session;
+use super::proof::{self, Proof};
+use super::session::{Session, lacking};
 use super::tour;
-use crate::requests::file::Kind;
+use crate::requests::file::{Kind, Request};
 use crate::requests::judge::analysis::{Analysis, Lack, Need, TRIES_MAX, has_faults};
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::spec::Specification;
@@ -54,7 +55,16 @@ impl Run {
     /// The requests before the load. The pairs that are `known` will not race.
     pub(in crate::requests) fn learning(&self, plan: &Plan, known: Vec<[usize; 2]>) -> Jobs {
         let rng = Rng::fork(plan.seed, "scenarios");
-        self.jobs(plan, Learning { replays: self.replays(plan), known, has_faults: has_faults(plan), rng })
+        self.jobs(
+            plan,
+            Learning {
+                replays: self.replays(plan),
+                proof_attempts: 0,
+                known,
+                has_faults: has_faults(plan),
+                rng,
+            },
+        )
     }
 
     pub(in crate::requests) fn load(&self, plan: &Plan) -> Jobs {
@@ -77,8 +87,11 @@ impl Run {
         self.jobs(plan, judging)
     }
 
-    /// A write that a fresh key accepts.
-    pub(in crate::requests) fn first_write(&self) -> Option<Step> {
+    /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.
+    pub(in crate::requests) fn first_write(&self, plan: &Plan) -> Option<Step> {
+        if plan.target == URL_TARGET && lock(&self.trials).silence().is_some() {
+            return None;
+        }
         let Sequence { lead, writes } = &self.learnt.get()?.probe;
         let file = &self.session.file;
         let is_of_login = |source: usize| file.requests[source].kind == Kind::Once;
@@ -142,44 +155,88 @@ impl Replays {
 
 struct Learning {
     replays: Replays,
+    proof_attempts: usize,
     known: Vec<[usize; 2]>,
     has_faults: bool,
     rng: Rng,
 }
 
+impl Learning {
+    /// Sets up two keys, and proves with them that the writes are safe. Returns the next batch for that, if any.
+    fn prove(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
+        let session = &self.replays.session;
+        let file = &session.file;
+        let unsent = [(); 2].map(|()| Trial { key: session.fresh_key(), ..Trial::default() });
+        // A key for which there is nothing to send is set up already.
+        let mut ready =
+            Vec::from_iter(unsent.iter().take(usize::from(proof::job(session, None).actions.is_empty())));
+        ready.extend(trials.all.iter().filter(|it| it.is_set_up(file) && !it.has_gap));
+        let mut job = proof::job(session, ready.first().copied());
+        if job.actions.is_empty() {
+            ready.push(&unsent[1]);
+        }
+        if let [first, second, ..] = ready[..] {
+            let reads = Proof { session, trials: [first, second] }.reads()?;
+            session.reads.get_or_init(|| reads);
+            return Ok(None);
+        }
+        if self.proof_attempts > ready.len() {
+            self.give_up(trials.all.last().unwrap_or(&unsent[0]), self.proof_attempts - ready.len())?;
+            job.actions.push_front(Action::Wait(RETRY_PAUSE));
+        }
+        self.proof_attempts += 1;
+        Ok(Some(Batch::OneAtATime(vec![job])))
+    }
+
+    /// The error if a fresh key has failed so often, and will go on failing.
+    fn give_up(&self, last: &Trial, attempts: usize) -> Result<(), String> {
+        let session = &self.replays.session;
+        let file = &session.file;
+        let is_lasting = last.error.as_ref().is_none_or(|(_, error)| {
+            error.starts_with(CLIENT_ERROR) || HttpStatus::of_error(error).is_some_and(|it| it.0 < 500)
+        });
+        if attempts < SPARE_ATTEMPTS || (!is_lasting && Instant::now() < self.replays.patient_until) {
+            return Ok(());
+        }
+        let Some((at, error)) = &last.error else {
+            let values = session.values(session.login(None).unwrap_or_default(), &last.key);
+            let mut references =
+                file.requests.iter().filter(|it| it.kind != Kind::Write).flat_map(Request::references);
+            let why = references.find(|it| !values.taken.contains_key(it)).map(lacking);
+            return Err(format!(
+                "{}: {}{}",
+                file.name,
+                why.unwrap_or("no read succeeds".to_owned()),
+                file.host_hint()
+            ));
+        };
+        let Request { name, line, .. } = &file.requests[*at];
+        let mut message = format!(
+            "{}:{line}: `{name}` fails on a fresh key: {error}. It was {}",
+            file.name, last.failed_request
+        );
+        if error.to_lowercase().contains("host") {
+            message += ". If the service expects another host, add `# @header Host: NAME`";
+        }
+        Err(message + &file.host_hint())
+    }
+}
+
 impl Supply for Learning {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
+        if self.replays.session.reads.get().is_none()
+            && let Some(batch) = self.prove(trials)?
+        {
+            return Ok(Some(batch));
+        }
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         let setup = tour::sequence(&file, &[], &[]);
         if spec.samples(&setup).is_empty() {
-            let Some(last) = trials.all.last() else {
-                return Ok(Some(self.replays.batch([&setup], &spec, Duration::ZERO)));
-            };
-            let (at, error) = last
-                .error
-                .clone()
-                .unwrap_or((0, "an earlier answer lacks a value that a request needs".to_owned()));
-            let is_lasting = last.error.is_none()
-                || error.starts_with(CLIENT_ERROR)
-                || HttpStatus::of_error(&error).is_some_and(|it| it.0 < 500);
-            if self.replays.attempts(&setup) >= SPARE_ATTEMPTS
-                && (is_lasting || Instant::now() >= self.replays.patient_until)
-            {
-                let request = &file.requests[at];
-                let mut message = format!(
-                    "{}:{}: `{}` fails on a fresh key: {error}",
-                    file.name, request.line, request.name
-                );
-                if last.error.is_some() {
-                    message += &format!(". It was {}", last.failed_request);
-                }
-                if error.to_lowercase().contains("host") {
-                    message += ". If the service expects another host, add `# @header Host: NAME`";
-                }
-                return Err(message);
-            }
-            return Ok(Some(self.replays.batch([&setup], &spec, RETRY_PAUSE)));
+            let attempts = self.replays.attempts(&setup);
+            self.give_up(trials.all.last().unwrap_or(&Trial::default()), attempts)?;
+            let pause = if attempts > 0 { RETRY_PAUSE } else { Duration::ZERO };
+            return Ok(Some(self.replays.batch([&setup], &spec, pause)));
         }
         let wants = |it: &Sequence, count| {
             spec.samples(it).len() < count && self.replays.attempts(it) < count + SPARE_ATTEMPTS - 1
@@ -195,11 +252,16 @@ impl Supply for Learning {
         else {
             let answers = words::tour(&spec).join("\n");
             return Err(format!(
-                "{}: no write changes what the reads return, so nothing can be tested:\n{answers}",
-                file.name
+                "{}: no write changes what the reads return, so nothing can be tested{}:\n{answers}",
+                file.name,
+                file.host_hint()
             ));
         };
-        let rests = if self.has_faults { tour::with_rests(&file, &prefixes) } else { Vec::new() };
+        let rests = if self.has_faults {
+            tour::with_rests(&file, &prefixes, self.replays.session.reads())
+        } else {
+            Vec::new()
+        };
         let scenarios = tour::scenarios(&file, &prefixes, &self.known, rests, &mut self.rng);
         self.replays.learnt.get_or_init(|| Learnt { scenarios, tours, probe });
         Ok(None)
@@ -304,8 +366,7 @@ impl Judging {
     }
 
     fn read_everywhere(&self, trial: &Trial, pause: Duration) -> Job {
-        let all =
-            (0..self.replays.places).flat_map(|place| reads(&self.replays.session.file, place, Role::Late));
+        let all = (0..self.replays.places).flat_map(|place| reads(&self.replays.session, place, Role::Late));
         Job::new(trial.key.clone(), trial.purpose, [Action::Wait(pause)].into_iter().chain(all))
     }
 
@@ -342,7 +403,7 @@ impl Judging {
                 Need::Aged(age) => {
                     let (mut job, place) = self.replays.job(sequence, analysis.spec);
                     job.actions.push_back(Action::Wait(age));
-                    job.actions.extend(reads(analysis.spec.file, place, Role::Late));
+                    job.actions.extend(reads(&self.replays.session, place, Role::Late));
                     jobs.push(job);
                 }
                 Need::Reread(trial, pause) => jobs.push(self.read_everywhere(trial, pause)),

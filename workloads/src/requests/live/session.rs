@@ -1,88 +1,33 @@
 //! Fills in the requests. It keeps the values and cookies that they take from earlier answers, which no history has.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
-use hyper::HeaderMap;
-use hyper::header::SET_COOKIE;
 use ordeal_core::Rng;
+use ordeal_os::logs::Hold;
 use ordeal_os::mutex::lock;
-use ordeal_os::secrets::{self, NamedValue};
-use serde_json::Value;
+use ordeal_os::secrets;
+use url::Url;
 
-use crate::requests::file::template::{Part, Place, Reference, Template};
+use super::masking::Pseudonyms;
+use super::values::Values;
+use crate::requests::file::template::{Part, Reference, Template};
 use crate::requests::file::{Request, RequestFile};
 
-/// A shorter credential is not looked for in answers and logs, where it would match other text.
-const MASKED_BYTES_MIN: usize = 8;
-
-/// What some answers have left for later requests.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Values {
-    taken: BTreeMap<Reference, String>,
-    pub(super) cookies: BTreeMap<String, String>,
-}
-
-impl Values {
-    /// Takes the cookies of a successful answer, and the values that the file refers to.
-    pub(super) fn take(&mut self, file: &RequestFile, request: &Request, headers: &HeaderMap, body: &Value) {
-        for cookie in headers.get_all(SET_COOKIE).iter().filter_map(|header| header.to_str().ok()) {
-            let Some((name, value)) = cookie.split(';').next().and_then(|it| it.split_once('=')) else {
-                continue;
-            };
-            if value.trim_matches('"').is_empty() || cookie.to_lowercase().contains("max-age=0") {
-                self.cookies.remove(name.trim());
-            } else {
-                mask_from_now_on(value);
-                self.cookies.insert(name.trim().to_owned(), value.to_owned());
-            }
-        }
-        for reference in
-            file.requests.iter().flat_map(Request::references).filter(|it| it.request == request.name)
-        {
-            let value = match &reference.place {
-                Place::Body(path) => {
-                    at_path(body, path).map(|it| it.as_str().map_or(it.to_string(), str::to_owned))
-                }
-                Place::Header(name) => headers.get(name).and_then(|it| it.to_str().ok()).map(str::to_owned),
-                Place::Cookie(name) => self.cookies.get(name).cloned(),
-            };
-            let Some(value) = value else { continue };
-            if reference.is_credential {
-                mask_from_now_on(&value);
-            }
-            self.taken.insert(reference.clone(), value);
-        }
-    }
-
-    fn extend(&mut self, other: &Values) {
-        self.taken.extend(other.taken.clone());
-        self.cookies.extend(other.cookies.clone());
-    }
-}
-
-fn at_path<'v>(body: &'v Value, path: &[String]) -> Option<&'v Value> {
-    let found = path
-        .iter()
-        .try_fold(body, |value, step| value.get(step).or_else(|| value.get(step.parse::<usize>().ok()?)));
-    found.filter(|value| !value.is_null())
-}
-
-pub(super) fn mask_from_now_on(secret: &str) {
-    if secret.len() >= MASKED_BYTES_MIN && secrets::mask(secret) == secret {
-        secrets::add(
-            [("request".to_owned(), NamedValue { value: secret.to_owned(), is_secret: true })].into(),
-        );
-    }
-}
+/// The origin of all URLs. The client knows the real one.
+const ORIGIN: &str = "http://localhost/";
 
 /// What all clients of a run share.
 pub(in crate::requests) struct Session {
     pub(in crate::requests) file: Arc<RequestFile>,
     /// The `{{key}}` of the requests that are sent once.
     pub(super) own_key: String,
+    /// The reads that show a key, once that is proved.
+    pub(super) reads: OnceLock<Vec<usize>>,
     keys: Mutex<Rng>,
+    hasher: RandomState,
     state: Mutex<State>,
     /// Held while a client logs in.
     pub(super) logging_in: tokio::sync::Mutex<()>,
@@ -90,6 +35,8 @@ pub(in crate::requests) struct Session {
 
 #[derive(Default)]
 struct State {
+    /// A service may log a token at its start, which the first login then returns.
+    until_login: Option<Hold>,
     first_login: Option<Values>,
     /// Where a node has refused the first one.
     later_logins: HashMap<SocketAddr, Values>,
@@ -98,23 +45,30 @@ struct State {
 
 impl Session {
     pub(in crate::requests) fn new(file: Arc<RequestFile>) -> Self {
-        // A password such as `password` hides nothing, and its mask would hit the names of fields.
-        let secrets = file.secrets.iter().filter(|(name, value)| !name.eq_ignore_ascii_case(value));
-        secrets.for_each(|(_, secret)| mask_from_now_on(secret));
         // Not the run's seed: a service may still have the keys of an earlier run.
-        let mut keys = Rng::new(std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0));
+        let mut keys = Rng::new(RandomState::new().hash_one(0));
         let own_key = draw_key(&mut keys);
         Session {
             file,
             own_key,
             keys: Mutex::new(keys),
-            state: Mutex::default(),
+            reads: OnceLock::new(),
+            hasher: RandomState::new(),
+            state: Mutex::new(State { until_login: Some(Hold::begin()), ..State::default() }),
             logging_in: tokio::sync::Mutex::default(),
         }
     }
 
     pub(in crate::requests) fn fresh_key(&self) -> String {
         draw_key(&mut lock(&self.keys))
+    }
+
+    pub(super) fn reads(&self) -> &[usize] {
+        self.reads.get().map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn pseudonyms<'a>(&'a self, key: &'a str) -> Pseudonyms<'a> {
+        Pseudonyms { hasher: &self.hasher, key, given: &self.file.secrets }
     }
 
     /// What the requests that are sent once have left for this node; `None` before they were sent.
@@ -126,6 +80,7 @@ impl Session {
     /// Stores a login. A later one renews only the credentials, because keys may belong to what the first has created.
     pub(super) fn set_login(&self, node: SocketAddr, mut login: Values) {
         let state = &mut *lock(&self.state);
+        state.until_login = None;
         let first = state.first_login.get_or_insert_with(|| login.clone());
         login.taken.extend(first.taken.clone().into_iter().filter(|(it, _)| !it.is_credential));
         state.later_logins.insert(node, login);
@@ -153,19 +108,38 @@ pub(super) struct Filling<'a> {
     pub(super) key: &'a str,
     pub(super) n: u32,
     pub(super) values: &'a Values,
+    /// Whether it goes without the headers and tokens of its key.
+    pub(super) is_stranger: bool,
 }
 
 impl Filling<'_> {
-    /// The text to send. The error is the value that no earlier answer had.
-    pub(super) fn filled<'t>(&self, template: &'t Template) -> Result<String, &'t Reference> {
-        template.iter().map(|part| self.part(part)).collect()
+    /// The text to send. The error names the value that no earlier answer had.
+    pub(super) fn filled(&self, template: &Template) -> Result<String, String> {
+        template.iter().map(|part| self.part(part).map_err(lacking)).collect()
     }
 
-    /// The text to record, which only names credentials.
+    pub(super) fn url(&self) -> Result<Url, String> {
+        let filled = self.filled(&self.request.url)?;
+        // A link from an answer may have another host, and a fragment. Any other `#` is part of a value.
+        let path = match Url::parse(&filled) {
+            Ok(link) if link.has_host() => {
+                link[url::Position::BeforePath..url::Position::AfterQuery].to_owned()
+            }
+            _ => filled.replace('#', "%23"),
+        };
+        // The parser would take a backslash for a slash.
+        let url = format!("{ORIGIN}{}", path.trim_start_matches('/').replace('\\', "%5C"));
+        Url::parse(&url).map_err(|error| error.to_string())
+    }
+
+    /// The text to record, which only names secrets.
     pub(super) fn shown(&self, template: &Template) -> String {
-        let shown = |part: &Part| match (part, self.part(part)) {
+        let shown = |part: &Part| match (part.source(), self.part(part)) {
             (Part::Secret(name), _) => format!("${name}"),
-            (Part::Answer(it), filled) if it.is_credential || filled.is_err() => format!("${}", it.request),
+            (Part::Answer(it), filled) => match filled {
+                Ok(value) if !it.is_credential && secrets::mask(&value) == value => value,
+                _ => format!("${}", it.request),
+            },
             (_, filled) => filled.unwrap_or_default(),
         };
         secrets::mask(&String::from_iter(template.iter().map(shown)))
@@ -174,6 +148,8 @@ impl Filling<'_> {
     pub(super) fn part<'t>(&self, part: &'t Part) -> Result<String, &'t Reference> {
         let Filling { key, n, request: Request { name, .. }, .. } = self;
         Ok(match part {
+            _ if self.is_stranger && self.file.differs_by_key(part) => String::new(),
+            Part::Encoded(encoding, part) => encoding.apply(&self.part(part)?),
             Part::Text(text) => text.clone(),
             Part::Key => (*key).to_owned(),
             Part::N => n.to_string(),
@@ -184,6 +160,10 @@ impl Filling<'_> {
             Part::Answer(reference) => self.values.taken.get(reference).ok_or(reference)?.clone(),
         })
     }
+}
+
+pub(super) fn lacking(reference: &Reference) -> String {
+    format!("the answer to `{}` has no `{}`", reference.request, reference.place)
 }
 
 /// A UUID of version 4 that follows from this text, so that a repeat has the same one.

@@ -128,14 +128,14 @@ fn try_after(
 }
 
 /// For each write that has an effect after another, a sequence that rests between the two.
-pub(super) fn with_rests(file: &RequestFile, prefixes: &[Prefix]) -> Vec<Sequence> {
+pub(super) fn with_rests(file: &RequestFile, prefixes: &[Prefix], reads: &[usize]) -> Vec<Sequence> {
     let with_rest = |write: usize| {
         let mut possible = prefixes.iter().filter(|it| !it.writes.is_empty() && it.possible.contains(&write));
         // Without an effect after others, a write must still be refused after a restart.
         let prefix = possible.clone().find(|it| it.effective.contains(&write)).or(possible.next())?;
         let mut rested = sequence(file, &prefix.writes, &[write]);
         let last_write = rested.lead.iter().rposition(|step| step.n > 0)?;
-        rested.lead.insert(last_write + 1, Step::after_rest(*file.of_kind(Kind::Read).first()?));
+        rested.lead.insert(last_write + 1, Step::after_rest(*reads.first()?));
         Some(rested)
     };
     file.of_kind(Kind::Write).into_iter().filter_map(with_rest).collect()

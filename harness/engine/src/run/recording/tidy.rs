@@ -203,7 +203,7 @@ impl Tidying<'_> {
         } else {
             // A failure only costs disk space.
             let _ = free_zeros(path, &metadata);
-            if secrets::any() { self.mask(path, &metadata) } else { Ok(()) }
+            if secrets::any_in_logs() { self.mask(path, &metadata) } else { Ok(()) }
         }
     }
 

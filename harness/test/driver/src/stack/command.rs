@@ -78,7 +78,7 @@ pub(super) async fn run(
             }
         }
     };
-    Ok((status?.map(exit_code), secrets::mask(&tail.text())))
+    Ok((status?.map(exit_code), secrets::mask_log(tail.text().as_bytes())))
 }
 
 /// Returns `None` if the suite is to run in a service that is down.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_os::text::invisible;
+use crate::text::invisible;
 
 /// How deep defaults may be nested, and the longest result.
 const DEPTH_MAX: usize = 32;
@@ -16,56 +16,62 @@ const USE_BYTES: usize = 64;
 /// A name and a value.
 type Variable = (String, String);
 /// The names of variables that were added together. What was set before them wins.
-pub(super) type Scope = BTreeSet<String>;
+pub type Scope = BTreeSet<String>;
 
 /// The syntax of a file of variables.
 #[derive(Clone, Copy)]
-pub(super) enum Format {
+pub enum Format {
+    /// Values may have quotes, comments and variables.
     Default,
     /// A value is the rest of its line, as it is.
     Raw,
 }
 
 /// The variables of this process.
-pub(super) fn of_process() -> BTreeMap<String, String> {
+pub fn of_process() -> BTreeMap<String, String> {
     std::env::vars_os()
         .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
         .collect()
 }
 
+/// The variables that are set, and how they were used.
 #[derive(Default)]
-pub(super) struct Variables {
-    pub(super) values: BTreeMap<String, String>,
+pub struct Variables {
+    /// By name.
+    pub values: BTreeMap<String, String>,
     /// Those that were used without a value or a default.
-    pub(super) unset: BTreeSet<String>,
+    pub unset: BTreeSet<String>,
     /// Those whose values were used.
-    pub(super) used: BTreeMap<String, String>,
+    pub used: BTreeMap<String, String>,
     spent_bytes: usize,
 }
 
 impl Variables {
-    pub(super) fn of(values: BTreeMap<String, String>) -> Self {
+    /// Begins with these, such as those [of the process](of_process).
+    pub fn of(values: BTreeMap<String, String>) -> Self {
         Variables { values, ..Variables::default() }
     }
 
     /// One of those that configure Compose, unless it is empty.
-    pub(super) fn setting(&self, name: &str) -> Option<&str> {
+    pub fn setting(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    pub(super) fn add(&mut self, scope: &mut Scope, name: &str, value: &str) {
+    /// Sets a variable, unless it was set before the scope began.
+    pub fn add(&mut self, scope: &mut Scope, name: &str, value: &str) {
         if scope.contains(name) || !self.values.contains_key(name) {
             self.values.insert(name.to_owned(), value.to_owned());
             scope.insert(name.to_owned());
         }
     }
 
-    pub(super) fn remove(&mut self, scope: &Scope) {
+    /// Unsets the variables of a scope.
+    pub fn remove(&mut self, scope: &Scope) {
         scope.iter().for_each(|name| _ = self.values.remove(name));
     }
 
     /// Uses the value of a variable.
-    pub(super) fn get(&mut self, name: &str) -> Result<Option<String>, String> {
+    pub fn get(&mut self, name: &str) -> Result<Option<String>, String> {
         let Some(value) = self.values.get(name).cloned() else { return Ok(None) };
         self.spend(value.len())?;
         self.used.insert(name.to_owned(), value.clone());
@@ -73,7 +79,7 @@ impl Variables {
     }
 
     /// Accounts for a text that is read or copied.
-    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    pub fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.spent_bytes += USE_BYTES + bytes;
         match self.spent_bytes <= TOTAL_BYTES_MAX {
             true => Ok(()),
@@ -86,7 +92,7 @@ impl Variables {
     }
 
     /// Replaces the variables in a text.
-    pub(super) fn fill(&mut self, text: &str) -> Result<String, String> {
+    pub fn fill(&mut self, text: &str) -> Result<String, String> {
         self.fill_nested(text, 0)
     }
 
@@ -138,7 +144,7 @@ impl Variables {
     }
 
     /// The variables that a file sets. They are also added to the scope, so that later lines can use them.
-    pub(super) fn read_file(
+    pub fn read_file(
         &mut self,
         text: &str,
         format: Format,

@@ -1,0 +1,191 @@
+//! Whether a request names the object of its key. A write that does not would change a record of the user.
+//!
+//! The file shows most of it. The run proves the rest before its first write, with the same rules and the real values.
+
+use std::sync::LazyLock;
+
+use ordeal_checkers::format::count;
+use regex_lite::Regex;
+
+use super::template::{Part, pattern};
+use super::{Kind, Request, RequestFile};
+
+/// What stands in a path for a value that differs between keys, and for one of a setup that does not.
+const KEY: &str = "\0";
+const SHARED_ID: &str = "0";
+
+/// A segment of a path that is the id of a record: a number, a UUID, or a long hexadecimal number.
+static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)^(\d+|[\da-f]{8}(-?[\da-f]{4,})+)(\.[a-z]+)?$"));
+
+/// Says whether a part differs between keys.
+pub(in crate::requests) type Differs<'a> = &'a dyn Fn(&Part) -> bool;
+
+/// How a write says which object it changes.
+#[derive(PartialEq, Eq)]
+pub(in crate::requests) enum Address {
+    /// Its URL or its body has the key.
+    Keyed,
+    /// Only a cookie or a header can say it.
+    Implicit,
+    /// Its path has this id for all keys.
+    FixedId(String),
+}
+
+/// A token says who asks, or is a guard against forgery. Only in a path does it name an object.
+pub(in crate::requests) fn is_token(part: &Part) -> bool {
+    matches!(part.source(), Part::Answer(reference) if reference.is_credential)
+}
+
+/// The parts of the URL up to the one with the query.
+fn path_parts(request: &Request) -> &[Part] {
+    let query = request.url.iter().position(|part| matches!(part, Part::Text(text) if text.contains('?')));
+    &request.url[..query.map_or(request.url.len(), |at| at + 1)]
+}
+
+pub(in crate::requests) fn is_keyed(request: &Request, differs: Differs<'_>) -> bool {
+    path_parts(request).iter().any(differs)
+        || request.url.iter().chain(&request.body).any(|part| !is_token(part) && differs(part))
+}
+
+/// The segments of a request's path.
+pub(in crate::requests) fn segments(
+    file: &RequestFile,
+    request: &Request,
+    differs: Differs<'_>,
+) -> Vec<String> {
+    let text = |part: &Part| match part.source() {
+        _ if differs(part) => KEY.to_owned(),
+        Part::Secret(name) => file.secrets.get(name).cloned().unwrap_or_default(),
+        Part::Answer(it) if file.find(&it.request).is_some_and(|at| file.requests[at].kind == Kind::Once) => {
+            part.to_string()
+        }
+        Part::N | Part::Answer(_) => SHARED_ID.to_owned(),
+        other => other.to_string(),
+    };
+    split(&String::from_iter(path_parts(request).iter().map(text)))
+}
+
+fn split(url: &str) -> Vec<String> {
+    url.split('?').next().unwrap_or_default().trim_matches('/').split('/').map(str::to_owned).collect()
+}
+
+pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs: Differs<'_>) -> Address {
+    let path = segments(file, write, differs);
+    if path.iter().any(|segment| segment.contains(KEY)) {
+        return Address::Keyed;
+    }
+    let reads = file.requests.iter().filter(|it| it.kind == Kind::Read);
+    let reads = Vec::from_iter(reads.map(|it| (segments(file, it, differs), is_keyed(it, differs))));
+    if let Some(at) = path.iter().rposition(|segment| ID.is_match(segment)) {
+        // The number may be a version of the API, or a parent of all objects.
+        let is_parent = |(read, is_keyed): &(Vec<String>, bool)| *is_keyed && read.starts_with(&path[..=at]);
+        if at + 1 == path.len() || !reads.iter().any(is_parent) {
+            return Address::FixedId(path[at].clone());
+        }
+    }
+    // These methods act on what their URL names, so a key in the body may only be a new value for that.
+    let has_only_a_value = write.method != "POST"
+        && !write.url.iter().any(differs)
+        && !write.body.iter().any(|part| matches!(part.source(), Part::Answer(_)) && differs(part));
+    let shows_it = |(read, is_keyed): &(Vec<String>, bool)| {
+        read.split_last().is_some_and(|(last, parent)| {
+            (*read == path && !is_keyed) || (last == KEY && parent == &path[..path.len() - 1])
+        })
+    };
+    if is_keyed(write, differs) && !(has_only_a_value && reads.iter().any(shows_it)) {
+        Address::Keyed
+    } else {
+        Address::Implicit
+    }
+}
+
+/// Refuses a file that no run could test safely.
+pub(super) fn check(file: &RequestFile) -> Result<(), String> {
+    let differs = &|part: &Part| file.differs_by_key(part);
+    let of_kind = |kind| file.requests.iter().filter(move |it| it.kind == kind);
+    let may_be_implicit = |it: &Request| of_kind(Kind::Setup).count() > 0 || it.parts().any(differs);
+    let implicit_reads = of_kind(Kind::Read).filter(|it| !it.is_keyed && may_be_implicit(it));
+    let implicit_paths = Vec::from_iter(implicit_reads.map(|it| segments(file, it, differs)));
+    let mut unkeyed = Vec::new();
+    let mut is_hopeless = false;
+    for request in &file.requests {
+        let is_replacing_setup =
+            request.kind == Kind::Setup && ["PUT", "PATCH", "DELETE"].contains(&&*request.method);
+        if request.kind != Kind::Write && !is_replacing_setup {
+            continue;
+        }
+        let path = segments(file, request, differs);
+        is_hopeless |= match (address(file, request, differs), request.kind) {
+            (Address::FixedId(_), Kind::Write) => {
+                !implicit_paths.iter().any(|read| read.len() < path.len() && path.starts_with(read))
+            }
+            (Address::FixedId(_), _) => true,
+            (Address::Implicit, Kind::Write) => implicit_paths.is_empty() || !may_be_implicit(request),
+            _ => continue,
+        };
+        unkeyed.push(request);
+    }
+    let has_read = of_kind(Kind::Read).any(|it| it.is_keyed) || !implicit_paths.is_empty();
+    if is_hopeless || (!has_read && of_kind(Kind::Read).count() > 0) {
+        unkeyed.extend(of_kind(Kind::Read).filter(|_| !has_read));
+        return Err(refusal(file, &unkeyed));
+    }
+    if of_kind(Kind::Write).count() == 0 {
+        return Err("there is no write that could race; add a request that changes the object".to_owned());
+    }
+    if !has_read {
+        return Err(
+            "nothing shows what the writes did; add a GET, or mark a request with `# @read`".to_owned()
+        );
+    }
+    Ok(())
+}
+
+/// The message for requests that name no key, each with the line that would fix it.
+pub(in crate::requests) fn refusal(file: &RequestFile, requests: &[&Request]) -> String {
+    let paths = Vec::from_iter(
+        file.requests.iter().map(|it| (it, split(&String::from_iter(it.url.iter().map(Part::to_string))))),
+    );
+    let mut text = format!(
+        "in {}, nothing says which key is meant, so all keys would share one object, and that may be a record of \
+         yours. Use these lines, or put `# @disabled` above a request to skip it:",
+        count(requests.len(), "request")
+    );
+    for (request, path) in paths.iter().filter(|(it, _)| requests.iter().any(|own| own.line == it.line)) {
+        text +=
+            &format!("\n    line {}, `{}`: {}", request.line, request.name, remedy(request, path, &paths));
+    }
+    text
+}
+
+/// `all`: each request of the file, with its path as it is written.
+fn remedy(request: &Request, path: &[String], all: &[(&Request, Vec<String>)]) -> String {
+    let is_post = request.method == "POST";
+    let is_placeholder = |segment: &String| segment.contains("{{");
+    let key_at = |at: usize| {
+        let siblings = all.iter().filter(|(it, other)| it.is_keyed && other.starts_with(&path[..at]));
+        siblings.filter_map(|(_, other)| other.get(at)).find(|it| is_placeholder(it) && **it != path[at])
+    };
+    let creator_at = |at: usize| all.iter().find(|(it, other)| it.method == "POST" && *other == path[..at]);
+    let id = path.iter().rposition(|segment| ID.is_match(segment));
+    let id = id.or_else(|| (1..path.len()).find(|&at| key_at(at).is_some() || creator_at(at).is_some()));
+    if let Some(at) = id {
+        let of_creator = creator_at(at).map(|(it, _)| format!("{{{{{}.response.body.$.id}}}}", it.name));
+        let key = key_at(at).cloned().or(of_creator).unwrap_or(Part::Key.to_string());
+        let url = String::from_iter(request.url.iter().map(Part::to_string));
+        let query = url.find('?').map_or("", |at| &url[at..]);
+        return format!(
+            "{} /{}{query}",
+            request.method,
+            [&path[..at], &[key], &path[at + 1..]].concat().join("/")
+        );
+    }
+    let has_children = all.iter().any(|(_, other)| other.len() > path.len() && other.starts_with(path));
+    let has_secret = request.body.iter().any(|part| matches!(part.source(), Part::Secret(_)));
+    match (is_post, has_children, has_secret) {
+        (true, true, _) => "# @setup",
+        (true, false, true) => "# @once",
+        _ => "# @disabled, or put {{key}} into its URL",
+    }
+    .to_owned()
+}
