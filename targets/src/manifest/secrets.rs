@@ -12,7 +12,8 @@ impl Manifest {
     pub(super) fn publish_secrets(&self) {
         for (name, value) in self.headers.iter().filter(|(name, _)| !secrets::is_harmless_header(name)) {
             // A service may repeat a token without the scheme before it.
-            let token = value.strip_prefix("Bearer ").or(value.strip_prefix("Basic ")).unwrap_or(value);
+            let token = value.split_once(' ').filter(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
+            let token = token.map_or(&**value, |(_, token)| token);
             secrets::learn_given(token, Naming::of(name) != Naming::Ordinary);
             let named = NamedValue { value: token.to_owned(), is_secret: !secrets::is_short(token) };
             secrets::add([(name.clone(), named)].into());

@@ -63,6 +63,8 @@ pub struct HttpClient {
     base: SocketAddr,
     host: HeaderValue,
     json: HeaderValue,
+    /// Further headers for the requests that lack them.
+    defaults: &'static [(&'static str, &'static str)],
     connection: Option<Connection>,
     /// An earlier attempt to connect that is still open.
     connecting: Option<Connecting>,
@@ -83,15 +85,17 @@ impl HttpClient {
             // A socket address is always a valid header value.
             host: HeaderValue::try_from(base.to_string()).unwrap_or(HeaderValue::from_static("node")),
             json: HeaderValue::from_static("application/json"),
+            defaults: &[],
             connection: None,
             connecting: None,
         }
     }
 
-    /// Calls the node `localhost`, which is the one name that development settings of frameworks allow.
-    pub(crate) fn on_localhost(self) -> Self {
+    /// Calls the node `localhost`, which is the one name that development settings of frameworks allow, and sends the
+    /// headers that editors and curl add.
+    pub(crate) fn like_an_editor(self) -> Self {
         let host = HeaderValue::try_from(local_host(self.base.port())).unwrap_or(self.host);
-        HttpClient { host, ..self }
+        HttpClient { host, defaults: &[("accept", "*/*"), ("user-agent", "ordeal")], ..self }
     }
 
     /// Sends a GET request.
@@ -190,6 +194,9 @@ impl HttpClient {
             request.headers_mut().entry(name).or_insert_with(|| value.clone());
         }
         request.headers_mut().entry(HOST).or_insert_with(|| self.host.clone());
+        for (name, value) in self.defaults {
+            request.headers_mut().entry(*name).or_insert(HeaderValue::from_static(value));
+        }
         let mut connection = self.ready().await?;
         let reply = connection.exchange(request.map(Full::from)).await?;
         self.connection = Some(connection);

@@ -54,6 +54,11 @@ pub(super) fn unquoted(value: &Value) -> String {
     value.as_str().map_or_else(|| text(value), |string| number_in(string).unwrap_or(string).to_owned())
 }
 
+/// A value for code that knows no marks. Such a number becomes a string.
+pub(super) fn unmarked(value: &Value) -> Value {
+    value.to_string().replace(WRITTEN_MARK, "\"").parse().unwrap_or_default()
+}
+
 /// Whether every number in a value is a plain one.
 pub(super) fn is_plain(value: &Value) -> bool {
     !value.to_string().contains(WRITTEN_MARK)

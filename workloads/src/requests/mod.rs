@@ -118,9 +118,7 @@ pub(crate) fn exchange(invoke: &Event, output: Option<&Value>) -> Option<(String
     let (method, url) = request.split_once(' ')?;
     let response = match output {
         Some(answer) if answer["status"].as_u64().is_some_and(|status| status < 300) => {
-            // Other code knows nothing of marked numbers.
-            let body = recorded_body(answer);
-            if exact::is_plain(&body) { body } else { exact::text(&body).into() }
+            exact::unmarked(&recorded_body(answer))
         }
         other => other.cloned().unwrap_or_default(),
     };

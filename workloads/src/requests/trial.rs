@@ -27,7 +27,7 @@ static DATE: LazyLock<Regex> = LazyLock::new(|| pattern(DATES));
 
 /// A longer body is recorded as text.
 const STRUCTURED_BYTES_MAX: usize = 1024;
-/// A service is gone if one request gets no answer so often in a row, and for longer than a quick restart takes.
+/// A service is gone if one request gets no answer so often in a row.
 const SILENT_ATTEMPTS: usize = 4;
 const SILENT_NS: u64 = 3_000_000_000;
 
@@ -110,7 +110,7 @@ pub(super) struct Exchange {
     pub(super) step: Step,
     /// `None`: there was no answer.
     pub(super) status: Option<u16>,
-    /// Without the key and without dates. Other text than JSON is an object of its lines.
+    /// Without the key and without dates. Other text than JSON is an object of its lines, and a page of their tags.
     pub(super) body: Compact,
     /// A hash of the status, and of the names and types at the top of the body. It tells a result from an error with the same status.
     pub(super) form: u64,
@@ -217,9 +217,12 @@ impl Trials {
 
     /// A request that shows that the service is gone or hangs.
     pub(super) fn silence(&self) -> Option<&Silence> {
-        let has_lasted =
-            |it: &&Silence| it.attempts >= SILENT_ATTEMPTS && self.now_ns >= it.since_ns + SILENT_NS;
-        self.silences.values().find(has_lasted)
+        self.silences.values().filter(|it| it.attempts >= SILENT_ATTEMPTS).min_by_key(|it| it.since_ns)
+    }
+
+    /// Whether that has lasted longer than a quick restart takes.
+    pub(super) fn is_silent_for_long(&self) -> bool {
+        self.silence().is_some_and(|it| self.now_ns >= it.since_ns + SILENT_NS)
     }
 
     /// Adds an operation. `invoke` may be its completion, if the time of the invocation is of no interest.
@@ -310,11 +313,24 @@ fn answer(end: &Event, key: &str) -> (Option<u16>, Value) {
     let status = end.value["status"].as_u64().and_then(|status| status.try_into().ok());
     let body = match recorded_body(&end.value) {
         Value::String(text) if exact::number_in(&text).is_none() => {
-            (1..).zip(text.lines()).map(|(at, line)| (format!("line {at}"), line)).collect()
+            let is_markup = text.trim_start().starts_with('<');
+            // A token or an id then hides only its own tag.
+            let parts = |line: &str| {
+                if is_markup {
+                    numbered("part", line.split_inclusive('>').map(Value::from))
+                } else {
+                    line.into()
+                }
+            };
+            numbered("line", text.lines().map(parts))
         }
         other => other,
     };
     (status, general(body, key))
+}
+
+fn numbered(noun: &str, items: impl Iterator<Item = Value>) -> Value {
+    (1..).zip(items).map(|(at, item)| (format!("{noun} {at}"), item)).collect()
 }
 
 /// A text without the key and without dates.

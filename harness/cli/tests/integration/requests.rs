@@ -1,5 +1,9 @@
 //! `ordeal run --requests`, on a service with a login whose traits are either correct but awkward, or a bug.
 
+mod notes;
+mod secrets;
+mod wire;
+
 use std::process::Command;
 
 use serde_json::Value;
@@ -70,7 +74,7 @@ fn a_race_is_reported_with_a_script_and_checked_again_without_the_service() {
         .exits(1)
         .logs("the records of this run stay in the service")
         .logs("PASSWORD: set it")
-        .logs("card got the status 401")
+        .logs("login got the status 401")
         .prints("In order: close → 200, then close → 409")
         .prints("--known 'both-accepted: `close` with `close`'")
         .prints("At once, in try");
@@ -163,7 +167,7 @@ fn a_setup_that_gives_its_key_no_object_ends_the_run_with_the_line() {
     let shared = include_str!("requests/cards.http").replace("{{card.response.body.$.id}}", "1");
     folder.write("cards.http", &shared);
     let printed = beside(&folder, "noisy", RUN).both();
-    assert!(printed.contains("cards.http:") && printed.contains("share one object"), "{printed}");
+    assert!(printed.contains("line 14, `load`") && printed.contains("share one object"), "{printed}");
 }
 
 #[test]
@@ -185,7 +189,9 @@ fn mistakes_are_refused_before_a_request_is_sent() {
     folder.call("run --dry-run register --target memory --known 'a with b'").exits(2).logs("--known");
     folder.call("run --target . --known 'load with get'").exits(2).logs("expected two writes");
     folder.replace("cards.http", "### get\n", "> {% client.log(1) %}\n### get\n");
-    folder.call(&format!("{dry} --target .")).exits(2).logs("cards.http:20: Ordeal runs no scripts");
+    folder.call(&format!("{dry} --target .")).exits(0).logs("Ordeal runs no scripts");
+    folder.replace("cards.http", "### get\n", "### get\n# @prompt id\n");
+    folder.call(&format!("{dry} --target .")).exits(2).logs("cards.http:22: Ordeal has no `@prompt`");
 }
 
 #[test]

@@ -114,7 +114,11 @@ control.recv(99)"#;
 
     user.expect("ordeal check run", 1, &["assertion failed", "restart-with 1 (1 proved)"]);
     user.expect("ordeal run --plan run/plan.json --load true --out again", 1, &["valid    login"]);
-    user.expect("sed -i /UNUSED/d app/.env; ordeal run --plan run/plan.json", 2, &["uses the secret UNUSED"]);
+    user.expect(
+        "sed -i /UNUSED/d app/.env; ordeal run --plan run/plan.json",
+        2,
+        &["does not store the secret UNUSED"],
+    );
     user.expect("rm -r run again", 0, &[]);
 }
 

@@ -10,8 +10,8 @@ use std::sync::LazyLock;
 use ordeal_os::secrets::{self, Naming};
 use regex_lite::Regex;
 
+use super::model::{Kind, Request};
 use super::template::{Encoding, Part, Template, pattern, push_text};
-use super::{Kind, Request};
 
 /// What stands for a part that is not text, while a template is searched.
 const HOLE: char = '\0';

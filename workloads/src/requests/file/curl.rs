@@ -1,9 +1,8 @@
 //! Reads a pasted `curl` command. No shell runs it.
 
+use super::input::Files;
 use super::shell;
-use super::syntax::Files;
-use super::template::Encoding;
-use super::variables::first_placeholder;
+use super::template::{Encoding, first_placeholder};
 
 /// The options that do not change the request: short ones, long ones, and those with a value.
 const SHORT_FLAGS: &str = "sSLkivfgN#";

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use ordeal_os::variables::{Format, Scope, Variables};
 use serde_json::Value;
 
-use super::syntax::read_text;
-use super::variables::path_in;
+use super::input::read_text;
+use super::template::path_in;
 use crate::requests::exact;
 
 /// Where editors keep variables by environment, the strongest first. Only the last is shared with others.

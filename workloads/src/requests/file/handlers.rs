@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::syntax::{Files, Flaw, Line};
+use super::input::{Files, Flaw, Line};
 use super::template::pattern;
 
 /// A call that sets a variable. The groups are its name and the expression.

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use ordeal_checkers::format::count;
 use regex_lite::Regex;
 
-use super::template::{Part, pattern};
-use super::{Kind, Request, RequestFile};
+use super::model::{Kind, Request, RequestFile};
+use super::template::{Part, Place, pattern};
 
 /// What stands in a path for a value that differs between keys, and for one of a setup that does not.
 const KEY: &str = "\0";
@@ -16,6 +16,10 @@ const SHARED_ID: &str = "0";
 
 /// A segment of a path that is the id of a record: a number, a UUID, or a long hexadecimal number.
 static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)^(\d+|[\da-f]{8}(-?[\da-f]{4,})+)(\.[a-z]+)?$"));
+
+/// The value of the first field `id` in a query or a form, or at the top of JSON.
+static ID_FIELD: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r#"(?i)(?:[?&]_?id=|&\s*\{(?:\{\{|[^{\[])*?"_?id"\s*:\s*"?)([^&",\s}]+)"#));
 
 /// Says whether a part differs between keys.
 pub(in crate::requests) type Differs<'a> = &'a dyn Fn(&Part) -> bool;
@@ -27,13 +31,17 @@ pub(in crate::requests) enum Address {
     Keyed,
     /// Only a cookie or a header can say it.
     Implicit,
-    /// Its path has this id for all keys.
+    /// It has this id for all keys.
     FixedId(String),
 }
 
-/// A token says who asks, or is a guard against forgery. Only in a path does it name an object.
-pub(in crate::requests) fn is_token(part: &Part) -> bool {
-    matches!(part.source(), Part::Answer(reference) if reference.is_credential)
+/// Whether a value only says who asks, or guards against forgery. A token that was issued for a key names that key.
+pub(in crate::requests) fn is_token(file: &RequestFile, part: &Part) -> bool {
+    let Part::Answer(reference) = part.source() else { return false };
+    let is_of_key = matches!(reference.place, Place::Body(_))
+        && !reference.place.to_string().to_lowercase().contains("srf")
+        && file.find(&reference.request).is_some_and(|at| file.requests[at].is_keyed);
+    reference.is_credential && !is_of_key
 }
 
 /// The parts of the URL up to the one with the query.
@@ -42,9 +50,10 @@ fn path_parts(request: &Request) -> &[Part] {
     &request.url[..query.map_or(request.url.len(), |at| at + 1)]
 }
 
-pub(in crate::requests) fn is_keyed(request: &Request, differs: Differs<'_>) -> bool {
-    path_parts(request).iter().any(differs)
-        || request.url.iter().chain(&request.body).any(|part| !is_token(part) && differs(part))
+pub(in crate::requests) fn is_keyed(file: &RequestFile, request: &Request, differs: Differs<'_>) -> bool {
+    request.is_vouched_for
+        || path_parts(request).iter().any(differs)
+        || request.url.iter().chain(&request.body).any(|part| !is_token(file, part) && differs(part))
 }
 
 /// The segments of a request's path.
@@ -53,16 +62,20 @@ pub(in crate::requests) fn segments(
     request: &Request,
     differs: Differs<'_>,
 ) -> Vec<String> {
+    split(&outline(file, path_parts(request), differs))
+}
+
+/// A text with a mark for each value that differs between keys.
+fn outline(file: &RequestFile, parts: &[Part], differs: Differs<'_>) -> String {
+    let is_of_login = |name: &str| file.find(name).is_some_and(|at| file.requests[at].kind == Kind::Once);
     let text = |part: &Part| match part.source() {
         _ if differs(part) => KEY.to_owned(),
         Part::Secret(name) => file.secrets.get(name).cloned().unwrap_or_default(),
-        Part::Answer(it) if file.find(&it.request).is_some_and(|at| file.requests[at].kind == Kind::Once) => {
-            part.to_string()
-        }
-        Part::N | Part::Answer(_) => SHARED_ID.to_owned(),
+        Part::Answer(it) if !is_of_login(&it.request) => SHARED_ID.to_owned(),
+        Part::N => SHARED_ID.to_owned(),
         other => other.to_string(),
     };
-    split(&String::from_iter(path_parts(request).iter().map(text)))
+    parts.iter().map(text).collect()
 }
 
 fn split(url: &str) -> Vec<String> {
@@ -71,31 +84,49 @@ fn split(url: &str) -> Vec<String> {
 
 pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs: Differs<'_>) -> Address {
     let path = segments(file, write, differs);
-    if path.iter().any(|segment| segment.contains(KEY)) {
+    if write.is_vouched_for || path.iter().any(|segment| segment.contains(KEY)) {
         return Address::Keyed;
     }
-    let reads = file.requests.iter().filter(|it| it.kind == Kind::Read);
-    let reads = Vec::from_iter(reads.map(|it| (segments(file, it, differs), is_keyed(it, differs))));
+    let reads = file.requests.iter().filter(|it| it.kind == Kind::Read && is_keyed(file, it, differs));
+    let reads = Vec::from_iter(reads.map(|it| segments(file, it, differs)));
     if let Some(at) = path.iter().rposition(|segment| ID.is_match(segment)) {
         // The number may be a version of the API, or a parent of all objects.
-        let is_parent = |(read, is_keyed): &(Vec<String>, bool)| *is_keyed && read.starts_with(&path[..=at]);
-        if at + 1 == path.len() || !reads.iter().any(is_parent) {
+        if at + 1 == path.len() || !reads.iter().any(|read| read.starts_with(&path[..=at])) {
             return Address::FixedId(path[at].clone());
         }
     }
-    // These methods act on what their URL names, so a key in the body may only be a new value for that.
-    let has_only_a_value = write.method != "POST"
+    let parts = [&write.url[..], &[Part::Text("&".to_owned())], &write.body].concat();
+    let is_created =
+        |part: &Part| matches!(part.source(), Part::Answer(_)) && !is_token(file, part) && differs(part);
+    if parts.iter().any(is_created) {
+        return Address::Keyed;
+    }
+    let text = outline(file, &parts, differs);
+    // The `id` of JSON-RPC only numbers the request.
+    match ID_FIELD.captures(&text).filter(|_| !text.contains("\"jsonrpc\"")) {
+        Some(id) if id[1].contains(KEY) => return Address::Keyed,
+        Some(id) if !id[1].starts_with("{{") => return Address::FixedId(id[1].to_owned()),
+        _ => {}
+    }
+    // These methods act on what their URL names. If the service has ids in its paths, a key in the body is only a value.
+    let is_only_a_value = write.method != "POST"
         && !write.url.iter().any(differs)
-        && !write.body.iter().any(|part| matches!(part.source(), Part::Answer(_)) && differs(part));
-    let shows_it = |(read, is_keyed): &(Vec<String>, bool)| {
-        read.split_last().is_some_and(|(last, parent)| {
-            (*read == path && !is_keyed) || (last == KEY && parent == &path[..path.len() - 1])
-        })
-    };
-    if is_keyed(write, differs) && !(has_only_a_value && reads.iter().any(shows_it)) {
-        Address::Keyed
-    } else {
-        Address::Implicit
+        && reads.iter().all(|read| read.iter().any(|segment| segment.contains(KEY)));
+    if is_keyed(file, write, differs) && !is_only_a_value { Address::Keyed } else { Address::Implicit }
+}
+
+/// Whether a write without a key can be meant for the object that a read shows: it lies within that, or is an action
+/// beside it, as `POST /checkout` is beside `/cart`.
+pub(in crate::requests) fn is_near(
+    write: &Request,
+    address: &Address,
+    path: &[String],
+    object: &[String],
+) -> bool {
+    match (address, path.split_last()) {
+        (Address::FixedId(_), _) => object.len() < path.len() && path.starts_with(object),
+        (_, Some((_, parent))) if write.method == "POST" && object.starts_with(parent) => true,
+        _ => path.starts_with(object),
     }
 }
 
@@ -115,14 +146,14 @@ pub(super) fn check(file: &RequestFile) -> Result<(), String> {
             continue;
         }
         let path = segments(file, request, differs);
-        is_hopeless |= match (address(file, request, differs), request.kind) {
-            (Address::FixedId(_), Kind::Write) => {
-                !implicit_paths.iter().any(|read| read.len() < path.len() && path.starts_with(read))
-            }
-            (Address::FixedId(_), _) => true,
-            (Address::Implicit, Kind::Write) => implicit_paths.is_empty() || !may_be_implicit(request),
-            _ => continue,
-        };
+        let address = address(file, request, differs);
+        if address == Address::Keyed {
+            continue;
+        }
+        // A setup is sent before anything is proved.
+        is_hopeless |= is_replacing_setup
+            || !may_be_implicit(request)
+            || !implicit_paths.iter().any(|read| is_near(request, &address, &path, read));
         unkeyed.push(request);
     }
     let has_read = of_kind(Kind::Read).any(|it| it.is_keyed) || !implicit_paths.is_empty();
@@ -155,7 +186,7 @@ pub(in crate::requests) fn refusal(file: &RequestFile, requests: &[&Request]) ->
         text +=
             &format!("\n    line {}, `{}`: {}", request.line, request.name, remedy(request, path, &paths));
     }
-    text
+    text + "\n    If you know that a request stays within its key, as by a cookie, put `# @keyed` above it."
 }
 
 /// `all`: each request of the file, with its path as it is written.
@@ -185,7 +216,7 @@ fn remedy(request: &Request, path: &[String], all: &[(&Request, Vec<String>)]) -
     match (is_post, has_children, has_secret) {
         (true, true, _) => "# @setup",
         (true, false, true) => "# @once",
-        _ => "# @disabled, or put {{key}} into its URL",
+        _ => "# @disabled, or put {{key}} where the service expects the name of the object",
     }
     .to_owned()
 }

@@ -1,12 +1,12 @@
-//! A `.http` file, as editors know it: its requests, with holes for the values that differ between keys.
-//!
-//! A run records this form. It has the names of credentials, but not their values.
+//! Reads a `.http` file, as editors know it.
 
 mod credentials;
 mod curl;
 mod environment;
 mod handlers;
+mod input;
 pub(super) mod keys;
+mod model;
 mod shell;
 mod syntax;
 pub(super) mod template;
@@ -18,14 +18,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use ordeal_checkers::format::listed;
-use serde::{Deserialize, Serialize};
 
 use self::credentials::Credentials;
 use self::environment::Environment;
-use self::syntax::{Block, Files, Flaw, Source};
-use self::template::{Part, Reference, Template};
-use self::variables::{Syntax, Variables};
-use super::judge::words::NAMED_MAX;
+use self::input::{Files, Flaw};
+pub(super) use self::model::{Kind, Request, RequestFile};
+use self::syntax::{Block, Source};
+use self::template::{Part, Syntax};
+use self::variables::Variables;
+
+/// The most lines that a note names.
+const NAMED_MAX: usize = 12;
 
 /// Why a file of requests cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -36,78 +39,11 @@ pub struct FileError {
     why: String,
 }
 
-/// When a request is sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
-    /// Before all others, and again when the session has ended.
-    Once,
-    /// First on each key.
-    Setup,
-    Write,
-    Read,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Request {
-    pub(super) name: String,
-    pub(super) line: usize,
-    pub(super) kind: Kind,
-    pub(super) method: String,
-    /// Path and query.
-    pub(super) url: Template,
-    pub(super) headers: Vec<(String, Template)>,
-    pub(super) body: Template,
-    /// Whether its answer in a race must fit an order too.
-    pub(super) is_strict: bool,
-    /// The paths in its answers that are never compared.
-    pub(super) ignored: Vec<Vec<String>>,
-    /// Whether its URL or its body differs between keys, as far as the file shows.
-    pub(super) is_keyed: bool,
-    /// Whether it neither sends nor keeps the cookies of answers.
-    #[serde(default)]
-    pub(super) has_no_cookie_jar: bool,
-}
-
-impl Request {
-    /// What it is filled with, without the encodings.
-    pub(super) fn parts(&self) -> impl Iterator<Item = &Part> {
-        let headers = self.headers.iter().map(|(_, value)| value);
-        [&self.url, &self.body].into_iter().chain(headers).flatten().map(Part::source)
-    }
-
-    pub(super) fn references(&self) -> impl Iterator<Item = &Reference> {
-        self.parts().filter_map(|part| if let Part::Answer(it) = part { Some(it) } else { None })
-    }
-
-    /// Whether the service promises that a repeat has no second effect.
-    pub(super) fn may_repeat(&self) -> bool {
-        self.parts().any(|part| *part == Part::RequestId)
-    }
-}
-
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct RequestFile {
-    pub(super) name: String,
-    pub(super) requests: Vec<Request>,
-    /// How late the effects of a write may come.
-    pub(super) settle_ms: u64,
-    /// What of the file is skipped.
-    #[serde(default)]
-    pub(super) notes: Vec<String>,
-    /// The variables at the start of URLs that have no value.
-    #[serde(default)]
-    pub(super) unset_hosts: BTreeSet<String>,
-    /// The value of each [`Part::Secret`].
-    #[serde(skip)]
-    pub(super) secrets: BTreeMap<String, String>,
-}
-
 impl RequestFile {
     pub(super) fn read(path: &Path) -> Result<Self, FileError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let folder = path.parent().unwrap_or(path);
-        let text = syntax::read_text(path).map_err(|why| Flaw { line: None, why });
+        let text = input::read_text(path).map_err(|why| Flaw { line: None, why });
         let parsed = text.and_then(|text| Self::parse(&text, folder, &ordeal_os::variables::of_process()));
         let error = |Flaw { line, why }| FileError { file: path.display().to_string(), line, why };
         Ok(RequestFile { name, ..parsed.map_err(error)? })
@@ -176,31 +112,10 @@ impl RequestFile {
             is_strict: block.is_strict,
             ignored: block.ignored.clone(),
             is_keyed: false,
+            is_vouched_for: block.is_vouched_for,
             has_no_cookie_jar: block.has_no_cookie_jar,
         });
         Ok(())
-    }
-
-    /// Why the service may not know the URLs, as a sentence to append; empty if there is no such reason.
-    pub(super) fn host_hint(&self) -> String {
-        self.unset_hosts.first().map_or(String::new(), |name| {
-            format!(". {{{{{name}}}}} has no value; if it should have a path, add a line `@{name} = http://localhost/PATH`")
-        })
-    }
-
-    /// The position of the request with this name.
-    pub(super) fn find(&self, name: &str) -> Option<usize> {
-        self.requests.iter().position(|request| request.name == name)
-    }
-
-    /// The positions of the requests of one kind.
-    pub(super) fn of_kind(&self, kind: Kind) -> Vec<usize> {
-        (0..self.requests.len()).filter(|&at| self.requests[at].kind == kind).collect()
-    }
-
-    /// The positions of the requests from whose answers this one takes values.
-    pub(super) fn sources(&self, request: usize) -> Vec<usize> {
-        self.requests[request].references().filter_map(|it| self.find(&it.request)).collect()
     }
 
     /// A header for all requests may have the token of a login. That login, and what comes before it, do without.
@@ -244,7 +159,7 @@ impl RequestFile {
             }
             for at in all.clone() {
                 self.requests[at].is_keyed =
-                    keys::is_keyed(&self.requests[at], &|part| self.differs_by_key(part));
+                    keys::is_keyed(self, &self.requests[at], &|part| self.differs_by_key(part));
             }
             if self.requests.iter().map(|it| (it.kind, it.is_keyed)).ne(before) {
                 continue;
@@ -256,16 +171,5 @@ impl RequestFile {
                 _ => return Ok(()),
             }
         }
-    }
-
-    /// Whether a part can differ between keys. If a setup gives the value, only the run can tell whether it does.
-    pub(super) fn differs_by_key(&self, part: &Part) -> bool {
-        let Part::Answer(reference) = part.source() else {
-            return matches!(part, Part::Key | Part::Uuid { is_per_key: true, .. });
-        };
-        let source = self.find(&reference.request).map(|at| &self.requests[at]);
-        source.is_some_and(|source| {
-            source.kind == Kind::Setup || (source.kind != Kind::Once && source.is_keyed)
-        })
     }
 }

@@ -4,8 +4,7 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::template::pattern;
-use super::variables::first_placeholder;
+use super::template::{first_placeholder, pattern};
 
 const UNENDED: &str = "a quotation in this command does not end";
 

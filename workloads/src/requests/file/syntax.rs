@@ -1,25 +1,30 @@
 //! Splits a `.http` file into its blocks. Placeholders stay text here.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use hyper::header::HeaderName;
 use ordeal_core::{arguments, names};
 use ordeal_os::text::invisible;
 
-use super::template::path_steps;
-use super::variables::Syntax;
+use super::input::{Files, Flaw, Line};
+use super::template::{Syntax, path_steps};
 use super::{curl, handlers};
 
-/// The largest file of requests, and the largest body in a file of its own.
-const FILE_BYTES_MAX: u64 = 256 << 10;
-/// The most requests, and the most bytes that are read or filled in for them.
 const REQUESTS_MAX: usize = 500;
-const EXPANDED_BYTES_MAX: usize = 4 << 20;
 const SETTLE_MS_MAX: u64 = 60_000;
-const DIRECTIVES: [&str; 10] =
-    ["name", "once", "setup", "read", "strict", "ignore", "header", "settle", "disabled", "environment"];
+const DIRECTIVES: [&str; 11] = [
+    "name",
+    "once",
+    "setup",
+    "read",
+    "strict",
+    "keyed",
+    "ignore",
+    "header",
+    "settle",
+    "disabled",
+    "environment",
+];
 /// The directives of editors that would change what is sent. Ordeal skips their others, such as `@no-redirect`.
 const UNSUPPORTED: [&str; 6] = ["prompt", "import", "loop", "graphql", "jq", "no-auto-encoding"];
 const OWN_PLACEHOLDERS: [&str; 3] = ["key", "n", "request_id"];
@@ -30,46 +35,6 @@ const OWN_HEADERS: [&str; 4] = ["content-length", "transfer-encoding", "connecti
 /// The schemes of `Authorization` for which an editor computes the header.
 const COMPUTED_SCHEMES: [&str; 6] = ["digest", "aws", "cognito", "ntlm", "oauth2", "openid"];
 
-/// A line with its number.
-pub(super) type Line<'t> = (usize, &'t str);
-
-/// A mistake in the file.
-#[derive(Debug)]
-pub(super) struct Flaw {
-    pub(super) line: Option<usize>,
-    pub(super) why: String,
-}
-
-impl Flaw {
-    pub(super) fn at(line: usize) -> impl Fn(String) -> Flaw {
-        move |why| Flaw { line: Some(line), why }
-    }
-}
-
-/// The files that requests include, and the size of all that the requests have become.
-pub(super) struct Files<'a> {
-    pub(super) folder: &'a Path,
-    pub(super) spent_bytes: Cell<usize>,
-}
-
-impl Files<'_> {
-    pub(super) fn read(&self, name: &str) -> Result<String, String> {
-        let text = read_text(&self.folder.join(name.trim()))?;
-        self.spend(text.len()).map(|()| text)
-    }
-
-    pub(super) fn spend(&self, bytes: usize) -> Result<(), String> {
-        self.spent_bytes.update(|spent| spent + bytes);
-        if self.spent_bytes.get() <= EXPANDED_BYTES_MAX {
-            return Ok(());
-        }
-        Err(format!(
-            "with their files and variables, the requests have over {} MiB; use smaller bodies",
-            EXPANDED_BYTES_MAX >> 20
-        ))
-    }
-}
-
 /// A request as it is written.
 #[derive(Debug, Default)]
 pub(super) struct Block {
@@ -79,6 +44,7 @@ pub(super) struct Block {
     pub(super) mark: Option<String>,
     pub(super) is_strict: bool,
     pub(super) has_no_cookie_jar: bool,
+    pub(super) is_vouched_for: bool,
     is_disabled: bool,
     is_curl: bool,
     pub(super) ignored: Vec<Vec<String>>,
@@ -263,6 +229,7 @@ impl Source {
             "name" => value.clone_into(&mut block.name),
             "once" | "setup" | "read" => block.mark = Some(name.to_owned()),
             "strict" => block.is_strict = true,
+            "keyed" => block.is_vouched_for = true,
             "disabled" => block.is_disabled = true,
             "no-cookie-jar" => block.has_no_cookie_jar = true,
             "ignore" => block.ignored.push(
@@ -382,8 +349,14 @@ fn header(line: &str) -> Result<(String, String), String> {
 /// As in editors, a line that is a comment is no part of the body, unless it comes from another file.
 fn body(lines: &[Line<'_>], content_type: &str, files: &Files<'_>) -> Result<String, Flaw> {
     let lines = lines.iter().filter(|(_, line)| comment(line.trim_start()).is_none());
+    let is_form = content_type.contains("x-www-form-urlencoded");
     let mut texts = Vec::new();
     for &(number, line) in lines.skip_while(|(_, line)| line.trim().is_empty()) {
+        let is_continued =
+            |last: &String| !last.trim_end().ends_with(['&', '=']) && !line.trim_start().starts_with('&');
+        if is_form && line.contains('=') && texts.last().is_some_and(is_continued) {
+            return Err(Flaw::at(number)("a further field of a form must begin with `&`".to_owned()));
+        }
         texts.push(match line.strip_prefix("< ").or(line.strip_prefix("<@ ")) {
             Some(name) => files.read(name).map_err(Flaw::at(number))?,
             None if content_type.starts_with("multipart/") && line.starts_with("--") => {
@@ -395,7 +368,7 @@ fn body(lines: &[Line<'_>], content_type: &str, files: &Files<'_>) -> Result<Str
     }
     Ok(if texts.is_empty() {
         String::new()
-    } else if content_type.contains("x-www-form-urlencoded") {
+    } else if is_form {
         let field = |text: &str| Vec::from_iter(text.splitn(2, '=').map(str::trim)).join("=");
         Vec::from_iter(texts.concat().split('&').map(field)).join("&")
     } else if content_type.starts_with("multipart/") {
@@ -405,16 +378,4 @@ fn body(lines: &[Line<'_>], content_type: &str, files: &Files<'_>) -> Result<Str
     } else {
         texts.join("\n")
     })
-}
-
-/// The text of a small regular file, without its byte order mark.
-pub(super) fn read_text(path: &Path) -> Result<String, String> {
-    let read = || match path.metadata()? {
-        file if file.is_file() && file.len() <= FILE_BYTES_MAX => {
-            let text = ordeal_os::text::decode(&std::fs::read(path)?)?;
-            if text.contains('\0') { Err(std::io::Error::other("it is not text")) } else { Ok(text) }
-        }
-        _ => Err(std::io::Error::other(format!("it is not a file of up to {} KiB", FILE_BYTES_MAX >> 10))),
-    };
-    read().map_err(|error| format!("cannot read {}: {error}", path.display()))
 }

@@ -113,6 +113,40 @@ impl fmt::Display for Place {
     }
 }
 
+/// The kind of text that has the placeholders.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Syntax<'a> {
+    Plain,
+    Url,
+    Json,
+    /// A form as an editor takes it, in which a space need not be encoded.
+    Form,
+    Header(&'a str),
+}
+
+/// The host of a URL, which may lack its scheme, with any login and port.
+pub(super) fn origin_in(url: &str) -> &str {
+    let rest = without_scheme(url);
+    &rest[..rest.find(['/', '?']).unwrap_or(rest.len())]
+}
+
+/// What follows the host, without a last slash.
+pub(super) fn path_in(url: &str) -> &str {
+    without_scheme(url)[origin_in(url).len()..].trim_end_matches('/')
+}
+
+fn without_scheme(url: &str) -> &str {
+    url.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])).map_or(url, |(_, rest)| rest)
+}
+
+/// The text before the first placeholder, its name, and the text after it.
+pub(super) fn first_placeholder(text: &str) -> Option<(&str, &str, &str)> {
+    let end = text.find("{{").and_then(|first| Some(first + text[first..].find("}}")?))?;
+    // JSON may have a brace of its own before it.
+    let start = text[..end].rfind("{{")?;
+    Some((&text[..start], text[start + 2..end].trim(), &text[end + 2..]))
+}
+
 /// Appends a text, and joins it to one before it.
 pub(super) fn push_text(template: &mut Template, text: &str) {
     match template.last_mut() {

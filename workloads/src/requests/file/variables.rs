@@ -6,8 +6,12 @@ use serde_json_path::JsonPath;
 
 use super::credentials::Credentials;
 use super::environment::Environment;
-use super::syntax::{Files, Source};
-use super::template::{Encoding, NOT_IN_URL, Part, Place, Reference, Template, path_steps, push_text};
+use super::input::Files;
+use super::syntax::Source;
+use super::template::{
+    Encoding, NOT_IN_URL, Part, Place, Reference, Syntax, Template, first_placeholder, origin_in, path_in,
+    path_steps, push_text,
+};
 
 /// The most placeholders in one text, with those in its variables. It ends a variable that contains itself.
 const PLACEHOLDERS_MAX: usize = 500;
@@ -20,17 +24,6 @@ enum Definition {
     /// A value that is not recorded, with a name for shell scripts. One that is `written` for the requests has its
     /// escapes already.
     Secret { name: String, value: String, is_written: bool },
-}
-
-/// The kind of text that has the placeholders.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Syntax<'a> {
-    Plain,
-    Url,
-    Json,
-    /// A form as an editor takes it, in which a space need not be encoded.
-    Form,
-    Header(&'a str),
 }
 
 /// A URL without its scheme and its host.
@@ -252,29 +245,6 @@ fn encoding(part: &Part, syntax: Syntax<'_>, is_asked: bool, needs_escapes: bool
         }
         _ => None,
     }
-}
-
-/// The host of a URL, which may lack its scheme, with any login and port.
-fn origin_in(url: &str) -> &str {
-    let rest = without_scheme(url);
-    &rest[..rest.find(['/', '?']).unwrap_or(rest.len())]
-}
-
-/// What follows the host, without a last slash.
-pub(super) fn path_in(url: &str) -> &str {
-    without_scheme(url)[origin_in(url).len()..].trim_end_matches('/')
-}
-
-fn without_scheme(url: &str) -> &str {
-    url.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])).map_or(url, |(_, rest)| rest)
-}
-
-/// The text before the first placeholder, its name, and the text after it.
-pub(super) fn first_placeholder(text: &str) -> Option<(&str, &str, &str)> {
-    let end = text.find("{{").and_then(|first| Some(first + text[first..].find("}}")?))?;
-    // JSON may have a brace of its own before it.
-    let start = text[..end].rfind("{{")?;
-    Some((&text[..start], text[start + 2..end].trim(), &text[end + 2..]))
 }
 
 fn place(within: &str) -> Result<Place, String> {

@@ -20,7 +20,7 @@ send() {
     if [ "$method" = HEAD ]; then set -- "$@" --head; else set -- "$@" --request "$method"; fi
     : >"$dir/$name.body"
     curl ${gate:+--config "$dir/$name.gate"} --silent --show-error --globoff --compressed --noproxy '*' --max-time 30 \
-        "$@" ${host:+-H "Host: $host"} ${cookies:+-H "Cookie: $cookies"} --write-out '%{http_code}' \
+        --user-agent ordeal "$@" ${host:+-H "Host: $host"} ${cookies:+-H "Cookie: $cookies"} --write-out '%{http_code}' \
         --dump-header "$dir/$name.head" --output "$dir/$name.body" \
         --url "${url%/}$(printf %s "$path" | sed 's/ /%20/g; s/#/%23/g')" >"$dir/$name.status" || {
         echo "$name got no answer from $url. The argument of this script is the URL of the service." >&2
@@ -48,6 +48,9 @@ succeeded() {
     printf '%s got the status %s, so nothing was tried.\n' "$1" "$(cat "$dir/$1.status")" >&2
     exit 2
 }
+
+# outcome NAME: prints whether a request was accepted. A fix may change the status itself.
+outcome() { if [ "$(cat "$dir/$1.status")" -lt 400 ]; then printf accepted; else printf refused; fi; }
 
 # keep_cookies NAME PATH: prints the name, path and value of each cookie. curl's own jar would drop `Secure` ones.
 keep_cookies() {
@@ -103,12 +106,20 @@ values() {
         { show($0) }' | decode '\\u[0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f]|\\["\\/]'
 }
 
+# lines NAME: prints each line of an answer after its path, such as `.line 7`, and each tag, such as `.line 7.part 2`.
+lines() {
+    tr -d '\r' <"$dir/$1.body" | awk -F '>' '{
+        print ".line " NR "=" $0
+        for (at = 1; at <= NF; at++) if (at < NF || $at != "") print ".line " NR ".part " at "=" $at (at < NF ? ">" : "")
+    }'
+}
+
 field() { values "$1" | start="$2=" awk 'index($0, ENVIRON["start"]) == 1 { print substr($0, length(ENVIRON["start"]) + 1); exit }'; }
 header() { grep -i "^$2:" "$dir/$1.head" | tail -n 1 | sed 's/^[^:]*: *//' | tr -d '\r'; }
 cookie() { name=$2 awk -F '\t' '$1 == ENVIRON["name"] { last = $3 } END { print substr(last, length(ENVIRON["name"]) + 2) }' "$dir/cookies"; }
 form() {
     tr '\r\n' '  ' <"$dir/$1.body" | grep -aoiE '<(input|meta)[^>]*>' | grep -aF -e "name=\"$2\"" -e "name='$2'" -e "name=$2 " |
-        grep -aoiE " (value|content)=(\"[^\"]*|'[^']*|[^ >]*)" | sed -E "s/^[^=]*=[\"']?//; q" |
+        grep -aoiE " (value|content)=(\"[^\"]*|'[^']*|[^ >\"']*)" | sed -E "s/^[^=]*=[\"']?//; q" |
         decode '&(#[0-9]+|#[xX][0-9A-Fa-f]+|amp|lt|gt|quot);'
 }
 json() { printf '%s\n' "$1" | sed 's/[\\"]/\\&/g' | awk '{ printf "%s%s", (NR > 1 ? "\\n" : ""), $0 }'; }
@@ -125,12 +136,12 @@ basic() {
     esac
 }
 
-# show NAME PATH...: prints the status of an answer, and its values at these paths. A page has paths such as `.line 7`.
+# show NAME PATH...: prints the status of an answer, and its values at these paths.
 show() {
     name=$1
     shift
     printf '%s %s' "$name" "$(cat "$dir/$name.status")"
-    { values "$name"; awk '{ print ".line " NR "=" $0 }' "$dir/$name.body"; } | sed -E "s/$key/{key}/g; s/$dates/{time}/g"'
+    { values "$name"; lines "$name"; } | sed -E "s/$key/{key}/g; s/$dates/{time}/g"'
         :again
         s/^([^=]*)\.[0-9]+([.=])/\1.*\2/
         t again' >"$dir/$name.values"

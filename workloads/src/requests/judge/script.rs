@@ -129,8 +129,14 @@ impl<'a, 't> Script<'a, 't> {
         let file = self.spec.file;
         let line = |&step: &Step| {
             let name = name(file, step.request);
-            let is_setup = file.requests[step.request].kind == Kind::Setup;
-            let check = if is_setup { format!("; succeeded {name}") } else { String::new() };
+            let check = match file.requests[step.request].kind {
+                Kind::Setup => format!("; succeeded {name}"),
+                // What it creates may be there already.
+                Kind::Once => {
+                    format!(r#"; grep -qE '409|412|400|422' "$dir/{name}.status" || succeeded {name}"#)
+                }
+                Kind::Write | Kind::Read => String::new(),
+            };
             format!("    {}{check}\n", send(file, step, &name))
         };
         let [logins, lead, reads] = [&self.logins(), &self.scenario.lead, &self.reads()]
@@ -185,7 +191,8 @@ impl<'a, 't> Script<'a, 't> {
             Proof::Recurred { wrong, tries, .. } => TRIES_MIN.max(EXPECTED_FAILURES * tries / wrong.max(1)),
             Proof::Faults => TRIES_MIN,
         };
-        let [first, second] = [0, 1].map(|at| self.write(at).and_then(|it| it.status).unwrap_or(0));
+        let [first, second] = [0, 1]
+            .map(|at| if self.write(at).is_some_and(Exchange::is_success) { "accepted" } else { "refused" });
         let began_ns = [0, 1].map(|at| self.write(at).map_or(0, |it| it.began_ns));
         let race = if began_ns[0] <= began_ns[1] { "first second" } else { "second first" };
         let delay = began_ns[0].abs_diff(began_ns[1]) as f64 / 1e9;
@@ -198,15 +205,21 @@ sights=$(prepare; result; prepare; first; result; prepare; second; result; print
         }
         format!(
             r#"
+in_order() {{
+{orders}}}
+
 log_in
-orders=$(
-{orders}) || exit 2
+orders=$(in_order) || exit 2
 printf 'One at a time:\n%s\n' "$orders"
+if [ "$(in_order)" != "$orders" ]; then
+    echo 'This script cannot tell anything, because these values now differ from key to key. Run Ordeal again.'
+    exit 3
+fi
 {doubt}
 for try in $(seq {tries}); do
     prepare
     if [ $((try % 2)) = 1 ]; then at_once {race} 0; else at_once {race} {delay:.4}; fi
-    [ "$(cat "$dir/first.status") $(cat "$dir/second.status")" = '{first} {second}' ] || continue
+    [ "$(outcome first) $(outcome second)" = '{first} {second}' ] || continue
     got=$(result) || exit 2
     printf '%s\n' "$orders" | grep -aqxF -- "$got" && continue
     printf 'At once, in try %s, on the key %s:\n%s\n' "$try" "$key" "$got"

@@ -16,7 +16,7 @@ use crate::requests::trial::{Exchange, Step};
 
 /// The most characters of one answer, and the most paths in a sentence.
 const ANSWER_CHARS: usize = 700;
-pub(in crate::requests) const NAMED_MAX: usize = 12;
+pub(super) const NAMED_MAX: usize = 12;
 
 /// How verdicts and `--known` name two writes.
 pub(super) fn pair(file: &RequestFile, [first, second]: [usize; 2]) -> String {

@@ -34,7 +34,7 @@ use crate::requests::file::template::{Part, pattern};
 use crate::requests::file::{Kind, Request};
 use crate::requests::trial::{Invocation, Role, is_decision, recorded};
 
-/// Of a larger body, only the size is recorded.
+/// Of a larger body, only the size and a digest are recorded.
 const RECORDED_BYTES_MAX: usize = 256 << 10;
 
 pub(in crate::requests) struct RequestClient {
@@ -77,14 +77,19 @@ impl Client for RequestClient {
 
 impl RequestClient {
     pub(in crate::requests) fn new(session: Arc<Session>, node: SocketAddr) -> Self {
-        RequestClient { session, node, http: HttpClient::new(node).on_localhost() }
+        RequestClient { session, node, http: HttpClient::new(node).like_an_editor() }
     }
 
     fn masked(&self, answer: &Answer, key: &str) -> Value {
+        let pseudonyms = self.session.pseudonyms(key);
         if answer.bytes > RECORDED_BYTES_MAX {
-            return json!(format!("{} bytes", answer.bytes));
+            return json!(format!(
+                "{} bytes\n{}",
+                answer.bytes,
+                pseudonyms.of(&exact::unquoted(&answer.body))
+            ));
         }
-        self.session.pseudonyms(key).masked(&answer.body, "", false)
+        pseudonyms.masked(&answer.body, "", false)
     }
 
     /// The status and the beginning of the body, without secrets.

@@ -173,7 +173,7 @@ impl Jobs {
     fn has_lost_service(&self) -> bool {
         self.is_running_service
             && self.session.reads.get().is_some()
-            && lock(&self.trials).silence().is_some()
+            && lock(&self.trials).is_silent_for_long()
     }
 
     fn fail(&mut self, why: String) {

@@ -3,10 +3,12 @@
 //! A secret becomes a pseudonym: a hash with a key that ends with the run. Equal values get equal pseudonyms, and others
 //! do not, so answers compare as they would with their secrets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 
+use hyper::header::SET_COOKIE;
+use ordeal_os::mutex::lock;
 use ordeal_os::secrets::{self, Naming, Reach};
 use regex_lite::Regex;
 use serde_json::Value;
@@ -19,7 +21,10 @@ use crate::requests::trial::{ANY_TIME, general_text};
 /// The name of any key. It looks like a token, but is ours.
 static KEY: LazyLock<Regex> = LazyLock::new(|| pattern("k[0-9a-f]{12}"));
 
-/// Learns the cookies of an answer, and the tokens in fields that are named like a credential.
+/// The words that recorded answers have.
+static SHOWN_WORDS: LazyLock<Mutex<HashSet<u64>>> = LazyLock::new(Mutex::default);
+
+/// Learns the cookies of an answer, and the tokens in headers and fields that are named like a credential.
 pub(super) fn learn_from(answer: &Answer) {
     for cookie in answer.cookies() {
         let is_credential = Naming::of(cookie.name()) != Naming::Ordinary;
@@ -29,6 +34,13 @@ pub(super) fn learn_from(answer: &Answer) {
     }
     for (_, value) in answer.form_fields().filter(|(name, _)| Naming::of(name) == Naming::Credential) {
         learn(&value, false);
+    }
+    let headers = answer
+        .headers
+        .iter()
+        .filter(|(name, _)| *name != SET_COOKIE && Naming::of(name.as_str()) == Naming::Credential);
+    for word in headers.filter_map(|(_, value)| value.to_str().ok()).flat_map(str::split_whitespace) {
+        learn(word, false);
     }
     learn_tokens(&answer.body, false);
 }
@@ -40,7 +52,15 @@ pub(super) fn learn_tokens(value: &Value, all: bool) {
         Value::Array(items) => items.iter().for_each(|item| learn_tokens(item, all)),
         Value::Object(fields) => {
             for (name, value) in fields.iter().filter(|(_, value)| !value.is_number()) {
-                learn_tokens(value, all || Naming::of(name) == Naming::Credential);
+                let naming = Naming::of(name);
+                // It may be the key of a record, which answers and requests should go on showing.
+                if let Some(text) = value
+                    .as_str()
+                    .filter(|it| naming == Naming::Possible && naming.hides(&without_keys_and_dates(it)))
+                {
+                    secrets::learn(text, Reach::WordInLogs);
+                }
+                learn_tokens(value, all || naming == Naming::Credential);
             }
         }
         _ => {}
@@ -54,15 +74,28 @@ pub(super) fn learn_taken(values: &Values, is_login: bool) {
     }
 }
 
-/// An ordinary word may have been recorded already, and would then no longer equal itself. So only a credential, or what
-/// looks generated, is masked in answers.
+/// Masks a credential, or what looks generated. If an answer has shown it already, it stays in answers, because they
+/// would no longer compare as before.
 fn learn(value: &str, is_credential: bool) {
-    let own = general_text(&KEY.replace_all(value, ""), None).replace(ANY_TIME, "");
-    if secrets::is_token(&own) || (is_credential && !secrets::is_short(&own)) {
+    let own = without_keys_and_dates(value);
+    let is_long = secrets::is_token(&own) || (is_credential && !secrets::is_short(&own));
+    let shown = lock(&SHOWN_WORDS);
+    if is_long && !words(value).all(|word| shown.contains(&word)) {
         secrets::learn(value, Reach::Everywhere);
-    } else if is_credential && own == value {
+    } else if is_long || (is_credential && own == value) {
         secrets::learn(value, Reach::WordInLogs);
     }
+}
+
+fn without_keys_and_dates(value: &str) -> String {
+    general_text(&KEY.replace_all(value, ""), None).replace(ANY_TIME, "")
+}
+
+/// The hash of each word.
+fn words(text: &str) -> impl Iterator<Item = u64> {
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .map(|word| exact::hash_of(&word))
 }
 
 /// The pseudonyms in the answers on one key.
@@ -88,7 +121,7 @@ impl Pseudonyms<'_> {
             Value::String(text) if exact::number_in(text).is_none() => {
                 let is_named = is_credential || Naming::of(field).hides(&KEY.replace_all(text, ""));
                 if !text.is_empty() && (is_named || self.is_given(field, text)) {
-                    self.pseudonym(text).into()
+                    self.of(text).into()
                 } else {
                     self.text(text).into()
                 }
@@ -98,7 +131,7 @@ impl Pseudonyms<'_> {
                 let text = exact::unquoted(number);
                 let is_secret = secrets::mask(&text).bytes().all(|byte| byte == b'*')
                     || (Naming::of(field) == Naming::Credential && self.is_given(field, &text));
-                if is_secret { self.pseudonym(&text).into() } else { number.clone() }
+                if is_secret { self.of(&text).into() } else { number.clone() }
             }
         }
     }
@@ -112,6 +145,7 @@ impl Pseudonyms<'_> {
 
     fn text(&self, text: &str) -> String {
         let masked = secrets::mask_bytes(text.as_bytes());
+        lock(&SHOWN_WORDS).extend(words(&String::from_utf8_lossy(&masked)));
         if masked == text.as_bytes() {
             return text.to_owned();
         }
@@ -119,12 +153,12 @@ impl Pseudonyms<'_> {
             Vec::from_iter(text.char_indices().map(|(at, c)| (c, masked[at] != text.as_bytes()[at])));
         let piece = |run: &[(char, bool)]| {
             let piece = String::from_iter(run.iter().map(|(c, _)| c));
-            if run[0].1 { self.pseudonym(&piece) } else { piece }
+            if run[0].1 { self.of(&piece) } else { piece }
         };
         marked.chunk_by(|one, next| one.1 == next.1).map(piece).collect()
     }
 
-    fn pseudonym(&self, secret: &str) -> String {
+    pub(super) fn of(&self, secret: &str) -> String {
         format!("***{:08x}", self.hasher.hash_one(general_text(secret, Some(self.key))) as u32)
     }
 }
@@ -158,6 +192,10 @@ mod tests {
             }
         }
         assert_eq!(masked("k1", &json!({ "token": "of-k1" })), masked("k2", &json!({ "token": "of-k2" })));
+        let page = json!("SKU-10001: 100 left");
+        let before = masked("k1", &page);
+        learn("SKU-10001", true);
+        assert_eq!(masked("k1", &page), before);
         let plain = json!({ "owner": "acme", "tokens": 5, "key": "k0123456789ab" });
         assert_eq!(masked("k1", &plain), plain);
     }

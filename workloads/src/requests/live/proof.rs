@@ -1,7 +1,8 @@
 //! Proves before the first write that each write stays within its key, and finds the reads that show a key.
 //!
 //! Two keys are set up. A value counts only if it differs between them. If a write relies on a cookie or a header, a read
-//! must depend on that: it is sent with it, without it, and with it again.
+//! must depend on that: it is sent with it, without it, and with it again. A read that shows nothing of a fresh
+//! key is tried once more when the writes are known to be safe.
 
 use std::collections::BTreeSet;
 
@@ -10,27 +11,34 @@ use hyper::header::COOKIE;
 use super::jobs::{Action, Job};
 use super::session::{Filling, Session};
 use super::tour;
-use crate::requests::exact;
 use crate::requests::file::keys::{self, Address};
-use crate::requests::file::template::Part;
+use crate::requests::file::template::{Part, Template};
 use crate::requests::file::{Kind, Request};
 use crate::requests::judge::masks::{Mask, leaves};
-use crate::requests::trial::{ANY_KEY, Purpose, Role, Step, Trial};
+use crate::requests::trial::{ANY_KEY, Exchange, Purpose, Role, Step, Trial};
 
-/// Sets up a key. After an `earlier` one, it also tries the reads that a cookie or a header may direct to the key.
-pub(super) fn job(session: &Session, earlier: Option<&Trial>) -> Job {
+/// Sets up a key, and tries these reads on it, first as it is, and then after each of these writes.
+pub(super) fn job(session: &Session, reads: &[usize], writes: &[usize]) -> Job {
     let file = &session.file;
+    let send = |role, request, n| Action::Send(0, role, Step { request, n });
+    let roles = [Role::Early, Role::Stranger, Role::Early];
+    let probes = || reads.iter().flat_map(|&read| roles.map(|role| send(role, read, 0)));
     let lead = tour::sequence(file, &[], &file.of_kind(Kind::Write)).lead;
-    let mut actions = Vec::from_iter(lead.into_iter().map(|step| Action::Send(0, Role::Lead, step)));
-    let has_cookies = earlier.is_some_and(|it| session.edit_key(&it.key, |own| !own.cookies.is_empty()));
-    for request in file.of_kind(Kind::Read).into_iter().filter(|_| earlier.is_some()) {
-        let read = &file.requests[request];
-        if !read.is_keyed && (has_cookies || read.parts().any(|part| file.differs_by_key(part))) {
-            let roles = [Role::Early, Role::Stranger, Role::Early];
-            actions.extend(roles.map(|role| Action::Send(0, role, Step { request, n: 0 })));
-        }
+    let mut actions =
+        Vec::from_iter(lead.iter().map(|step| send(Role::Lead, step.request, step.n)).chain(probes()));
+    for &write in writes {
+        actions.extend([send(Role::Aside, write, 1)].into_iter().chain(probes()));
     }
     Job::new(session.fresh_key(), Purpose::Proof, actions)
+}
+
+/// The reads that a cookie or a header may direct to this key.
+pub(super) fn implicit_reads(session: &Session, trial: &Trial) -> Vec<usize> {
+    let file = &session.file;
+    let has_cookies = session.edit_key(&trial.key, |own| !own.cookies.is_empty());
+    let is_implicit =
+        |it: &Request| !it.is_keyed && (has_cookies || it.parts().any(|part| file.differs_by_key(part)));
+    file.of_kind(Kind::Read).into_iter().filter(|&read| is_implicit(&file.requests[read])).collect()
 }
 
 pub(super) struct Proof<'a> {
@@ -48,7 +56,7 @@ impl Proof<'_> {
         let mut unkeyed = Vec::from_iter(file.requests.iter().filter(|it| it.kind == Kind::Write));
         unkeyed.retain(|write| !self.stays_within_key(write, &implicit));
         reads.retain(|at| {
-            implicit.contains(at) || keys::is_keyed(&file.requests[*at], &|part| self.differs(part))
+            implicit.contains(at) || keys::is_keyed(file, &file.requests[*at], &|part| self.differs(part))
         });
         if reads.is_empty() {
             unkeyed.extend(file.requests.iter().filter(|it| it.kind == Kind::Read));
@@ -81,8 +89,11 @@ impl Proof<'_> {
     /// The headers and tokens by which a request differs between keys, and `cookie` if its cookies do.
     fn selectors(&self, request: &Request) -> BTreeSet<String> {
         let headers = request.headers.iter().filter(|(_, value)| value.iter().any(|part| self.differs(part)));
-        let tokens =
-            request.url.iter().chain(&request.body).filter(|it| keys::is_token(it) && self.differs(it));
+        let tokens = request
+            .url
+            .iter()
+            .chain(&request.body)
+            .filter(|it| keys::is_token(&self.session.file, it) && self.differs(it));
         let mut selectors: BTreeSet<_> =
             headers.map(|(name, _)| name.to_lowercase()).chain(tokens.map(Part::to_string)).collect();
         let [first, second] =
@@ -93,34 +104,39 @@ impl Proof<'_> {
         selectors
     }
 
-    fn depends_on_key(&self, read: usize) -> bool {
+    pub(super) fn depends_on_key(&self, read: usize) -> bool {
         let [other, own] = self.trials;
         let answers = Vec::from_iter(own.early.iter().filter(|it| it.step.request == read));
-        let [before, without, after] = answers[..] else { return false };
-        let mut noise = Mask::default();
-        noise.widen(&[&before.body.value()], &[&after.body.value()]);
-        let is_other = without.status != before.status
-            || noise.apply(&without.body.value()) != noise.apply(&before.body.value());
-        before.is_success()
-            && without.is_decided()
-            && is_other
-            && !self.selectors(&self.session.file.requests[read]).is_empty()
-            && !before.body.as_str().contains(&other.key)
-            && (!self.logs_in_as_one_user() || before.body.as_str().contains(ANY_KEY))
+        let shows_dependence = |[before, without, after]: &[&Exchange; 3]| {
+            let mut noise = Mask::default();
+            noise.widen(&[&before.body.value()], &[&after.body.value()]);
+            let is_other = without.status != before.status
+                || noise.apply(&without.body.value()) != noise.apply(&before.body.value());
+            before.is_success()
+                && without.is_decided()
+                && is_other
+                && (!self.logs_in_as_one_user() || before.body.as_str().contains(ANY_KEY))
+        };
+        !self.selectors(&self.session.file.requests[read]).is_empty()
+            && answers.iter().all(|it| !it.body.as_str().contains(&other.key))
+            && answers.as_chunks().0.iter().any(shows_dependence)
     }
 
     /// Then each key has a session of its own, but all of them see that user's records.
-    fn logs_in_as_one_user(&self) -> bool {
+    pub(super) fn logs_in_as_one_user(&self) -> bool {
+        let file = &self.session.file;
         let is_login = |it: &Request| {
-            let login = it
-                .headers
-                .iter()
-                .filter(|(_, value)| matches!(value.first(), Some(Part::Text(it)) if it == "Basic "));
-            let mut parts = it.body.iter().chain(login.flat_map(|(_, value)| value));
-            parts.any(|part| matches!(part.source(), Part::Secret(_)))
-                && !it.parts().any(|it| *it == Part::Key)
+            let is_basic =
+                |value: &&Template| matches!(value.first(), Some(Part::Text(it)) if it == "Basic ");
+            let basic = it.headers.iter().map(|(_, value)| value).filter(is_basic).flatten();
+            let parts = Vec::from_iter(it.body.iter().chain(basic));
+            parts.iter().any(|part| matches!(part.source(), Part::Secret(_)))
+                && !parts
+                    .into_iter()
+                    .chain(&it.url)
+                    .any(|part| !keys::is_token(file, part) && self.differs(part))
         };
-        self.session.file.requests.iter().any(|it| it.kind == Kind::Setup && is_login(it))
+        file.requests.iter().any(|it| it.kind == Kind::Setup && is_login(it))
     }
 
     /// `implicit`: the reads that depend on a cookie or a header.
@@ -128,23 +144,21 @@ impl Proof<'_> {
         let file = &self.session.file;
         let differs = &|part: &Part| self.differs(part);
         let selectors = self.selectors(write);
-        let mut alike =
-            implicit.iter().filter(|&&read| self.selectors(&file.requests[read]).is_subset(&selectors));
-        match keys::address(file, write, differs) {
-            Address::Keyed => true,
-            Address::Implicit => alike.next().is_some(),
-            // An item of the key's own object, as in `/cart/items/5`, unless a fresh one has it already.
-            Address::FixedId(id) => alike.any(|&read| {
-                let [object, path] =
-                    [&file.requests[read], write].map(|it| keys::segments(file, it, differs));
-                let shown = self.trials[1].early.iter().find(|it| it.step.request == read);
-                let mut values =
-                    shown.into_iter().flat_map(|it| leaves(&it.body.value()).into_values()).flatten();
-                object.len() < path.len()
-                    && path.starts_with(&object)
-                    && !values
-                        .any(|value| exact::parse(&value).is_some_and(|value| exact::unquoted(&value) == id))
-            }),
-        }
+        let address = keys::address(file, write, differs);
+        let path = keys::segments(file, write, differs);
+        let is_of_object = |read: &usize| {
+            let request = &file.requests[*read];
+            self.selectors(request).is_subset(&selectors)
+                && keys::is_near(write, &address, &path, &keys::segments(file, request, differs))
+        };
+        // An item such as `/cart/items/5` is the key's own, unless a fresh key has it already.
+        let has_item = |read: usize| {
+            let Address::FixedId(id) = &address else { return false };
+            let shown = self.trials[1].early.iter().find(|it| it.step.request == read);
+            let mut values =
+                shown.into_iter().flat_map(|it| leaves(&it.body.value()).into_values()).flatten();
+            values.any(|value| value.trim_matches('"') == id)
+        };
+        address == Address::Keyed || implicit.iter().any(|read| is_of_object(read) && !has_item(*read))
     }
 }

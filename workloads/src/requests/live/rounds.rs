@@ -169,16 +169,25 @@ impl Learning {
         let unsent = [(); 2].map(|()| Trial { key: session.fresh_key(), ..Trial::default() });
         // A key for which there is nothing to send is set up already.
         let mut ready =
-            Vec::from_iter(unsent.iter().take(usize::from(proof::job(session, None).actions.is_empty())));
+            Vec::from_iter(unsent.iter().take(usize::from(proof::job(session, &[], &[]).actions.is_empty())));
         ready.extend(trials.all.iter().filter(|it| it.is_set_up(file) && !it.has_gap));
-        let mut job = proof::job(session, ready.first().copied());
+        let implicit = ready.first().map(|first| proof::implicit_reads(session, first)).unwrap_or_default();
+        let mut job = proof::job(session, &implicit, &[]);
         if job.actions.is_empty() {
             ready.push(&unsent[1]);
         }
         if let [first, second, ..] = ready[..] {
-            let reads = Proof { session, trials: [first, second] }.reads()?;
-            session.reads.get_or_init(|| reads);
-            return Ok(None);
+            let proof = Proof { session, trials: [first, second] };
+            let mut reads = proof.reads()?;
+            let open = Vec::from_iter(implicit.into_iter().filter(|read| !reads.contains(read)));
+            if open.is_empty() || proof.logs_in_as_one_user() || ready.len() > 2 {
+                let after_writes = Proof { session, trials: [first, ready[ready.len() - 1]] };
+                reads.extend(open.into_iter().filter(|&read| after_writes.depends_on_key(read)));
+                reads.sort_unstable();
+                session.reads.get_or_init(|| reads);
+                return Ok(None);
+            }
+            job = proof::job(session, &open, &file.of_kind(Kind::Write));
         }
         if self.proof_attempts > ready.len() {
             self.give_up(trials.all.last().unwrap_or(&unsent[0]), self.proof_attempts - ready.len())?;
