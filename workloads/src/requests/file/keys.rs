@@ -98,7 +98,13 @@ pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs:
     let parts = [&write.url[..], &[Part::Text("&".to_owned())], &write.body].concat();
     let is_created =
         |part: &Part| matches!(part.source(), Part::Answer(_)) && !is_token(file, part) && differs(part);
-    if parts.iter().any(is_created) {
+    // At a single endpoint, as in GraphQL, a token continues the session that a setup has begun for the key.
+    let continues_session = |part: &Part| {
+        let Part::Answer(token) = part else { return false };
+        let source = file.find(&token.request).map(|at| &file.requests[at]);
+        differs(part) && source.is_some_and(|it| it.is_keyed && it.method == write.method && it.url == write.url)
+    };
+    if parts.iter().any(is_created) || write.parts().any(continues_session) {
         return Address::Keyed;
     }
     let text = outline(file, &parts, differs);
@@ -138,7 +144,6 @@ pub(super) fn check(file: &RequestFile) -> Result<(), String> {
     let implicit_reads = of_kind(Kind::Read).filter(|it| !it.is_keyed && may_be_implicit(it));
     let implicit_paths = Vec::from_iter(implicit_reads.map(|it| segments(file, it, differs)));
     let mut unkeyed = Vec::new();
-    let mut is_hopeless = false;
     for request in &file.requests {
         let is_replacing_setup =
             request.kind == Kind::Setup && ["PUT", "PATCH", "DELETE"].contains(&&*request.method);
@@ -151,13 +156,15 @@ pub(super) fn check(file: &RequestFile) -> Result<(), String> {
             continue;
         }
         // A setup is sent before anything is proved.
-        is_hopeless |= is_replacing_setup
+        if is_replacing_setup
             || !may_be_implicit(request)
-            || !implicit_paths.iter().any(|read| is_near(request, &address, &path, read));
-        unkeyed.push(request);
+            || !implicit_paths.iter().any(|read| is_near(request, &address, &path, read))
+        {
+            unkeyed.push(request);
+        }
     }
     let has_read = of_kind(Kind::Read).any(|it| it.is_keyed) || !implicit_paths.is_empty();
-    if is_hopeless || (!has_read && of_kind(Kind::Read).count() > 0) {
+    if !unkeyed.is_empty() || (!has_read && of_kind(Kind::Read).count() > 0) {
         unkeyed.extend(of_kind(Kind::Read).filter(|_| !has_read));
         return Err(refusal(file, &unkeyed));
     }

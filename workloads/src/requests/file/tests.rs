@@ -188,6 +188,7 @@ fn a_key_that_is_only_a_value_names_no_object() {
         "POST /rpc\n\n{\"jsonrpc\": \"2.0\", \"id\": 1, \"params\": [\"{{key}}\"]}",
         "POST /checkout\n###\nGET /cart",
         "# @keyed\nPUT /settings",
+        "# @name in\n# @setup\nPOST /api\n\n{{key}}\n###\nPOST /api\nAuthorization: {{in.response.headers.token}}",
     ] {
         assert!(is_accepted(write), "{write}");
     }
