@@ -11,8 +11,7 @@ use std::borrow::Cow;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use ordeal_checkers::internal::{Eventual, Shape, eventual_convergence};
-use ordeal_checkers::{Convergence, Options, judge_named};
+use ordeal_checkers::{Convergence, Eventual, Options, Shape, judge_named};
 use ordeal_core::{Checker, Event, EventKind, HarnessEvent, Intake, Key, Operation, Phase, Process};
 use serde_json::{Value, json};
 
@@ -116,7 +115,7 @@ fn peak_mb() -> f64 {
 fn bench(name: &str) {
     let checker: Box<dyn Checker> = match name {
         "eventual-register" => Box::new(Eventual::new(Shape::Register)),
-        "convergence" => Box::new(eventual_convergence(Convergence::new(["read"]))),
+        "convergence" => Box::new(Convergence::new(["read"]).eventually()),
         _ => (judge_named(name).unwrap().judge)(&Options::default()).unwrap(),
     };
     let before = peak_mb();

@@ -12,12 +12,9 @@
 //! Each checker has its own module. [`CHECKERS`] lists all of them; [`MODELS`] and [`JUDGES`] are those that can check
 //! a history file by name.
 
-mod compat;
 mod convergence;
 mod finding;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 pub mod linearizability;
 mod objects;
 mod options;
@@ -28,11 +25,12 @@ mod testing;
 pub mod transactions;
 mod understood;
 
-#[expect(deprecated, reason = "exports the old names")]
-pub use compat::{Strangers, words};
 pub use convergence::agreement::Convergence;
+pub use convergence::eventual::{Eventual, Expectations, Shape};
 pub use convergence::eventual_counter::EventualCounter;
 pub use finding::about::About;
+pub use finding::anomaly::keyless_anomaly;
+pub use finding::time::at_time;
 pub use finding::{format, wording};
 pub use history::phases::{FINAL_READS, Phases};
 pub use history::series;
@@ -40,20 +38,28 @@ pub use linearizability::models::{
     AppendList, Claim, Counter, FencedLock, GrowSet, KeyValue, Ledger, Lock, Machine, MultiRegister,
     PriorityQueue, Queue, Register, Set, Stack, Trade, UnorderedQueue, VersionedRegister,
 };
-pub use linearizability::{Budget, Linearizable, verify};
+pub use linearizability::suspects::resent;
+pub use linearizability::variants::{Hindsight, Unanswered, WriteVersions};
+pub use linearizability::{Budget, Linearizable, WithHindsight, verify};
 pub use objects::counter_bounds::CounterBounds;
+pub use objects::disturbances::{Disturbances, Repeat};
 pub use objects::kafka::Kafka;
 pub use objects::lock_exclusivity::LockExclusivity;
+pub use objects::lock_exclusivity::holdings::LongHolds;
 pub use objects::log_offsets::LogOffsets;
 pub use objects::log_prefix::LogPrefix;
 pub use objects::set_durability::SetDurability;
-pub use objects::set_full::SetFull;
+pub use objects::set_full::{SetFull, SetPromises, SetReads};
 pub use objects::staleness::Staleness;
-pub use objects::total_queue::TotalQueue;
+pub use objects::total_queue::{TotalQueue, with_explained_repeats};
 pub use objects::unique_ids::UniqueIds;
 pub use options::{Choice, Options};
+pub use registry::rules::RULES;
 pub use registry::{CHECKERS, JUDGES, JudgeEntry, MODELS, Made, judge_named};
-pub use run::crashes::{Crashes, is_allowed_panic, is_runtime_error, panics_in_log};
+pub use run::crashes::describe::{
+    ChangeOfFiles, LogCause, crash_with_cause, last_change_of_files, restart_policy,
+};
+pub use run::crashes::{Crashes, EXCUSED_EXITS, is_allowed_panic, is_runtime_error, panics_in_log};
 pub use run::faults::Faults;
 pub use run::outage::Outage;
 pub use run::recovery::Recovery;

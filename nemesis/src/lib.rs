@@ -15,7 +15,7 @@
 extern crate ordeal_testing;
 
 mod clock;
-mod disk;
+pub mod disk;
 mod fault;
 mod kernel;
 mod machine;
@@ -27,36 +27,24 @@ mod schedule;
 
 pub use clock::{Clocks, SpedUp, SpeedError, speed_up};
 pub use disk::file_system::Disks;
+pub use fault::args::ArgsError;
 pub use fault::context::{Arsenal, FaultContext, Members};
 pub use fault::in_force::InForce;
-pub use fault::kinds::{Excludes, Group, Kind, Severity};
-pub use machine::machine;
+pub use fault::kinds::{Excludes, Feature, Group, Kind, Severity, Spec, Targets};
+pub use fault::selection::Selection;
+pub use fault::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
+pub use machine::{machine, misses_other_users, no_other_users};
 pub use operator::join::NAME as JOIN;
 pub use operator::upgrade::NAME as UPGRADE;
-pub use registry::{all, class, find, groups_without};
+pub use registry::compat::public_fault;
+pub use registry::{Entry, Registry, all, class, find, groups_without};
+pub use schedule::chain::scheduler_for;
 pub use schedule::roles::check_role_names;
 pub use schedule::{
-    Asked, Clause, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
-    no_more_than_can_join, once_at_a_time, parse, parse_with, schedule, schedule_paced, schedule_with_roles,
-    usual_duration_ms,
+    Asked, Clause, Pace, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
+    confine_minorities, named_groups, no_more_than_can_join, once_at_a_time, parse, parse_with, schedule,
+    schedule_at_pace, schedule_paced, schedule_with_roles, steady_clause, usual_duration_ms,
 };
-
-/// What only Ordeal's own crates use. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::disk::file_system::internal as disk;
-    pub use crate::fault::args::ArgsError;
-    pub use crate::fault::kinds::{Feature, Spec, Targets};
-    pub use crate::fault::selection::Selection;
-    pub use crate::fault::typed::{
-        Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault,
-    };
-    pub use crate::machine::{misses_other_users, no_other_users};
-    pub use crate::registry::compat::public_fault;
-    pub use crate::registry::{Entry, Registry};
-    pub use crate::schedule::chain::scheduler_for;
-    pub use crate::schedule::{Pace, confine_minorities, named_groups, schedule_at_pace, steady_clause};
-}
 
 #[cfg(test)]
 fn main() -> std::process::ExitCode {

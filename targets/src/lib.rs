@@ -29,30 +29,23 @@ mod url;
 
 use ordeal_core::memory::{self, MemoryTarget};
 
+pub use self::compose::files::{Selection, nearest_stack};
+pub use self::compose::yaml::is_compose_file;
 pub use self::config::Config;
 use self::entry::Kind;
 pub use self::entry::{Entry, OptionSpec};
+pub use self::manifest::commands::SAVED_DIR_VARIABLE;
+pub use self::manifest::custom::allows_burst;
+pub use self::manifest::defaults::named_faults;
+pub use self::manifest::images::build_images;
+pub use self::manifest::inputs::Inputs;
+pub use self::manifest::promises::{disk_of, option_default};
+pub use self::manifest::publish::{is_job, published};
+pub use self::manifest::requests::{requests_file, set_requests};
+pub use self::manifest::tables::Publish;
 pub use self::programs::{program_or_name, stored_version};
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::compose::files::{Selection, nearest_stack};
-    pub use crate::compose::yaml::is_compose_file;
-    pub use crate::manifest::commands::SAVED_DIR_VARIABLE;
-    pub use crate::manifest::custom::allows_burst;
-    pub use crate::manifest::defaults::named_faults;
-    pub use crate::manifest::images::build_images;
-    pub use crate::manifest::inputs::Inputs;
-    pub use crate::manifest::promises::{disk_of, option_default};
-    pub use crate::manifest::publish::{is_job, published};
-    pub use crate::manifest::requests::{requests_file, set_requests};
-    pub use crate::manifest::tables::Publish;
-    pub use crate::promised_by;
-    pub use crate::record_stated_options;
-    pub use crate::starter::write_use_case;
-    pub use crate::url::URL_ENTRY;
-}
+pub use self::starter::write_use_case;
+pub use self::url::URL_ENTRY;
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.
 pub const TARGETS: &[Entry] = &[
@@ -103,7 +96,6 @@ pub fn find(name: &str) -> Option<&'static Entry> {
 
 /// Records the defaults of a reference target's options that state a promise, as is done for a manifest. Checkers only
 /// see the plan.
-#[doc(hidden)]
 pub fn record_stated_options(plan: &mut ordeal_core::Plan) {
     let Some(entry) = find(&plan.target) else { return };
     for (name, default) in entry.kind.stated()(plan.nodes) {
@@ -112,14 +104,10 @@ pub fn record_stated_options(plan: &mut ordeal_core::Plan) {
 }
 
 /// What a target of the registry promises for a workload, as a manifest's `[promise]` does.
-#[doc(hidden)]
 pub fn promised_by(target: &str, workload: &str) -> std::collections::BTreeMap<String, String> {
     let mut promises = systems::etcd::promised_by(target, workload);
     if let Some(within_ms) = find(target).and_then(|entry| entry.kind.serve_ms()) {
-        promises.insert(
-            ordeal_core::internal::AvailabilityRequirement::PROMISE.to_owned(),
-            within_ms.to_string(),
-        );
+        promises.insert(ordeal_core::AvailabilityRequirement::PROMISE.to_owned(), within_ms.to_string());
     }
     promises
 }

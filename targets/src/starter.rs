@@ -5,7 +5,7 @@ mod core_contract;
 use std::path::Path;
 use std::{fs, io};
 
-use ordeal_workloads::internal::{PATTERNS, contract_document};
+use ordeal_workloads::{PATTERNS, contract_document};
 
 use crate::shipped;
 

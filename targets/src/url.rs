@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
-use ordeal_core::internal::URL_TARGET;
-use ordeal_core::{BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError, Workload};
-use ordeal_workloads::internal::Service;
-use ordeal_workloads::internal::requests::NAME as REQUESTS;
+use ordeal_core::{
+    BoxFuture, Client, ClusterSpec, Launch, NodeSpec, Target, TargetError, URL_TARGET, Workload,
+};
+use ordeal_workloads::Service;
+use ordeal_workloads::requests::NAME as REQUESTS;
 
 use crate::config::Config;
 use crate::entry::{Entry, Kind, OptionSpec};

@@ -16,7 +16,7 @@ macro_rules! named_by_constants {
             ABOUT
         }
 
-        fn probes(&self, plan: &ordeal_core::Plan) -> Option<Box<dyn ordeal_core::internal::Probes>> {
+        fn probes(&self, plan: &ordeal_core::Plan) -> Option<Box<dyn ordeal_core::Probes>> {
             crate::use_cases::parts::probes::of(NAME, plan)
         }
     };
@@ -25,7 +25,7 @@ macro_rules! named_by_constants {
 /// The method `properties` of a workload that has only those that follow from its promises.
 macro_rules! usual_properties {
     () => {
-        fn properties(&self, plan: &ordeal_core::Plan) -> ordeal_core::internal::Properties {
+        fn properties(&self, plan: &ordeal_core::Plan) -> ordeal_core::Properties {
             crate::promises::properties(self, plan)
         }
     };
@@ -54,11 +54,11 @@ macro_rules! core_and_rules {
             std::sync::Arc::new($core)
         }
 
-        fn rules(&self) -> &'static [ordeal_core::internal::rules::CheckerRules] {
+        fn rules(&self) -> &'static [ordeal_core::rules::CheckerRules] {
             $rules
         }
 
-        fn core_rules(&self) -> &'static [ordeal_core::internal::rules::CheckerRules] {
+        fn core_rules(&self) -> &'static [ordeal_core::rules::CheckerRules] {
             $core_rules
         }
     };
@@ -80,22 +80,38 @@ macro_rules! configured_by {
 mod checking;
 pub mod custom;
 pub mod http;
-#[doc(hidden)]
-pub mod internal;
 mod load;
 pub mod objects;
 mod promises;
 mod registry;
-mod requests;
+pub mod requests;
 mod rules;
+mod selection;
 #[cfg(test)]
 mod tests;
 mod use_cases;
 
+pub use checking::probes::NAME as PROBES;
+pub use checking::unraced::of_drawn_writes as unraced_writes;
 pub use custom::program::Program;
+pub use custom::saved::is_decided;
+pub use http::reply::breaks_contract;
+pub use http::service::{BadHeader, Service};
+pub use load::read_back::{FinalRead, ReadBack};
 pub use load::typed_op::NotMine;
+pub use objects::eventual::is_eventual;
+pub use objects::lock::expiry::ORPHAN as ORPHAN_LOCK;
 pub use objects::register;
+pub use objects::resting::RESTING_KEYS;
+pub use promises::{has_pattern, untested_retries};
 pub use registry::{Entry, WORKLOADS, find};
+pub use rules::{RULES, rules_of};
+pub use selection::{DUMP, WIDENING, contract_document, contradiction, read_back, variant_of};
+pub use use_cases::http_exchange::{HttpExchange, http_exchange, http_request, probe_requests};
+pub use use_cases::parts::serving::SERVING;
+pub use use_cases::parts::serving::derived::checker as derived_availability;
+pub use use_cases::parts::use_case::{DefaultFaults, Exchange, UseCase};
+pub use use_cases::patterns::{PATTERNS, Pattern, find_pattern};
 pub use use_cases::{
     accounts, business, claims, inventory, iot, orders, patients, scores, stocks, telecom, trades,
 };

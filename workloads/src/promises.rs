@@ -1,7 +1,6 @@
 //! What the promises of several workloads share.
 
-use ordeal_core::internal::{LEFT_OUT, Properties, Reads};
-use ordeal_core::{Checker, Finding, Plan, Promise, Verdict, Workload};
+use ordeal_core::{Checker, Finding, LEFT_OUT, Plan, Promise, Properties, Reads, Verdict, Workload};
 
 use crate::checking::fixed_finding::Fixed;
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 
 use crate::checking::probes::{self, Demand};
 use crate::checking::{responses, unraced};
@@ -47,7 +47,7 @@ pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Opt
         None if workload == Some(requests::NAME) => &[requests::RULES],
         None => &[],
     };
-    let tables = [own, RULES, ordeal_checkers::internal::RULES];
+    let tables = [own, RULES, ordeal_checkers::RULES];
     tables.into_iter().find_map(|table| CheckerRules::find(table, checker))
 }
 

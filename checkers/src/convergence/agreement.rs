@@ -10,8 +10,8 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Rule};
-use ordeal_core::internal::suite::NOTES;
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::suite::NOTES;
 use ordeal_core::{Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
@@ -47,10 +47,10 @@ pub struct Convergence {
     as_sets: bool,
     computed: bool,
     /// Whether nodes may differ by writes of unknown outcome for good.
-    pub(crate) ignores_unknown: bool,
-    pub(crate) keeps_trail: bool,
+    ignores_unknown: bool,
+    keeps_trail: bool,
     /// The promised time in which nodes agree.
-    pub(crate) agree_ms: Option<u64>,
+    agree_ms: Option<u64>,
 }
 
 impl Convergence {
@@ -84,6 +84,27 @@ impl Convergence {
     #[must_use]
     pub fn as_sets(mut self) -> Self {
         self.as_sets = true;
+        self
+    }
+
+    /// Leaves out the elements whose addition has an unknown outcome, if those may vanish.
+    #[must_use]
+    pub fn ignoring_unknown(mut self, may_vanish: bool) -> Self {
+        self.ignores_unknown = may_vanish;
+        self
+    }
+
+    /// Prepares it for a system that only promises to converge, whose final reads are repeated while they change.
+    #[must_use]
+    pub fn eventually(mut self) -> Self {
+        self.keeps_trail = true;
+        self
+    }
+
+    /// Also demands that the nodes of such a system agree in this time.
+    #[must_use]
+    pub fn within(mut self, agree_ms: Option<u64>) -> Self {
+        self.agree_ms = agree_ms;
         self
     }
 }

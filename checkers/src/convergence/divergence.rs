@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Key};
 use serde_json::{Value, json};
 

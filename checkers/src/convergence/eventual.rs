@@ -15,9 +15,9 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::{COUNTS, Evidence, Rule};
-use ordeal_core::internal::suite::NOTES;
+use ordeal_core::rules::{COUNTS, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::suite::NOTES;
 use ordeal_core::{Anomaly, Checker, Event, Finding, Intake, Key, Op, Operation, Verdict};
 use serde_json::{Value, json};
 

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 

@@ -4,10 +4,9 @@
 //! during a rest differ, the nodes had not agreed when the earlier one began. A write of unknown outcome may take effect
 //! at any time, so its key never rests again.
 
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{Evidence, Marked, Rule};
+use ordeal_core::rules::{Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Timeline, Verdict};
+use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, TimeBound, Timeline, Verdict};
 use serde_json::Value;
 
 use crate::finding::format::{lasting, of_key};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::COUNTS;
+use ordeal_core::rules::COUNTS;
 use ordeal_core::{Anomaly, Finding};
 use serde_json::json;
 

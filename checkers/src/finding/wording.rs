@@ -3,8 +3,7 @@
 //!
 //! Tests pass every anomaly that they see to [`first_sentence`].
 
-use ordeal_core::Anomaly;
-use ordeal_core::internal::words;
+use ordeal_core::{Anomaly, words};
 
 /// The greatest length in characters, not counting the key, which may have any length.
 pub(crate) const LONGEST: usize = 220;

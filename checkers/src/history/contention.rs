@@ -1,7 +1,6 @@
 //! Attempts on a lock that another client held: only they can show that it admits two holders.
 
-use ordeal_core::internal::{HttpStatus, NOT_SENT};
-use ordeal_core::{CLIENT_ERROR, EventKind, Operation};
+use ordeal_core::{CLIENT_ERROR, EventKind, HttpStatus, NOT_SENT, Operation};
 
 /// Whether an acquisition was granted or refused, as far as its error tells. An outage refuses nothing.
 pub(crate) fn is_decided(acquire: &Operation<'_>) -> bool {

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 
-use ordeal_core::internal::rules::INCOMPLETE;
+use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 //!
 //! Such a checker implements [`Streaming`], and [`start`] makes its [`Intake`], from which [`Checker::check`] follows.
 
-use ordeal_core::internal::rules::INCOMPLETE;
+use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, Intake, Operation, Phases, Verdict};
 
 use crate::history::recall::{MalformedOps, Witnesses};

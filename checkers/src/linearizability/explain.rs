@@ -1,7 +1,7 @@
 //! Describes a violation in words and as data.
 
 use ordeal_core::Anomaly;
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};

@@ -137,7 +137,6 @@ impl<M: Model> Checker for Linearizable<M> {
 }
 
 /// A checker whose model helps to explain violations.
-#[doc(hidden)]
 pub struct WithHindsight<M, H>(pub Linearizable<M>, pub H);
 
 impl<M: Model, H: Hindsight<M>> Checker for WithHindsight<M, H> {

@@ -1,6 +1,6 @@
 //! The rule of linearizability, in the words of each model's object.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 /// The name of the anomaly.
 pub(super) const NAME: &str = "nonlinearizable";

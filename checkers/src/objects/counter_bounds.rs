@@ -10,7 +10,7 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 

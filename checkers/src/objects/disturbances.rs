@@ -5,8 +5,7 @@
 
 use std::collections::HashSet;
 
-use ordeal_core::internal::Obligation;
-use ordeal_core::{Effect, Event, EventKind, HarnessEvent, Operation, RunEvent, Timeline};
+use ordeal_core::{Effect, Event, EventKind, HarnessEvent, Obligation, Operation, RunEvent, Timeline};
 
 use crate::history::hashing::FastMap;
 

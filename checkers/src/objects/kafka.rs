@@ -24,7 +24,7 @@ mod violations;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{EventKind, Finding, Key, Operation, Verdict, sorting};
 
 use self::effects::{OpEffects, key};

@@ -20,9 +20,8 @@ pub(crate) mod holdings;
 #[cfg(test)]
 mod tests;
 
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Verdict};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, TimeBound, Verdict};
 use serde_json::{Value, json};
 
 use self::holdings::{Act, Ends, Excuses, Holding, Lock, LongHolds, start_of};
@@ -82,7 +81,7 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[EXCLUSIVE
 pub struct LockExclusivity {
     lease_ns: Option<u64>,
     /// Set if the load keeps some locks for long.
-    pub(crate) long_holds: Option<LongHolds>,
+    long_holds: Option<LongHolds>,
 }
 
 impl LockExclusivity {
@@ -90,6 +89,13 @@ impl LockExclusivity {
     #[must_use]
     pub fn lease_ms(mut self, lease_ms: Option<u64>) -> Self {
         self.lease_ns = lease_ms.map(|ms| ms.saturating_mul(1_000_000));
+        self
+    }
+
+    /// Prepares it for a load that keeps some locks for long.
+    #[must_use]
+    pub fn with_long_holds(mut self, promises: LongHolds) -> Self {
+        self.long_holds = Some(promises);
         self
     }
 }

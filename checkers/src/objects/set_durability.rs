@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 
@@ -112,7 +112,6 @@ impl SetDurability {
     }
 
     /// Takes each read to speak for the whole system, whichever node answers it.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_one_service(mut self) -> Self {
         self.reads_copies = false;

@@ -29,7 +29,7 @@ mod promises;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::finding::about::About;
@@ -67,7 +67,7 @@ const NEVER_ACKNOWLEDGED: &str =
 pub struct SetFull {
     add: Cow<'static, str>,
     read: Cow<'static, str>,
-    pub(crate) promises: SetPromises,
+    promises: SetPromises,
 }
 
 impl SetFull {
@@ -81,6 +81,11 @@ impl SetFull {
     pub fn linearizable(mut self, linearizable: bool) -> Self {
         self.promises.reads = if linearizable { SetReads::Linearizable } else { SetReads::Stale };
         self
+    }
+
+    /// The checker for a set with these promises.
+    pub fn promising(promises: SetPromises) -> Self {
+        SetFull { promises, ..SetFull::default() }
     }
 }
 

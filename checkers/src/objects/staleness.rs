@@ -25,7 +25,7 @@ mod tests;
 mod versions;
 mod zones;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! The rules of all checkers of this crate. Each stands beside its checker.
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 
 use crate::convergence::{agreement, eventual, eventual_counter};
 use crate::linearizability::rules as linearizable;

@@ -10,12 +10,11 @@ pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, NodeExit,
-    Operation, Phase, Restart, RunEvent, Timeline, Verdict, names,
+    Operation, Phase, Restart, RunEvent, Timeline, Verdict, finding_names, names,
 };
 use serde_json::json;
 
@@ -262,7 +261,7 @@ pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::rules::{RuleOutcome, rule_results};
+    use ordeal_core::rules::{RuleOutcome, rule_results};
     use ordeal_core::{FaultReport, Topology};
 
     use super::*;

@@ -10,10 +10,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::rules::CheckerRules;
-use ordeal_core::internal::{Reach, finding_names};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Verdict,
+    Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Reach, Verdict,
+    finding_names,
 };
 use serde_json::{Value, json};
 
@@ -43,7 +43,6 @@ impl Faults {
     }
 
     /// These kinds are only named if they had no effect, provided that another one had.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_optional(self, optional: Vec<String>) -> Self {
         Faults { optional, ..self }
@@ -51,7 +50,6 @@ impl Faults {
 
     /// If so, one kind that takes effect is enough, and the others are only named. That is for scenarios, whose steps aim
     /// at moments that may not come.
-    #[doc(hidden)]
     #[must_use]
     pub fn one_suffices(self, one_suffices: bool) -> Self {
         Faults { one_suffices, ..self }

@@ -14,11 +14,10 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{TimeBound, finding_names};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
-    Timeline, Verdict, sorting,
+    TimeBound, Timeline, Verdict, finding_names, sorting,
 };
 use serde_json::json;
 
@@ -85,7 +84,6 @@ impl Outage {
     }
 
     /// Whether an operation that succeeds is good, however long it takes.
-    #[doc(hidden)]
     #[must_use]
     pub fn ignoring_latency(self, ignores_latency: bool) -> Self {
         Outage { ignores_latency, ..self }

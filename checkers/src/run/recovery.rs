@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline, Verdict};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{
+    Checker, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline, Verdict, finding_names,
+};
 use serde_json::json;
 
 use crate::finding::about::About;

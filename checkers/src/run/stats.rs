@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::CheckerRules;
-use ordeal_core::internal::{HttpStatus, finding_names};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Operation, Phase, Phases, Verdict,
+    CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, HttpStatus, Intake, Operation, Phase,
+    Phases, Verdict, finding_names,
 };
 use serde_json::{Value, json};
 

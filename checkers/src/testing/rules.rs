@@ -1,7 +1,7 @@
 //! Checks that a finding agrees with the table of rules.
 
 use ordeal_core::Finding;
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 
 /// Asserts that each anomaly of the finding breaks exactly one rule of its checker.
 #[track_caller]

@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 

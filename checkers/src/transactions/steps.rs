@@ -3,9 +3,9 @@
 use ordeal_core::{EventKind, Key, Operation, names};
 use serde_json::{Value, json};
 
+use crate::at_time;
 use crate::history::recall::MalformedOps;
 use crate::history::value::Atom;
-use crate::internal::at_time;
 use crate::linearizability::models::was_declined;
 
 /// A transaction, without its steps.

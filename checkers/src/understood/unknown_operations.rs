@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation, Verdict};
 
 use crate::finding::format::{count, listed};

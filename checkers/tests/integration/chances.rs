@@ -1,8 +1,7 @@
 //! A rule counts the observations that could have broken it, and is not held without any.
 
-use ordeal_checkers::internal::RULES;
-use ordeal_checkers::{Crashes, Options, Recovery, judge_named};
-use ordeal_core::internal::rules::{CheckerRules, RuleOutcome};
+use ordeal_checkers::{Crashes, Options, RULES, Recovery, judge_named};
+use ordeal_core::rules::{CheckerRules, RuleOutcome};
 use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, History, Phase, Verdict};
 use serde_json::Value;
 

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_checkers::internal::{SetPromises, SetReads, set_full};
-use ordeal_checkers::{Budget, Options, SetFull, judge_named};
+use ordeal_checkers::{Budget, Options, SetFull, SetPromises, SetReads, judge_named};
 use ordeal_core::{Checker, Event, EventKind, FORGOTTEN, Finding, History, Intake, Operation, Rng, Verdict};
 use ordeal_simulator::{Events, Object, Parameters, simulate};
 
@@ -178,7 +177,7 @@ fn the_elements_of_sets_have_the_same_fates_after_every_prefix() {
         (SetReads::AfterWrite, true, 15),
         (SetReads::Linearizable, true, 15),
     ] {
-        let tally = follow_many(&set_full(SetPromises { reads, may_vanish }), seeds, damaged);
+        let tally = follow_many(&SetFull::promising(SetPromises { reads, may_vanish }), seeds, damaged);
         assert_eq!(tally.given_up, 0);
     }
 }

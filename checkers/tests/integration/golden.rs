@@ -5,17 +5,14 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_checkers::internal::{
-    Eventual, LongHolds, RULES, Shape, agreeing_within, eventual_convergence, lock_exclusivity,
-};
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{
-    Budget, CHECKERS, Convergence, Crashes, Faults, JUDGES, JudgeEntry, Level, Linearizable, MODELS, Options,
-    Outage, Recovery, Register, judge_named, panics_in_log,
+    Budget, CHECKERS, Convergence, Crashes, Eventual, Faults, JUDGES, JudgeEntry, Level, Linearizable,
+    LockExclusivity, LongHolds, MODELS, Options, Outage, RULES, Recovery, Register, Shape, judge_named,
+    panics_in_log,
 };
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{CheckerRules, Marked, RuleOutcome, STANDSTILLS, rule_results};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
+use ordeal_core::rules::{CheckerRules, Marked, RuleOutcome, STANDSTILLS, rule_results};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, TimeBound, Verdict};
 
 use crate::rules::assert_has_rules;
 
@@ -38,9 +35,11 @@ fn checkers() -> Vec<(String, Box<dyn Checker>)> {
     }
     let register = Eventual { has_sessions: true, ..Eventual::new(Shape::Register) };
     checkers.extend([register, Eventual::new(Shape::Set)].map(|it| (it.name(), Box::new(it) as _)));
-    let in_time = agreeing_within(eventual_convergence(Convergence::new(["read"])), Some(1_000));
+    let in_time = Convergence::new(["read"]).eventually().within(Some(1_000));
     checkers.push(("convergence-in-time".to_owned(), Box::new(in_time)));
-    let renewing = lock_exclusivity(Some(2_000), LongHolds { renews: true, reports_loss: true });
+    let renewing = LockExclusivity::default()
+        .lease_ms(Some(2_000))
+        .with_long_holds(LongHolds { renews: true, reports_loss: true });
     checkers.push(("lock-exclusivity-renewing".to_owned(), Box::new(renewing)));
     let faults = Faults::new(vec!["partition".to_owned(), "kill".to_owned()]);
     checkers.push(("faults".to_owned(), Box::new(faults)));

@@ -6,11 +6,10 @@ mod replicas;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 
-use ordeal_checkers::internal::RULES;
 use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{
-    Convergence, CounterBounds, JUDGES, LockExclusivity, LogPrefix, MODELS, Options, SetDurability, SetFull,
-    Staleness, TotalQueue, UniqueIds, judge_named,
+    Convergence, CounterBounds, JUDGES, LockExclusivity, LogPrefix, MODELS, Options, RULES, SetDurability,
+    SetFull, Staleness, TotalQueue, UniqueIds, judge_named,
 };
 use ordeal_core::{Checker, Event, EventKind, Finding, HarnessEvent, History, Key, Phase, Rng, Verdict};
 use serde_json::{Value, json};

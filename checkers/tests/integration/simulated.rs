@@ -1,8 +1,7 @@
 //! Simulated histories get the expected verdict: for every object, and every violation that can be planted in it.
 
-use ordeal_checkers::internal::RULES;
-use ordeal_checkers::{Budget, Options, judge_named};
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_checkers::{Budget, Options, RULES, judge_named};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, History, Verdict};
 use ordeal_simulator::{Events, OBJECTS, Object, ObjectEntry, Parameters, SimulatorError, simulate};
 

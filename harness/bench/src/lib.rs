@@ -9,17 +9,11 @@ mod measure;
 mod process;
 mod table;
 
-pub use measure::{Measured, child};
+pub use measure::{Measured, child, peak_bytes};
 pub use process::run;
 pub use table::{Tally, header, line};
 
 use ordeal_core::Checker;
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::measure::peak_bytes;
-}
 
 /// Returns the checker for the model with this name, if there is one.
 pub type Judges = fn(&str) -> Option<Box<dyn Checker>>;

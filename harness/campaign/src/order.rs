@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_core::{Plan, Settings};
 use serde::{Deserialize, Serialize};
 
 /// What a worker is to do besides following its plan.

@@ -16,7 +16,7 @@ mod tests;
 use std::collections::HashSet;
 
 use ordeal_core::Plan;
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::Registry;
 
 pub use self::candidate::{Candidate, Moment};
 use self::reductions::{Best, FEW_FAULTS, Proposal, REDUCTIONS, Reduction};

@@ -1,8 +1,7 @@
 //! How a failure shows, and what the faults before it have done.
 
 use ordeal_core::{Effect, Injection};
-use ordeal_nemesis::Group;
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::{Group, Registry};
 use serde::{Deserialize, Serialize};
 
 /// So many of the first runs with a symptom are kept.
@@ -66,7 +65,7 @@ impl Impact {
 pub struct Symptom {
     /// The name of the anomaly.
     pub anomaly: String,
-    /// The [general form](crate::internal::general_line) of the log line that tells its cause, if there is one.
+    /// The [general form](crate::general_line) of the log line that tells its cause, if there is one.
     pub fatal_line: Option<String>,
 }
 

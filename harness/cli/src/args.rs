@@ -18,8 +18,7 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use ordeal_planner::NODES_MAX;
-use ordeal_report::Style;
-use ordeal_report::internal::RELEASE;
+use ordeal_report::{RELEASE, Style};
 
 pub(crate) use self::crash_test::{Crash, CrashTestArgs};
 pub(crate) use self::generate::{GenerateArgs, HistoryFormat, KeyDistribution};
@@ -172,12 +171,6 @@ pub(crate) enum Command {
         /// The directory for the cluster
         dir: PathBuf,
     },
-    /// Try only the sandbox
-    #[command(hide = true, name = "__sandbox-probe")]
-    SandboxProbe,
-    /// Try only faster time
-    #[command(hide = true, name = "__speed-probe")]
-    SpeedProbe,
     /// Answer every operation at once (`bench clients` does this)
     #[command(hide = true, name = "__echo-client")]
     EchoClient,

@@ -7,8 +7,8 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::RangeInclusive;
 
 use ordeal_core::{Event, EventKind, Process};
-use ordeal_judge::internal::request;
-use ordeal_report::internal::{Request, is_about, keys_of};
+use ordeal_judge::request;
+use ordeal_report::{Request, is_about, keys_of};
 use serde_json::Value;
 
 pub(crate) use self::names::{RunNames, UnknownName};

@@ -2,8 +2,7 @@
 
 use ordeal_engine::{Error, Exit};
 use ordeal_planner::PlanError;
-use ordeal_report::internal::wrapped;
-use ordeal_report::plain;
+use ordeal_report::{plain, wrapped};
 
 use crate::program_name::pasteable;
 use crate::terminal::{style, warn};

@@ -3,12 +3,10 @@
 use std::collections::VecDeque;
 use std::io::IsTerminal;
 
-use ordeal_core::Event;
-use ordeal_core::internal::{NodeNames, words};
+use ordeal_core::{Event, NodeNames, words};
 use ordeal_engine::stored::{file, saved};
 use ordeal_judge::OPTIONS;
-use ordeal_report::internal::{Transcript, TranscriptOptions, history_line};
-use ordeal_report::{LogLine, Style, plain};
+use ordeal_report::{LogLine, Style, Transcript, TranscriptOptions, history_line, plain};
 use ordeal_runner::{RunDir, log_lines};
 
 use crate::events::events;

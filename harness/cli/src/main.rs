@@ -83,7 +83,7 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         terminal::be_verbose();
     }
     ordeal_images::report_progress_to(|line| terminal::eprint(&format!("ordeal: {line}")));
-    ordeal_images::internal::report_warnings_to(|line| terminal::warn(&format!("ordeal: {line}")));
+    ordeal_images::report_warnings_to(|line| terminal::warn(&format!("ordeal: {line}")));
     let exit = match args.command {
         // These may end with other codes, such as that of the user's command.
         Command::Run(args) => return commands::run::main(&args).map(ExitCode::from),
@@ -126,8 +126,6 @@ fn dispatch(args: Args) -> anyhow::Result<ExitCode> {
         Command::Schema { file } => commands::schema::main(file),
         Command::Completions { shell } => commands::manual::completions(shell),
         Command::Man { dir } => commands::manual::pages(&dir),
-        Command::SandboxProbe => commands::doctor::probe("sandbox"),
-        Command::SpeedProbe => commands::doctor::probe("speed"),
         Command::Try { mechanism, dir } => commands::doctor::trial(&mechanism, &dir),
     };
     exit.map(ExitCode::from)

@@ -10,7 +10,6 @@ use indicatif::{ProgressBar, ProgressStyle};
 use ordeal_engine::Reading;
 use ordeal_os::mutex::lock;
 use ordeal_report::{count, thousands};
-use ordeal_runner::internal::take_warnings;
 use ordeal_runner::{Phase, Progress, Totals};
 
 use crate::terminal::{eprint, error_width, is_live, is_quiet};
@@ -84,7 +83,7 @@ impl Watcher {
 }
 
 fn print_warnings(progress: &Progress) {
-    for warning in take_warnings(progress) {
+    for warning in progress.take_warnings() {
         print_above(&format!("ordeal: warning: {}", ordeal_report::plain(&warning)));
     }
 }

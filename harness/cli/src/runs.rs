@@ -5,8 +5,7 @@ use std::path::Path;
 use ordeal_commands::recent::{self, Stored};
 use ordeal_engine::quote::argument;
 use ordeal_engine::stored::saved;
-use ordeal_report::count;
-use ordeal_report::internal::{row, unbroken_row};
+use ordeal_report::{count, row, unbroken_row};
 use ordeal_runner::RunDir;
 
 use crate::exit::usage;

@@ -5,8 +5,7 @@ use std::io::Write;
 
 use ordeal_core::Verdict;
 use ordeal_engine::quote::code_block;
-use ordeal_report::internal::{Length, RuleList, brief};
-use ordeal_report::{Case, Judged, junit_suite, plain_json};
+use ordeal_report::{Case, Judged, Length, RuleList, brief, junit_suite, plain_json};
 use serde_json::{Value, json};
 
 use crate::args::{Expect, Summaries};
@@ -19,7 +18,7 @@ const ERROR_CHARS: usize = 8_000;
 pub(crate) fn json(judged: &Judged<'_>) -> Value {
     let mut judgement = json!(judged.judgement);
     judgement["rules"] = json!(RuleList::of(judged).rules);
-    judgement["not_tested"] = json!(ordeal_report::internal::not_tested(judged));
+    judgement["not_tested"] = json!(ordeal_report::not_tested(judged));
     if let Some(cut) = &judged.history.truncated {
         judgement["cut_off"] = json!(cut);
     }

@@ -4,8 +4,7 @@ use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use console::Term;
-use ordeal_report::internal::wrapped;
-use ordeal_report::{Style, plain};
+use ordeal_report::{Style, plain, wrapped};
 
 use crate::program_name::pasteable;
 

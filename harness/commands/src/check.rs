@@ -21,13 +21,11 @@ use ordeal_engine::stored::file::Rereadable;
 use ordeal_engine::stored::outcome::beside;
 use ordeal_engine::stored::{file, index, saved};
 use ordeal_formats::{Profile, Reader};
-use ordeal_judge::internal::{add_evidence, conclude_file};
-use ordeal_judge::{HistoryJudged, add_cited, judge_history};
+use ordeal_judge::{HistoryJudged, add_cited, add_evidence, conclude_file, judge_history};
 use ordeal_planner::workload_of_run;
 use ordeal_report::{Judged, Operations};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::is_decided;
-use ordeal_workloads::{Program, custom, model};
+use ordeal_workloads::{Program, custom, is_decided, model};
 
 pub use self::request::{CheckRequest, Isolation};
 use self::selection::refuse_unused_options;

@@ -132,7 +132,7 @@ impl Stage for InTurn<'_> {
 fn version_option(run: &RunRequest) -> Result<&'static str> {
     let target =
         run.target.as_deref().ok_or_else(|| Error::Usage("name the --target to compare".to_owned()))?;
-    match ordeal_planner::internal::version_option_of(target, run)? {
+    match ordeal_planner::version_option_of(target, run)? {
         Some(option) if run.binary.is_some() || run.options.iter().any(|text| is_of(text, option)) => {
             usage(format!("`compare` sets the version itself: leave out the option `{option}`"))
         }

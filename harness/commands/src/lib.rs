@@ -1,7 +1,7 @@
 //! The drivers of the commands that have no folder of their own. Only the CLI uses this crate. It may change in any
 //! release.
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 pub mod audit;
 pub mod check;

@@ -15,7 +15,7 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::shrink;
 use ordeal_engine::stored::folder;
 use ordeal_engine::stored::index::{self, DEPTH, elsewhere};
-use ordeal_report::internal::{INDEX_FILE, RESULTS};
+use ordeal_report::{INDEX_FILE, RESULTS};
 use ordeal_runner::RunDir;
 use ordeal_test::stacks::results::Stacks;
 

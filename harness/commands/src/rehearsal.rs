@@ -10,11 +10,9 @@ mod recovery;
 
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Plan, Words, Workload, names};
+use ordeal_core::{NodeNames, Plan, Words, Workload, names};
 use ordeal_engine::error::Result;
-use ordeal_planner::internal::{requested_step, survives_kill};
-use ordeal_planner::{FaultParser, Resolved};
+use ordeal_planner::{FaultParser, Resolved, requested_step, survives_kill};
 use ordeal_runner::{CallError, LiveCluster};
 
 pub use self::advice::Advice;

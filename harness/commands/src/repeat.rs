@@ -6,7 +6,7 @@ mod summary;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use ordeal_campaign::internal::Symptom;
+use ordeal_campaign::Symptom;
 use ordeal_core::Plan;
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::campaign::tested::Subject;
@@ -21,7 +21,7 @@ use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::log;
 use ordeal_engine::stored::source::Source;
 use ordeal_judge::SkipFinalReads;
-use ordeal_report::internal::rule_results_of;
+use ordeal_report::rule_results_of;
 use sha2::{Digest, Sha256};
 
 use self::results::{Entry, Repetitions};
@@ -121,7 +121,7 @@ impl Stage for Repeat<'_> {
         }
         let mut faults = Vec::new();
         if let Some(run) = &job.outcome {
-            results.left_out.extend(ordeal_judge::internal::left_out(&run.judgement));
+            results.left_out.extend(ordeal_judge::left_out(&run.judgement));
             results.rules.add(rule_results_of(&run.judgement));
             faults = run.fault_kinds();
         }

@@ -12,8 +12,8 @@ use ordeal_core::{
     Process, Verdict, Workload, names,
 };
 use ordeal_engine::error::{Error, Result};
-use ordeal_runner::internal::send_again;
-use ordeal_workloads::internal::find_pattern;
+use ordeal_runner::send_again;
+use ordeal_workloads::find_pattern;
 
 use self::rows::Repetition;
 pub use self::rows::Tried;
@@ -233,7 +233,7 @@ impl Attempt<'_> {
         let answered = ordeal_runner::answer(&mut **client, &op, timeout).await;
         let outcome = answered.unwrap_or_else(|| Outcome::Info(format!("no answer within {timeout:?}")));
         let output = if let Outcome::Ok(value) = &outcome { Some(value) } else { None };
-        let request = ordeal_judge::internal::request(self.tryout.workload.name(), &invocation, output);
+        let request = ordeal_judge::request(self.tryout.workload.name(), &invocation, output);
         let completion = match outcome.clone() {
             Outcome::Ok(value) => Event { kind: EventKind::Ok, value, ..invocation },
             Outcome::Fail(why) => Event { kind: EventKind::Fail, error: Some(why), ..invocation },

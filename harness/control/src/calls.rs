@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Effect, InjectionId, Key, NodeSpec, Op, Outcome, Workload, fault_in_words, names};
+use ordeal_core::{
+    Effect, InjectionId, Key, NodeNames, NodeSpec, Op, Outcome, Workload, fault_in_words, names,
+};
 use ordeal_os::threads;
 use ordeal_planner::FaultParser;
-use ordeal_runner::internal::{Armed, arm};
-use ordeal_runner::{CallError, Injected, LiveCluster, NodeState, RunError};
+use ordeal_runner::{Armed, CallError, Injected, LiveCluster, NodeState, RunError};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -68,7 +68,7 @@ impl Context {
             }
             Request::Arm { fault } => {
                 let step = self.faults.as_ref().ok_or(CallError::NoProcesses)?.parse(&fault)?;
-                let armed = arm(cluster, step).await?;
+                let armed = cluster.arm(step).await?;
                 let mut traps = self.traps.lock().await;
                 traps.push(Some(armed));
                 Ok(json!({ "trap": traps.len() }))

@@ -3,8 +3,7 @@
 use std::fmt::Display;
 use std::num::NonZeroU16;
 
-use ordeal_core::Key;
-use ordeal_core::internal::{NodeNames, TestEvent};
+use ordeal_core::{Key, NodeNames, TestEvent};
 use ordeal_planner::PlanError;
 use ordeal_runner::{CallError, RunError};
 use serde::{Deserialize, Serialize};

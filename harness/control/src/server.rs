@@ -84,8 +84,8 @@ impl Server {
             json!({
                 "verdict": judgement.verdict,
                 "headline": ordeal_report::headline(judgement),
-                "undecided": ordeal_judge::internal::is_undecided(judgement),
-                "left_out": ordeal_judge::internal::left_out(judgement),
+                "undecided": ordeal_judge::is_undecided(judgement),
+                "left_out": ordeal_judge::left_out(judgement),
                 "run": dir.to_string_lossy(),
                 "report": dir.join("report.html").to_string_lossy(),
             })

@@ -19,7 +19,6 @@ pub trait Client: Send {
     }
 
     /// The process id of its program, if it has one that is running.
-    #[doc(hidden)]
     fn pid(&self) -> Option<i32> {
         None
     }

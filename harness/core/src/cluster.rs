@@ -104,19 +104,16 @@ pub trait Cluster: Send + Sync {
     }
 
     /// Waits for an event, from the first poll on, and returns whether it has occurred. May be cancelled.
-    #[doc(hidden)]
     fn occurs(&self, _trigger: Trigger) -> BoxFuture<'static, bool> {
         Box::pin(std::future::ready(false))
     }
 
     /// Keeps up to half of the client programs between two operations, and returns their process ids.
-    #[doc(hidden)]
     fn hold_clients(&self) -> BoxFuture<'_, Vec<i32>> {
         Box::pin(std::future::ready(Vec::new()))
     }
 
     /// Lets those programs have operations again.
-    #[doc(hidden)]
     fn release_clients(&self) {}
 
     /// Whether the node can serve clients now.

@@ -72,11 +72,9 @@ pub struct Container {
     /// Whether its program is a job that runs once. The node is ready when that has succeeded, and then stays idle.
     pub once: bool,
     /// Where it keeps its changes to the image's files while it has a disk with faults; `None` if it has other data there.
-    #[doc(hidden)]
     #[serde(default)]
     pub layer_on_disk: Option<PathBuf>,
     /// What only Ordeal's own crates use.
-    #[doc(hidden)]
     #[serde(default)]
     pub details: ContainerDetails,
 }

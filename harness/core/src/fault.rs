@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::internal::Nemesis;
-use crate::{Aim, BoxFuture, Cluster, Effect, FaultStep, Probe, Rng, Words};
+use crate::{Aim, BoxFuture, Cluster, Effect, FaultStep, Nemesis, Probe, Rng, Words};
 
 /// What this machine offers to faults, determined once before planning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -161,7 +160,6 @@ pub trait Fault: Send + Sync {
     fn heal<'a>(&'a self, cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>>;
 
     /// The built-in fault that this value only carries through public types. The runner calls that directly.
-    #[doc(hidden)]
     fn built_in(&self) -> Option<Arc<dyn Nemesis>> {
         None
     }

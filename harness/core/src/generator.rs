@@ -1,7 +1,6 @@
 //! Generators: sources of operations for clients. They are deterministic for a given seed, and combine as in Jepsen.
 
-use crate::internal::Turn;
-use crate::{Event, Op, Rng};
+use crate::{Event, Op, Rng, Turn};
 
 /// The client that requests its next operation.
 #[derive(Clone, Copy, Debug)]
@@ -54,17 +53,14 @@ pub trait Generator: Send {
 
     /// The next turns of a client that has just been given this write, if they hold a race. The first of them sends the
     /// write. It is only asked if another client could take part.
-    #[doc(hidden)]
     fn arrange(&mut self, _ask: Ask, _write: &Op) -> Option<Vec<Turn>> {
         None
     }
 
     /// Receives each operation of such turns, with the client that is about to send it.
-    #[doc(hidden)]
     fn adopt(&mut self, _ask: Ask, _op: &Op) {}
 
     /// After the load, the requests whose outcome is still unknown, if there are any to send again.
-    #[doc(hidden)]
     fn last_retries(&mut self) -> Option<Box<dyn Generator>> {
         None
     }

@@ -56,7 +56,6 @@ impl Lock {
     }
 
     /// The same lock, but only on the part of the resource that has this name.
-    #[doc(hidden)]
     pub fn part(self, name: &str) -> Self {
         Lock { part: Some(Rng::fork(0, name).next_u64()), ..self }
     }

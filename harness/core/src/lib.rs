@@ -11,80 +11,153 @@
 //! [`Checker`]; to break something, [`Fault`]. [`null`] has a do-nothing implementation of every trait. [`memory`] is a
 //! target without processes, correct or with a planted bug, for tests of the harness itself.
 
+mod anomalies;
 pub mod arguments;
+mod arming;
 pub mod assertions;
+mod availability;
+mod caveat;
 mod checker;
 mod client;
 mod cluster;
-mod compat;
+mod consumers;
 mod container;
+mod copies;
+mod disk;
 mod effects;
 mod fault;
 mod fault_words;
+mod final_write;
+pub mod finding_names;
+mod focus;
+mod foreign;
 mod generator;
 mod harness;
 mod history;
+mod http_status;
 mod injection;
-#[doc(hidden)]
-pub mod internal;
 mod lines;
 mod link;
+mod marks;
 pub mod memory;
 mod model;
 pub mod names;
+mod nemesis;
+mod node_names;
 mod nodes;
 pub mod null;
+mod numbers;
 mod obligations;
 mod op;
+mod operator_status;
 mod pace;
+mod pages;
 mod plan;
+mod plan_settings;
+mod properties;
+mod race;
+mod reach;
 mod regions;
 mod rng;
+pub mod rules;
 mod run_event;
+mod scenario;
 mod scheduler;
 #[cfg(feature = "schema")]
 pub mod schema;
 mod settings;
 pub mod sorting;
 pub mod speed;
+mod split;
+mod stages;
+mod step;
+pub mod suite;
 mod target;
+mod test_event;
+mod time_limit;
 mod timeline;
 mod topology;
 mod trigger;
+mod typed_plan;
+mod upsets;
 mod verdict;
 mod workload;
 
+pub use anomalies::{
+    Alternatives, EXPLANATION, KNOWN_AS, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE, TimeBound,
+};
 pub use arguments::Words;
+pub use arming::{Arming, Latch};
+pub use availability::{AvailabilityRequirement, Disruption, RequestKind};
+pub use caveat::{Caveat, CaveatKind};
 pub use checker::{Checker, EarlyAnomaly, FORGOTTEN, Intake, Limits, check_operations, judge_operations};
 pub use client::Client;
 pub use cluster::Cluster;
-#[allow(deprecated, reason = "exported for programs that still use it")]
-pub use compat::words;
-pub use container::{Container, IN_IMAGE_COMMAND, Mount, THIS_PROGRAM, in_image, program_in_image};
+pub use consumers::{Consumer, ConsumerTrial};
+pub use container::{
+    ComposeService, Container, ContainerDetails, IN_IMAGE_COMMAND, Lack, Mount, THIS_PROGRAM,
+    folder_in_image, in_image, program_in_image,
+};
+pub use copies::{COPIES_QUIET_MS, CopyComparison, CopyDifference};
+pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use effects::{Effect, Effects};
 pub use fault::{Applies, Fault, Machine};
-pub use fault_words::fault_in_words;
+pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
+pub use final_write::writes_fresh_key;
+pub use focus::Focus;
+pub use foreign::nemesis_of;
 pub use generator::{Ask, EachThread, Generator, Limit, Mix, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
+pub use http_status::{CLOSED, HttpStatus, NO_ANSWER, NOT_SENT};
 pub use injection::{Aim, InjectionId, Lock, Probe};
 pub use lines::Lines;
+pub use link::switch::{
+    ConnectionRule, Handling, HitSocket, Hits, Mishap, Openers, PROBE_PORTS, Party, RuleId, StreamTap,
+    SwitchControl, Wiretap,
+};
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
+pub use marks::{FirstUse, MarkError, Marks, MinorityLimit};
 pub use model::{Answer, Blind, Model, Open, Resumable, Timed};
-pub use nodes::{ActionPart, ClusterSpec, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec};
+pub use nemesis::{Aimed, FaultError, FaultFuture, FaultProfile, Nemesis, SetupStage};
+pub use node_names::NodeNames;
+pub use nodes::{
+    ActionPart, ClusterSpec, DATA_MOUNT, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec,
+};
+pub use numbers::thousands;
+pub use obligations::{LEFT_OUT, Obligation};
 pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
+pub use operator_status::{OperatorState, OperatorStatus};
 pub use pace::Condition;
+pub use pages::{begin_page, watch_pages};
 pub use plan::{Check, CheckTime, FaultStep, PLAN_VERSION, Plan, newer};
+pub use properties::{Properties, Reads};
+pub use race::{RACE_PROBABILITY, Race, Turn};
+pub use reach::Reach;
 pub use regions::Regions;
 pub use rng::Rng;
 pub use run_event::RunEvent;
-pub use scheduler::{Decision, FixedPlan, Observation, Order, PacedPlan, Scheduler, Wait, scheduler_for};
-pub use target::{Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, Versions};
+pub use scenario::{CallSequence, FileCalls, ScenarioMark, TrialPart};
+pub use scheduler::{
+    Decision, Expectation, FixedPlan, Observation, Order, PacedPlan, Scheduler, StepFacts, Wait, WriteOutage,
+    outage_ms_min, scheduler_for, scheduler_with,
+};
+pub use settings::{Availability, Damage, SettingError, Settings, TIME_MS_MAX};
+pub use split::words;
+pub use stages::{BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageSpan};
+pub use step::{LONG_FAULT_MS, Step};
+pub use target::{
+    Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, URL_TARGET, Versions,
+};
+pub use test_event::{TestEvent, TestOutcome};
+pub use time_limit::TimeLimit;
 pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
+pub use typed_plan::TypedPlan;
+pub use upsets::upset_nodes;
 pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
-pub use workload::{EndState, Promise, Workload};
+pub use workload::{EndState, LaterProbes, PROBE_EVENT, ProbeHost, Probes, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.
 pub type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;

@@ -39,7 +39,6 @@ pub trait Fabric: Send + Sync {
     fn counters(&self, from: End, to: End) -> Option<LinkCounters>;
 
     /// Its user-space switch, if it has one.
-    #[doc(hidden)]
     fn switch(&self) -> Option<Arc<dyn SwitchControl>> {
         None
     }

@@ -54,14 +54,12 @@ pub trait Model: Send + Sync {
     }
 
     /// What a state is, for a sentence such as "the level was 46".
-    #[doc(hidden)]
     fn state_noun(&self) -> &'static str {
         "state"
     }
 
     /// The answers that a correct object gives in this state to the request of `call`, in words; none if they are not
     /// known. Only used to explain a violation. By default, a read that is possible in one state only shows that state.
-    #[doc(hidden)]
     fn due(&self, state: &Self::State, call: &Self::Call) -> Vec<String> {
         if self.reads_only(call) && self.needs(call).is_some() {
             vec![self.describe_state(state).unwrap_or_else(|| format!("{state:?}"))]

@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::assertions::Assertion;
-use crate::internal::{CallSequence, ConsumerTrial, CopyComparison, OperatorStatus};
-use crate::{Condition, Event, EventKind, Process, Topology};
+use crate::{
+    CallSequence, Condition, ConsumerTrial, CopyComparison, Event, EventKind, OperatorStatus, Process,
+    Topology,
+};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +22,6 @@ pub enum RunEvent {
     /// The [declaration](crate::Workload::declaration) of the workload, if it has one. It comes next.
     Workload(Value),
     /// The [ports](crate::Target::http_port) of the nodes that Ordeal's own HTTP clients talk to, by node.
-    #[doc(hidden)]
     HttpPorts(BTreeMap<String, u16>),
     /// An assertion in a program of the run was declared, or had this result for the first time.
     Assertion(Assertion),
@@ -51,10 +52,8 @@ pub enum RunEvent {
         met: bool,
     },
     /// Before a fault, the schedule has seen that all nodes are ready. Only runs with a promised failover record it.
-    #[doc(hidden)]
     NodesReady {},
     /// The healed system was asked for its primaries, until each group that had one before the faults had at most one.
-    #[doc(hidden)]
     PrimariesAwaited {
         /// The primaries of a group that still had several when the time was up.
         several: Vec<String>,
@@ -70,7 +69,6 @@ pub enum RunEvent {
     /// faults have it at their end.
     FileCalls(BTreeMap<String, BTreeMap<String, u64>>),
     /// A recording of a scenario has ended.
-    #[doc(hidden)]
     Recorded {
         /// The number of the scenario.
         scenario: u32,
@@ -83,7 +81,6 @@ pub enum RunEvent {
         sequence: CallSequence,
     },
     /// While the run waited for the healed system, these nodes were mostly idle, and made no progress.
-    #[doc(hidden)]
     NoGrowth {
         /// Their names.
         nodes: Vec<String>,
@@ -91,7 +88,6 @@ pub enum RunEvent {
         for_ms: u64,
     },
     /// A wait for this node, or for the system, has ended while the node was making progress.
-    #[doc(hidden)]
     StillProgressing {
         /// Its name.
         node: String,
@@ -99,7 +95,6 @@ pub enum RunEvent {
         sign: String,
     },
     /// The run has no final reads, because what the reads still lacked may yet have come.
-    #[doc(hidden)]
     Unsettled {
         /// The time since the first round of reads began.
         after_ms: u64,
@@ -113,7 +108,6 @@ pub enum RunEvent {
         nodes: Vec<String>,
     },
     /// A power loss has discarded data that a call of sync(2) or syncfs(2) may have stored.
-    #[doc(hidden)]
     SyncsUnseen {
         /// Why the disk does not see these calls.
         why: String,
@@ -137,7 +131,6 @@ pub enum RunEvent {
         error: Option<String>,
     },
     /// A write of the load was sent again after the final write, and was neither made nor refused for a reason.
-    #[doc(hidden)]
     WriteStuck {
         /// The last attempt and its node, in words.
         operation: String,
@@ -147,7 +140,6 @@ pub enum RunEvent {
         error: String,
     },
     /// More clients begin to use one node for a moment.
-    #[doc(hidden)]
     Burst {
         /// Its name.
         node: String,
@@ -155,19 +147,15 @@ pub enum RunEvent {
         clients: u16,
     },
     /// These functions never succeeded, and were answered with status 501. The run has not waited for them.
-    #[doc(hidden)]
     NotImplemented {
         /// Their names.
         functions: Vec<String>,
     },
     /// A consumer that had taken nothing since the last fault was offered new jobs.
-    #[doc(hidden)]
     ConsumerAsked(ConsumerTrial),
     /// The nodes' own copies were compared after the healing.
-    #[doc(hidden)]
     CopiesCompared(CopyComparison),
     /// A node whose files were damaged was asked for its status after the healing.
-    #[doc(hidden)]
     OperatorTold {
         /// Its name.
         node: String,

@@ -6,9 +6,8 @@ mod service;
 use std::collections::VecDeque;
 
 pub use self::paced::{PacedPlan, StepFacts, scheduler_for, scheduler_with};
-pub use self::service::{Outage, outage_ms_min};
-use crate::internal::Step;
-use crate::{Condition, Event, FaultStep};
+pub use self::service::{WriteOutage, outage_ms_min};
+use crate::{Condition, Event, FaultStep, Step};
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
 pub trait Scheduler: Send {
@@ -45,16 +44,12 @@ pub enum Decision {
     /// To be asked again after the next observation.
     Wait,
     /// Like [`Decision::Inject`], and to observe [`Observation::Begun`]. For this order, the load ends when it is released.
-    #[doc(hidden)]
     Hold(Order),
     /// To heal or withdraw the held order with this tag.
-    #[doc(hidden)]
     Release(usize),
     /// Like [`Decision::Await`].
-    #[doc(hidden)]
     Expect(Expectation),
     /// To end the wait of the last [`Decision::Expect`] now.
-    #[doc(hidden)]
     Abandon,
 }
 
@@ -160,7 +155,6 @@ pub enum Observation<'a> {
     /// The load is over. From now on, the scheduler may only order what was due before.
     LoadEnded,
     /// The injection of a held order begins.
-    #[doc(hidden)]
     Begun {
         /// The tag of the order.
         tag: usize,
@@ -168,7 +162,6 @@ pub enum Observation<'a> {
         nodes: &'a [usize],
     },
     /// The fault of a held order has taken effect.
-    #[doc(hidden)]
     Proved {
         /// The tag of the order.
         tag: usize,

@@ -4,8 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::internal::DiskModel;
-use crate::{Plan, arguments, speed};
+use crate::{DiskModel, Plan, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;

@@ -76,7 +76,6 @@ pub trait Target: Send + Sync {
     }
 
     /// Those of them that are thresholds, each with its smallest value: they make rare work frequent.
-    #[doc(hidden)]
     fn smallest_thresholds(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
@@ -140,7 +139,6 @@ pub trait Target: Send + Sync {
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool>;
 
     /// Checks that the node has joined the others; `None` if being ready suffices. It is not asked before the setup is done.
-    #[doc(hidden)]
     fn formed<'a>(&'a self, _node: &'a NodeSpec) -> Option<BoxFuture<'a, Result<(), String>>> {
         None
     }
@@ -165,7 +163,6 @@ pub trait Target: Send + Sync {
     ///
     /// # Errors
     /// If the target cannot describe them.
-    #[doc(hidden)]
     fn volumes(&self, _node: &NodeSpec, _cluster: &ClusterSpec) -> Result<Vec<crate::Mount>, TargetError> {
         Ok(Vec::new())
     }
@@ -206,13 +203,11 @@ pub trait Target: Send + Sync {
     }
 
     /// Whether its clients are programs.
-    #[doc(hidden)]
     fn has_client_programs(&self) -> bool {
         false
     }
 
     /// The port of a node, if its clients are the workloads' own HTTP clients.
-    #[doc(hidden)]
     fn http_port(&self, _node: &NodeSpec) -> Option<u16> {
         None
     }
@@ -244,7 +239,6 @@ pub trait Primary: Send + Sync {
     fn primaries<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Vec<usize>>;
 
     /// The same, without waiting for the nodes that are `down`: a lost machine never answers.
-    #[doc(hidden)]
     fn primaries_without<'a>(
         &'a self,
         cluster: &'a ClusterSpec,
@@ -325,3 +319,6 @@ pub trait Versions: Send + Sync {
         Box::pin(std::future::ready(Ok(())))
     }
 }
+
+/// The name of the target that is a service which is running already, and so gets no faults.
+pub const URL_TARGET: &str = "url";

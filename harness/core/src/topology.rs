@@ -102,14 +102,12 @@ impl Topology {
     }
 
     /// The same cluster, in which only one node can ever be primary, or not.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_fixed_primary(self, fixed_primary: bool) -> Self {
         Topology { fixed_primary, ..self }
     }
 
     /// Whether only one node can ever be primary, so that there is no failover to wait for.
-    #[doc(hidden)]
     pub fn has_fixed_primary(&self) -> bool {
         self.fixed_primary
     }

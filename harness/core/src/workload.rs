@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::internal::{Consumer, Properties};
-use crate::{BoxFuture, Checker, Client, Event, Generator, Op, Outcome, Phase, Plan};
+use crate::{BoxFuture, Checker, Client, Consumer, Event, Generator, Op, Outcome, Phase, Plan, Properties};
 
 /// A guarantee of the system that the user can configure, e.g. the isolation level.
 #[derive(Clone, Copy, Debug)]
@@ -35,38 +34,32 @@ pub trait EndState: Send {
     fn outstanding(&self) -> u64;
 
     /// Whether a node has answered differently than in the round before. That counts as progress too.
-    #[doc(hidden)]
     fn has_changed(&self) -> bool {
         false
     }
 
     /// The operation that returns the own copy of the node at this place, if there is one. It changes nothing.
-    #[doc(hidden)]
     fn copy_of(&self, _place: usize) -> Option<Op> {
         None
     }
 
     /// Whether any two of these answers to that operation differ, although neither node lags.
-    #[doc(hidden)]
     fn are_divergent(&self, _copies: &[Value]) -> bool {
         false
     }
 
     /// Asked once for each client when the load has ended. `None`: it disconnects now. Otherwise, it sends these
     /// operations after the healing and, if they succeed, stays connected during the final reads.
-    #[doc(hidden)]
     fn last_ops(&mut self, _process: u64) -> Option<Vec<Op>> {
         None
     }
 
     /// For how long rounds are repeated without progress, if not for the usual time.
-    #[doc(hidden)]
     fn patience(&self) -> Option<Duration> {
         None
     }
 
     /// For a queue, the nodes that have delivered a job.
-    #[doc(hidden)]
     fn consumers(&self) -> Vec<Consumer> {
         Vec::new()
     }
@@ -115,13 +108,11 @@ pub trait Workload: Send + Sync {
 
     /// A load that no fault disturbs, and that runs until it is exhausted: after the opening for [`Phase::WarmUp`], and
     /// in place of the final reads for [`Phase::FinalReads`]. It has no rate, and a worker at each node.
-    #[doc(hidden)]
     fn undisturbed_load(&self, _plan: &Plan, _phase: Phase) -> Option<Box<dyn Generator>> {
         None
     }
 
     /// The probes that run beside the load of a run.
-    #[doc(hidden)]
     fn probes(&self, _plan: &Plan) -> Option<Box<dyn Probes>> {
         None
     }
@@ -163,7 +154,6 @@ pub trait Workload: Send + Sync {
     }
 
     /// What else Ordeal knows about it under the promises of this plan.
-    #[doc(hidden)]
     fn properties(&self, _plan: &Plan) -> Properties {
         Properties::default()
     }

@@ -19,10 +19,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
-use ordeal_campaign::internal::KnownCause;
+use ordeal_campaign::{KnownCause, Shard};
 use ordeal_os::{beneath, secrets};
-use ordeal_report::internal::campaign::CampaignPage;
+use ordeal_report::CampaignPage;
 use ordeal_runner::RunDir;
 
 use self::budget::Budget;

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 use ordeal_core::Verdict;
-use ordeal_report::internal::campaign::{CampaignPage, campaign_text};
-use ordeal_report::internal::{campaign_markdown, junit_with_skipped, wrapped};
-use ordeal_report::{Case, Style, plain};
+use ordeal_report::{
+    CampaignPage, Case, Style, campaign_markdown, campaign_text, junit_with_skipped, plain, wrapped,
+};
 
 use crate::quote::code_block;
 

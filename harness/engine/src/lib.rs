@@ -1,9 +1,8 @@
 //! What the drivers of all commands share. They take typed requests and report typed events; nothing here prints.
 //!
-//! The [`Engine`] starts each job of a campaign as a process, which calls [`run::run`]. Only Ordeal's own crates use
-//! this one. It may change in any release.
+//! The [`Engine`] starts each job of a campaign as a process, which calls [`run::run`].
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 pub mod campaign;
 pub mod error;

@@ -13,10 +13,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ordeal_campaign::internal::Order;
+use ordeal_campaign::Order;
 use ordeal_control::Endpoint;
-use ordeal_core::Verdict;
-use ordeal_core::internal::{Settings, TimeBound};
+use ordeal_core::{Settings, TimeBound, Verdict};
 use ordeal_planner::Resolved;
 use ordeal_report::Judged;
 use ordeal_runner::{Progress, RunConfig, sandbox};

@@ -14,8 +14,7 @@ mod trials;
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::{Clues, Symptom, settle_for_confirmed, shrinker_with_clues};
-use ordeal_campaign::{Moment, Settings};
+use ordeal_campaign::{Clues, Moment, Settings, Symptom, settle_for_confirmed, shrinker_with_clues};
 use ordeal_core::Plan;
 use ordeal_report::count;
 

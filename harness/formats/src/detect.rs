@@ -1,6 +1,6 @@
 //! The formats, and how they are detected from the first bytes of a file.
 
-use ordeal_core::internal::words;
+use ordeal_core::words;
 use serde_json::Value;
 
 use crate::json::{Json, unsigned};

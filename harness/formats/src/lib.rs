@@ -59,12 +59,6 @@ pub use detect::Format;
 pub use error::ReadError;
 pub use follow::{Follower, follow};
 pub use number::whole_numbers;
-pub use reader::{Profile, ReadOptions, Reader, Summary};
+pub use reader::{Profile, ReadOptions, Reader, Summary, with_file};
 pub use sink::Item;
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::reader::with_file;
-    pub use crate::stamp::compact_utc;
-}
+pub use stamp::compact_utc;

@@ -123,10 +123,7 @@ mod tests {
             let open = || Reader::open(Box::new(Cursor::new(text.clone())), &ReadOptions::default()).unwrap();
             let read = |reader: Reader| reader.collect().map_err(|e| e.to_string());
             let progress = Arc::<AtomicU64>::default();
-            assert!(
-                read(crate::internal::with_file(open(), file_of(&text), Arc::clone(&progress)))
-                    == read(open())
-            );
+            assert!(read(crate::with_file(open(), file_of(&text), Arc::clone(&progress))) == read(open()));
             assert_eq!(progress.load(Ordering::Relaxed) > 0, is_plain);
         }
     }

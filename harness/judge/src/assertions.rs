@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, listed, quoted};
-use ordeal_checkers::internal::{at_time, keyless_anomaly};
+use ordeal_checkers::{at_time, keyless_anomaly};
 use ordeal_core::assertions::{Assertion, Demand};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule, RuleOutcome, RuleResult, rule_results};
-use ordeal_core::internal::words;
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict};
-use ordeal_report::internal::phrases;
+use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome, RuleResult, rule_results};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict, words};
+use ordeal_report::phrases;
 
 use crate::words::code;
 

@@ -6,12 +6,11 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::quoted;
-use ordeal_checkers::internal::{at_time, keyless_anomaly};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::internal::{self, Settings, TimeBound};
+use ordeal_checkers::{at_time, keyless_anomaly};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{
     CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
-    Promise, Timeline, Verdict,
+    Promise, Settings, TimeBound, Timeline, Verdict,
 };
 
 use crate::checking::streaming;
@@ -21,7 +20,7 @@ pub const AVAILABILITY: Promise = Promise {
     name: Settings::AVAILABILITY,
     about: "the share of operations that succeed: `total`, or a number from 0 to 1",
     default: "0",
-    check: |text| internal::Availability::parse(text).map(drop),
+    check: |text| ordeal_core::Availability::parse(text).map(drop),
 };
 
 const AVAILABLE: Rule = Rule {

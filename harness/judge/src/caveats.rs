@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::{Caveat, CaveatKind};
-use ordeal_core::{Event, HarnessEvent};
+use ordeal_core::{Caveat, CaveatKind, Event, HarnessEvent};
 
 /// The reason for doubt, with its remedy.
 pub(crate) fn doubt(events: &[Event]) -> Option<String> {

@@ -6,12 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::CheckerRules;
-use ordeal_core::{Anomaly, CheckTime, Phase, Plan};
+use ordeal_core::rules::CheckerRules;
+use ordeal_core::{Anomaly, CheckTime, Phase, Plan, TimeBound};
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
-use ordeal_workloads::internal::{SERVING, find_pattern, rules_of};
+use ordeal_workloads::{SERVING, find_pattern, rules_of};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -127,8 +126,7 @@ pub(crate) fn is_irrevocable(plan: &Plan, anomaly: &Anomaly) -> bool {
 /// find before is a contradiction between responses.
 fn own_anomalies(plan: &Plan) -> Vec<&'static str> {
     let Some(pattern) = find_pattern(&plan.workload) else { return Vec::new() };
-    let is_own =
-        |entry: &&CheckerRules| CheckerRules::find(ordeal_checkers::internal::RULES, entry.checker).is_none();
+    let is_own = |entry: &&CheckerRules| CheckerRules::find(ordeal_checkers::RULES, entry.checker).is_none();
     anomalies_of(pattern.use_case.rules().iter().chain(pattern.use_case.core_rules()).filter(is_own))
 }
 

@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::series::{Instants, Ranked};
-use ordeal_core::internal::rules::STANDSTILLS;
-use ordeal_core::internal::{TypedPlan, finding_names, outage_ms_min};
+use ordeal_core::rules::STANDSTILLS;
 use ordeal_core::{
     Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, RunEvent, Timeline, Topology,
-    Verdict, Workload,
+    TypedPlan, Verdict, Workload, finding_names, outage_ms_min,
 };
-use ordeal_report::CAVEATS;
-use ordeal_report::internal::{STAGES, UNTRIED, UNTRIED_LONG_FAULTS};
+use ordeal_report::{CAVEATS, STAGES, UNTRIED, UNTRIED_LONG_FAULTS};
 
 use crate::checking::streaming;
 use crate::node_logs::starts;

@@ -3,7 +3,7 @@
 //! The crash may come before the first operation or within an action, and any time passes until the recovery. So nothing
 //! is demanded of the load or the faults, and leases and deadlines are not judged.
 
-use ordeal_core::internal::finding_names::{CRASHES, RECOVERY};
+use ordeal_core::finding_names::{CRASHES, RECOVERY};
 use ordeal_core::{Anomaly, Event, HarnessEvent, Judgement, Verdict};
 
 use crate::timing::is_about_time;

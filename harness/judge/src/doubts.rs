@@ -9,9 +9,9 @@ pub(crate) mod tests;
 mod words;
 
 use ordeal_core::Verdict::{Invalid, Unknown, Vacuous, Valid};
-use ordeal_core::internal::rules::INCOMPLETE;
+use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, Finding, History, Verdict};
-use ordeal_workloads::internal::ORPHAN_LOCK;
+use ordeal_workloads::ORPHAN_LOCK;
 
 use crate::findings::Subject::{
     Answers, Cause, Check, Crashes, Deadline, End, Faults, Load, Logs, Other, Recovery, Service,

@@ -1,9 +1,8 @@
 //! The finding about the healed system: how long its replicas took to catch up, and whether it accepts writes.
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::internal::rules::STANDSTILLS;
-use ordeal_core::internal::suite::NOTES;
-use ordeal_core::{Finding, History, RunEvent, Verdict};
+use ordeal_core::rules::STANDSTILLS;
+use ordeal_core::suite::NOTES;
+use ordeal_core::{Finding, History, RunEvent, Verdict, finding_names};
 
 use crate::findings::{Findings, Subject};
 use crate::words::seconds;

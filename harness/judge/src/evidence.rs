@@ -12,8 +12,8 @@ use std::path::Path;
 
 use ordeal_core::{Event, Judgement};
 use ordeal_formats::ReadOptions;
-use ordeal_report::internal::{Request, list_operations};
-use ordeal_workloads::internal::{find_pattern, http_exchange};
+use ordeal_report::{Request, list_operations};
+use ordeal_workloads::{find_pattern, http_exchange};
 use serde_json::Value;
 
 use crate::history::HistoryJudged;

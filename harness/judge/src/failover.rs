@@ -7,13 +7,12 @@ mod absences;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use ordeal_checkers::internal::{at_time, keyless_anomaly};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::internal::{Alternatives, TimeBound, TypedPlan};
+use ordeal_checkers::{at_time, keyless_anomaly};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Timeline,
-    Topology, Verdict, Workload, names,
+    Alternatives, Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake,
+    Operation, TimeBound, Timeline, Topology, TypedPlan, Verdict, Workload, names,
 };
 use serde_json::json;
 

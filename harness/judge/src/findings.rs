@@ -3,7 +3,7 @@
 use ordeal_core::Finding;
 
 /// The finding about a run that did not reach its end.
-pub const COMPLETE: &str = ordeal_report::internal::COMPLETE;
+pub const COMPLETE: &str = ordeal_report::COMPLETE;
 /// The finding about evidence that cannot be read.
 pub(crate) const EVIDENCE: &str = "evidence";
 /// The finding about operations that the server lacks.

@@ -1,9 +1,8 @@
 //! Judges whether a group that had one primary before the faults has at most one after them.
 
-use ordeal_checkers::internal::keyless_anomaly;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{Alternatives, TimeBound};
-use ordeal_core::{Event, Finding, RunEvent, Timeline, Verdict};
+use ordeal_checkers::keyless_anomaly;
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Alternatives, Event, Finding, RunEvent, TimeBound, Timeline, Verdict};
 use serde_json::json;
 
 use crate::words::seconds;
@@ -51,7 +50,7 @@ pub(crate) fn finding(events: &[Event], recovery_ms: Option<u64>) -> Option<Find
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::rules::RuleOutcome;
+    use ordeal_core::rules::RuleOutcome;
 
     use super::*;
     use crate::failover::tests::{S, pause};

@@ -44,31 +44,24 @@ mod wrong_failures;
 
 pub use assertions::assertion_coverage;
 pub use availability::AVAILABILITY;
+pub use certain::stop_waiting_when_certain;
 pub use checking::check_all;
 pub use coverage::note_untried;
+pub use crash_test::{CRASH, has_excused_exit, timeless_violation};
 pub use early::{Found, SkipFinalReads, stop_at_violation, violations_so_far};
+pub use evidence::{add_evidence, request};
 pub use findings::COMPLETE;
 pub use follow::Following;
 pub use history::{HistoryJudged, OPTIONS, add_cited, judge_history};
 pub use maelstrom::has_misaddressed_messages;
+pub use obligations::skipped_faults;
+pub use ordeal_report::left_out;
 pub use panics::{DAMAGE, DAMAGE_HANDLED};
+pub use recovery::{RECOVERY, STUCK};
+pub use rules::{RULES, conclude_file, note_rules_of_run, rules_of};
 pub use run::{RunJudged, STOPPED_AT, anomalies_so_far, judge_run, usual_limits};
+pub use session::is_undecided;
+pub use so_far::show_findings_so_far;
 pub use speed::suspected;
 pub use stalls::STALLS;
-pub use timing::is_time_bound;
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use ordeal_report::internal::left_out;
-
-    pub use crate::certain::stop_waiting_when_certain;
-    pub use crate::crash_test::{CRASH, has_excused_exit, timeless_violation};
-    pub use crate::evidence::{add_evidence, request};
-    pub use crate::obligations::skipped_faults;
-    pub use crate::recovery::{RECOVERY, STUCK};
-    pub use crate::rules::{RULES, conclude_file, note_rules_of_run, rules_of};
-    pub use crate::session::is_undecided;
-    pub use crate::so_far::show_findings_so_far;
-    pub use crate::timing::is_about_time;
-}
+pub use timing::{is_about_time, is_time_bound};

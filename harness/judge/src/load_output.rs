@@ -2,13 +2,11 @@
 
 use std::io::Read;
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Finding, History, Plan, Verdict};
 use ordeal_os::{beneath, secrets};
-use ordeal_report::LogLine;
-use ordeal_report::internal::{COMMAND_TIMES, CommandTimes, LOAD_LOG, faults_at};
-use ordeal_runner::RunDir;
-use ordeal_runner::internal::load_lengths;
+use ordeal_report::{COMMAND_TIMES, CommandTimes, LOAD_LOG, LogLine, faults_at};
+use ordeal_runner::{RunDir, load_lengths};
 use ordeal_test_decisions::{excerpt, names_a_test};
 
 /// More than the runner writes.

@@ -64,7 +64,7 @@ fn is_alarming(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_checkers::internal::keyless_anomaly;
+    use ordeal_checkers::keyless_anomaly;
 
     use super::*;
 

@@ -11,8 +11,10 @@ mod tally;
 pub(crate) mod unmet;
 
 use ordeal_checkers::format::listed;
-use ordeal_core::internal::{LEFT_OUT, Obligation, TypedPlan, finding_names};
-use ordeal_core::{Checker, Event, Finding, History, Intake, Operation, Verdict, Workload};
+use ordeal_core::{
+    Checker, Event, Finding, History, Intake, LEFT_OUT, Obligation, Operation, TypedPlan, Verdict, Workload,
+    finding_names,
+};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -34,7 +36,7 @@ const REASONS_MAX: usize = 3;
 
 /// Checks the obligations of a run.
 pub(crate) fn checker(dir: &RunDir, plan: &TypedPlan, workload: &dyn Workload) -> Box<dyn Checker> {
-    let read_back = ordeal_workloads::internal::read_back(workload, plan);
+    let read_back = ordeal_workloads::read_back(workload, plan);
     // No checker of this workload compares the nodes.
     let on_each_node = workload.name() == ordeal_workloads::custom::NAME && !plan.only_primary_answers();
     let dir = dir.clone();
@@ -92,7 +94,7 @@ impl Intake for Evidence {
             };
             all.extend(unmet.into_iter().map(|why| (obligation, why)));
         }
-        tally.left_out.extend(ordeal_workloads::internal::untested_retries(plan));
+        tally.left_out.extend(ordeal_workloads::untested_retries(plan));
         let (mut obligations, unmet): (Vec<Obligation>, Vec<Unmet>) = all.into_iter().unzip();
         obligations.dedup();
         let verdict = if unmet.is_empty() { Verdict::Valid } else { Verdict::Unknown };

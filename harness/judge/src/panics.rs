@@ -3,14 +3,14 @@
 use std::cell::LazyCell;
 use std::io;
 
-use ordeal_campaign::internal::Impact;
+use ordeal_campaign::Impact;
 use ordeal_checkers::format::{count, cut, listed, quoted};
-use ordeal_checkers::internal::{EXCUSED_EXITS, LogCause, crash_with_cause};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
-use ordeal_core::internal::suite::NOTES;
-use ordeal_core::internal::{Damage, NodeNames, Settings, TypedPlan, finding_names};
+use ordeal_checkers::{EXCUSED_EXITS, LogCause, crash_with_cause};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::suite::NOTES;
 use ordeal_core::{
-    Effect, Finding, HarnessEvent, History, NodeExit, Phase, Promise, Timeline, Topology, Verdict, names,
+    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Promise, Settings, Timeline,
+    Topology, TypedPlan, Verdict, finding_names, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 use serde_json::{Value, json};

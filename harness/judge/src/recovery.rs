@@ -13,12 +13,11 @@ mod words;
 
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::listed;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{TimeBound, TypedPlan, finding_names};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, Timeline, Topology,
-    Verdict, Workload,
+    Anomaly, Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, TimeBound, Timeline,
+    Topology, TypedPlan, Verdict, Workload, finding_names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 

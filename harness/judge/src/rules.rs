@@ -1,10 +1,9 @@
 //! Notes in each finding how its rules have fared.
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::internal::rules::{CheckerRules, rule_results};
-use ordeal_core::{Finding, History, Judgement, Plan};
-use ordeal_report::internal::{MAIN_RULES, RULE_RESULTS, SESSION, note_exchanges};
-use ordeal_workloads::internal::{find_pattern, has_pattern, requests};
+use ordeal_core::rules::{CheckerRules, rule_results};
+use ordeal_core::{Finding, History, Judgement, Plan, finding_names};
+use ordeal_report::{MAIN_RULES, RULE_RESULTS, SESSION, note_exchanges};
+use ordeal_workloads::{find_pattern, has_pattern, requests};
 
 use crate::doubts::detect;
 use crate::evidence::request;
@@ -43,7 +42,7 @@ pub static RULES: &[CheckerRules] = &[
 
 /// The rules of the findings with this name; `None` for a check of the user.
 pub fn rules_of(workload: Option<&str>, has_pattern: bool, checker: &str) -> Option<&'static CheckerRules> {
-    let of_workload = ordeal_workloads::internal::rules_of(workload, has_pattern, checker);
+    let of_workload = ordeal_workloads::rules_of(workload, has_pattern, checker);
     // A use case may have a checker of its own with the name of one of these.
     let is_of_use_case = workload.and_then(find_pattern).is_some_and(|pattern| {
         has_pattern && CheckerRules::find(pattern.use_case.rules(), checker).is_some()

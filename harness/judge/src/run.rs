@@ -3,17 +3,17 @@
 
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
-use ordeal_core::internal::rules::Evidence;
-use ordeal_core::internal::suite::{self, is_suite};
-use ordeal_core::internal::{NodeNames, TypedPlan, URL_TARGET};
+use ordeal_core::rules::Evidence;
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{self, is_suite};
 use ordeal_core::{
-    Anomaly, Checker, Finding, History, Judgement, Limits, Plan, Timeline, Topology, Verdict, Workload,
+    Anomaly, Checker, Finding, History, Judgement, Limits, NodeNames, Plan, Timeline, Topology, TypedPlan,
+    URL_TARGET, Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::{PROBES, derived_availability, find_pattern, unraced_writes};
+use ordeal_workloads::{PROBES, derived_availability, find_pattern, unraced_writes};
 
 use crate::checking::streaming;
 use crate::client_exits::{self, ClientExits};
@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// The measurement of [`crate::COMPLETE`] that names the anomaly at which the load ended.
-pub const STOPPED_AT: &str = ordeal_report::internal::STOPPED_AT;
+pub const STOPPED_AT: &str = ordeal_report::STOPPED_AT;
 
 /// A checked run.
 pub struct RunJudged {

@@ -1,8 +1,7 @@
 //! The finding about a cluster that a person or a test has driven: what told whether the system worked.
 
-use ordeal_core::internal::{TestEvent, TestOutcome};
-use ordeal_core::{Finding, History, Judgement, RunEvent, Verdict};
-use ordeal_report::internal::{SESSION, SESSION_COMMAND, SESSION_TEST, Test, faults_at};
+use ordeal_core::{Finding, History, Judgement, RunEvent, TestEvent, TestOutcome, Verdict};
+use ordeal_report::{SESSION, SESSION_COMMAND, SESSION_TEST, Test, faults_at};
 
 /// Whether a session is undecided for another reason than that it used only drivers of its own, or that its test failed.
 pub fn is_undecided(judgement: &Judgement) -> bool {

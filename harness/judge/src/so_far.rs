@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::{Anomaly, Finding, Phase, Plan, Verdict};
+use ordeal_core::{Anomaly, Finding, Phase, Plan, Verdict, finding_names};
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
 use tokio::time::{Instant, sleep};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
-use ordeal_report::internal::phrases;
+use ordeal_report::phrases;
 
 /// The finding about the speed.
 pub(crate) const SPEED: &str = "speed";

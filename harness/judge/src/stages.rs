@@ -1,7 +1,8 @@
 //! Which stages of its plan a run has completed, and what brings back the others.
 
-use ordeal_core::internal::{BURST_STAGE, Marks, RANDOM_STAGE, StageSpan, TypedPlan};
-use ordeal_core::{Event, FaultReport, Injection, Timeline};
+use ordeal_core::{
+    BURST_STAGE, Event, FaultReport, Injection, Marks, RANDOM_STAGE, StageSpan, Timeline, TypedPlan,
+};
 
 use crate::obligations::clauses::attempts;
 
@@ -96,8 +97,7 @@ impl Stages {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::Settings;
-    use ordeal_core::{FaultStep, HarnessEvent, Phase, Plan};
+    use ordeal_core::{FaultStep, HarnessEvent, Phase, Plan, Settings};
     use serde_json::json;
 
     use super::*;

@@ -6,16 +6,15 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_checkers::internal::keyless_anomaly;
+use ordeal_checkers::keyless_anomaly;
 use ordeal_core::assertions::Demand;
-use ordeal_core::internal::rules::RuleOutcome;
-use ordeal_core::internal::{Alternatives, Caveat, TestEvent, TestOutcome};
+use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{
-    Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit, Phase, Plan, RunEvent,
-    Verdict, Workload,
+    Alternatives, Caveat, Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit,
+    Phase, Plan, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
-use ordeal_report::internal::{RULE_RESULTS, RuleList, UNTRIED, phrases, rule_results_of};
+use ordeal_report::{RULE_RESULTS, RuleList, UNTRIED, phrases, rule_results_of};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 

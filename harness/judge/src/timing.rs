@@ -1,7 +1,6 @@
 //! Anomalies that mean that something did not happen in time. They only count if the machine has kept time.
 
-use ordeal_core::Anomaly;
-use ordeal_core::internal::TimeBound;
+use ordeal_core::{Anomaly, TimeBound};
 
 /// The anomalies that were time-bound before verdicts had the mark. New ones get only the mark.
 const TIME_BOUND: &[&str] = &[

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::{FAILOVER_STAGE, LONG_FAULT_MS};
-use ordeal_core::{Condition, Effect, Event, Injection, Role, RunEvent, Timeline, Topology, names};
+use ordeal_core::{
+    Condition, Effect, Event, FAILOVER_STAGE, Injection, LONG_FAULT_MS, Role, RunEvent, Timeline, Topology,
+    names,
+};
 
 use crate::stages::Stages;
 

@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_campaign::internal::general_line;
+use ordeal_campaign::general_line;
 use ordeal_checkers::format::count;
-use ordeal_core::internal::{Alternatives, NOT_SENT};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    CLIENT_ERROR, Event, EventKind, Finding, History, Key, Limits, Plan, Process, Verdict, Workload,
+    Alternatives, CLIENT_ERROR, Event, EventKind, Finding, History, Key, Limits, NOT_SENT, Plan, Process,
+    Verdict, Workload,
 };
 use ordeal_runner::RunDir;
 

@@ -1,8 +1,4 @@
 //! What several crates need from the operating system: starting the user's programs, files, seccomp filters.
-//!
-//! Only Ordeal's own crates use this one. It may change in any release.
-
-#![doc(hidden)]
 
 pub mod assertions;
 pub mod beneath;

@@ -26,7 +26,7 @@ const OWN_WORDS: &str =
     "anomaly by checker condition demand effect effects fault kind name signal status verdict version";
 
 /// The field of an anomaly's details with a script. That takes its secrets from the environment, and must stay runnable.
-const SCRIPT: &str = ordeal_core::internal::SCRIPT;
+const SCRIPT: &str = ordeal_core::SCRIPT;
 /// The size of the filter of beginnings, in bits of its index.
 const FILTER_BITS: u32 = 22;
 

@@ -1,7 +1,7 @@
 //! Chooses the rules of the nodes' disks.
 
-use ordeal_core::internal::{DiskModel, Marks, POWER_LOSS_STAGE, Settings};
-use ordeal_nemesis::internal::disk::{set_model, sync_set_up};
+use ordeal_core::{DiskModel, Marks, POWER_LOSS_STAGE, Settings};
+use ordeal_nemesis::disk::{set_model, sync_set_up};
 use ordeal_nemesis::{FaultContext, Group};
 
 use crate::{Resolved, RunRequest};

@@ -1,7 +1,6 @@
 //! Why there is no plan.
 
-use ordeal_core::TargetError;
-use ordeal_core::internal::SettingError;
+use ordeal_core::{SettingError, TargetError};
 
 /// Why settings or a file do not make a plan. Messages name settings by their flags, and say what to do.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +33,6 @@ impl PlanError {
     }
 }
 
-#[doc(hidden)]
 impl From<SettingError> for PlanError {
     fn from(error: SettingError) -> Self {
         PlanError::Invalid(error.to_string())

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::Settings;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Effect, FaultStep, Plan, Regions, Target, Words, names};
-use ordeal_nemesis::internal::{Need, Registry, no_other_users};
-use ordeal_nemesis::{Clause, FaultContext, Group, Kind};
+use ordeal_core::{Effect, FaultStep, Plan, Regions, Settings, Target, Words, names};
+use ordeal_nemesis::{Clause, FaultContext, Group, Kind, Need, Registry, no_other_users};
 
 use crate::allowed::AllowedFaults;
 use crate::error::{PlanError, invalid};

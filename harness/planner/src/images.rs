@@ -1,7 +1,6 @@
 //! Records the container images and the Compose file of a run in its plan, because both can change unseen.
 
-use ordeal_core::Target;
-use ordeal_core::internal::Settings;
+use ordeal_core::{Settings, Target};
 
 /// Records the digest of a Compose file. Returns a note if the plan had another.
 pub(crate) fn record_compose(settings: &mut Settings, digest: Option<&str>) -> Option<String> {

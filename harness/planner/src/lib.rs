@@ -29,29 +29,21 @@ mod systems;
 mod use_cases;
 mod workloads;
 
+pub use disk::named_disk;
 pub use error::PlanError;
-pub use on_request::{FaultParser, plan_of_session};
+pub use faults::survives_kill;
+pub use moved::manifest_of;
+pub use on_request::{FaultParser, plan_of_session, requested_step};
 pub use plan_file::{CLIENTS_MAX, KEYS_MAX, NODES_MAX, RATE_MAX, RATE_MIN, TIME_MS_MAX, read_plan};
 pub use request::{Concurrency, RunRequest, Upgrade};
+pub use requests::requests_of;
 pub use resolve::{OP_TIMEOUT_MS, draw_seed, resolve};
-pub use resolved::Resolved;
+pub use resolved::{Resolved, has_named_keys, stack};
 pub use scratch::Scratch;
 pub use settings::check_promise;
-pub use systems::{first_launch, this_program, version_option};
+pub use stack::Stack;
+pub use stages::stage::Stage;
+pub use stages::table::STAGES;
+pub use systems::{first_launch, this_program, version_option, version_option_of};
+pub use use_cases::{record_options, record_roles};
 pub use workloads::{find_workload, workload_of, workload_of_run};
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::disk::named_disk;
-    pub use crate::faults::survives_kill;
-    pub use crate::moved::manifest_of;
-    pub use crate::on_request::requested_step;
-    pub use crate::requests::requests_of;
-    pub use crate::resolved::{has_named_keys, stack};
-    pub use crate::stack::Stack;
-    pub use crate::stages::stage::Stage;
-    pub use crate::stages::table::STAGES;
-    pub use crate::systems::version_option_of;
-    pub use crate::use_cases::{record_options, record_roles};
-}

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::{Settings, folder_in_image};
-use ordeal_core::{Check, Plan};
-use ordeal_targets::internal::{Selection, is_compose_file};
+use ordeal_core::{Check, Plan, Settings, folder_in_image};
 use ordeal_targets::manifest::Manifest;
+use ordeal_targets::{Selection, is_compose_file};
 use serde_json::Value;
 
 use crate::error::{PlanError, invalid};

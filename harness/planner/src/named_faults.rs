@@ -1,9 +1,7 @@
 //! Records which faults were asked for by name, as far as a plan's steps do not show it. The verdict demands more of those.
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
-use ordeal_nemesis::internal::{Feature, Registry};
-use ordeal_nemesis::{Clause, When};
+use ordeal_core::{Plan, Settings};
+use ordeal_nemesis::{Clause, Feature, Registry, When};
 
 /// Whether a fault of this kind may find no data or no connection to act on.
 fn can_miss(kind: &str) -> bool {

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ordeal_core::internal::Settings;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Fault, FaultStep, Plan, Rng, Target, Words, Workload};
+use ordeal_core::{Fault, FaultStep, Plan, Rng, Settings, Target, Words, Workload};
 use ordeal_nemesis::{Asked, Clause, FaultContext, Group, Kind, When};
 
 use crate::RunRequest;

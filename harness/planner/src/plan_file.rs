@@ -16,7 +16,7 @@ pub const NODES_MAX: u8 = 100;
 /// The most concurrent clients.
 pub const CLIENTS_MAX: u16 = 10_000;
 /// The longest duration, in milliseconds: a week.
-pub const TIME_MS_MAX: u64 = ordeal_core::internal::TIME_MS_MAX;
+pub const TIME_MS_MAX: u64 = ordeal_core::TIME_MS_MAX;
 /// The slowest rate, in operations per second.
 pub const RATE_MIN: f64 = 0.001;
 /// The fastest rate.
@@ -46,7 +46,7 @@ pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
     let mut plan = Plan::from_json(&text).map_err(|why| wrong(explained(why, &text)))?;
     check_ranges(&plan).map_err(wrong)?;
     // Plans of earlier releases lack them.
-    ordeal_targets::internal::record_stated_options(&mut plan);
+    ordeal_targets::record_stated_options(&mut plan);
     Ok(plan)
 }
 

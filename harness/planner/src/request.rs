@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
@@ -14,22 +14,14 @@ pub struct RunRequest {
     pub workload: Option<String>,
     pub target: Option<String>,
     /// The values of `--target` after the first.
-    #[doc(hidden)]
     pub more_files: Vec<String>,
-    #[doc(hidden)]
     pub without: Vec<String>,
-    #[doc(hidden)]
     pub services: Vec<String>,
     /// `--in`, `--setup` and `--refusal` of `ordeal test`.
-    #[doc(hidden)]
     pub suite_in: Option<String>,
-    #[doc(hidden)]
     pub suite_setup: Option<String>,
-    #[doc(hidden)]
     pub suite_refusals: Vec<String>,
-    #[doc(hidden)]
     pub requests: Option<PathBuf>,
-    #[doc(hidden)]
     pub known: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,
@@ -39,19 +31,15 @@ pub struct RunRequest {
     pub bug: Option<String>,
     pub faults: Option<String>,
     /// The name by which errors cite `faults`, if they do not come from `--faults`.
-    #[doc(hidden)]
     pub faults_origin: Option<&'static str>,
     /// If set, faults without a time are left out unless they are of these kinds.
     pub only_kinds: Option<Vec<String>>,
-    #[doc(hidden)]
     pub stages: Option<Vec<String>>,
     /// For a campaign: the only stages that the run may have, if they suit the system.
-    #[doc(hidden)]
     pub only_stages: Option<Vec<String>>,
     pub upgrade: Option<Upgrade>,
     pub roll_back: bool,
     pub clock_monotonic: bool,
-    #[doc(hidden)]
     pub disk: Option<DiskModel>,
     pub nodes: Option<u8>,
     pub join: Option<u8>,

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Plan, Topology, Words, Workload};
 use ordeal_nemesis::{Clause, Group, When};
-use ordeal_targets::internal::{URL_ENTRY, named_faults};
 use ordeal_targets::manifest::Manifest;
+use ordeal_targets::{URL_ENTRY, named_faults};
 
 use crate::error::{PlanError, invalid};
 use crate::systems::System;
@@ -121,7 +121,7 @@ impl RequestedFaults {
 
     /// The groups that the user has named, other than by `all`.
     pub(crate) fn named_groups(&self) -> Vec<Group> {
-        self.named.as_deref().map(ordeal_nemesis::internal::named_groups).unwrap_or_default()
+        self.named.as_deref().map(ordeal_nemesis::named_groups).unwrap_or_default()
     }
 
     /// How many nodes join: the number `given`, else the number of scheduled joins, else the target's `usual` number.

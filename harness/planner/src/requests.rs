@@ -2,12 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::URL_TARGET;
-use ordeal_core::{Plan, Workload};
-use ordeal_targets::internal::{requests_file, set_requests};
+use ordeal_core::{Plan, Settings, URL_TARGET, Workload};
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::internal::requests::{NAME, Requests};
+use ordeal_targets::{requests_file, set_requests};
+use ordeal_workloads::requests::{NAME, Requests};
 
 use crate::RunRequest;
 use crate::error::{PlanError, invalid};

@@ -3,13 +3,11 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::internal::suite::{WORKLOAD as SUITE, is_suite};
-use ordeal_core::internal::{Damage, Settings};
-use ordeal_core::{Plan, Words};
+use ordeal_core::suite::{WORKLOAD as SUITE, is_suite};
+use ordeal_core::{Damage, Plan, Settings, Words};
 use ordeal_os::secrets;
-use ordeal_targets::internal::{allows_burst, disk_of};
 use ordeal_targets::manifest::{IMAGE, Manifest};
-use ordeal_targets::stored_version;
+use ordeal_targets::{allows_burst, disk_of, stored_version};
 
 use crate::checks::{idle_load, load_command};
 use crate::error::{PlanError, invalid};
@@ -223,7 +221,7 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
     };
     let promise = match system.manifest() {
         Some(manifest) => manifest.promised_for(&*asks),
-        None => ordeal_targets::internal::promised_by(target, asks.name()),
+        None => ordeal_targets::promised_by(target, asks.name()),
     };
     let checks = system.manifest().map(Manifest::checks).transpose()?.unwrap_or_default();
     let defaults = system.defaults();
@@ -257,10 +255,10 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
     }
     settings::apply(&mut plan, request)?;
     // The promises may have selected a variant, such as a business core.
-    let asks = ordeal_workloads::internal::variant_of(&plan).unwrap_or(asks);
+    let asks = ordeal_workloads::variant_of(&plan).unwrap_or(asks);
     match system.manifest() {
         Some(manifest) => use_cases::record_options(&mut plan, &*asks, manifest),
-        None => ordeal_targets::internal::record_stated_options(&mut plan),
+        None => ordeal_targets::record_stated_options(&mut plan),
     }
     if request.is_session {
         if workload == Plan::COMMAND {

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::DiskModel;
-use ordeal_core::{Fault, Plan, Target, Workload};
+use ordeal_core::{DiskModel, Fault, Plan, Target, Workload};
 use ordeal_runner::{Progress, RunConfig, RunDir};
 use tokio::sync::watch;
 

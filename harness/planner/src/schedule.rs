@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::{Marks, Settings, TIME_MS_MAX};
-use ordeal_nemesis::internal::{Pace, schedule_at_pace};
-use ordeal_nemesis::{Clause, FaultContext, Kind, Setting, When};
-use ordeal_workloads::internal::find_pattern;
+use ordeal_core::{FaultStep, Marks, Settings, TIME_MS_MAX};
+use ordeal_nemesis::{Clause, FaultContext, Kind, Pace, Setting, When, schedule_at_pace};
+use ordeal_workloads::find_pattern;
 
 use crate::allowed::AllowedFaults;
 use crate::error::{PlanError, invalid};

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ordeal_core::internal::{Availability, SettingError, Settings};
-use ordeal_core::{CheckTime, Plan, Workload};
+use ordeal_core::{Availability, CheckTime, Plan, SettingError, Settings, Workload};
 
 use crate::RunRequest;
 use crate::checks::add_check;
@@ -138,7 +137,7 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
         };
         (known.check)(value).map_err(|expected| SettingError { name: known.name, expected })?;
     }
-    ordeal_workloads::internal::contradiction(workload.name(), promise).map_or(Ok(()), invalid)
+    ordeal_workloads::contradiction(workload.name(), promise).map_or(Ok(()), invalid)
 }
 
 /// Parses texts of the form `NAME=VALUE`.

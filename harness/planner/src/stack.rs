@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use ordeal_core::Topology;
 use ordeal_proxy::relay::Published;
 use ordeal_runner::sandbox::node_ip;
-use ordeal_targets::internal::{is_job, published};
 use ordeal_targets::manifest::Manifest;
+use ordeal_targets::{is_job, published};
 
 /// The most ports that are published, because each needs open files.
 const PORTS_MAX: usize = 150;

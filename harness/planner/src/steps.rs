@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::suite::is_suite;
-use ordeal_core::internal::{MarkError, Marks, Step};
-use ordeal_core::{Fault, FaultStep, Plan, Target, Workload};
-use ordeal_nemesis::internal::{ArgsError, Need, Registry, misses_other_users};
-use ordeal_nemesis::{FaultContext, Kind, RunFacts, Setting};
+use ordeal_core::suite::is_suite;
+use ordeal_core::{Fault, FaultStep, MarkError, Marks, Plan, Step, Target, Workload};
+use ordeal_nemesis::{ArgsError, FaultContext, Kind, Need, Registry, RunFacts, Setting, misses_other_users};
 
 use crate::error::{PlanError, invalid};
 use crate::systems::{cluster_spec, first_launch};

@@ -5,9 +5,8 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{Marks, Settings};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{FaultStep, Plan, Rng, Topology, names};
+use ordeal_core::{FaultStep, Marks, Plan, Rng, Settings, Topology, names};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
 use crate::allowed::AllowedFaults;

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ordeal_core::{ClusterSpec, Launch, Plan, Target, TargetError, names};
-use ordeal_targets::internal::{Selection, URL_ENTRY};
 use ordeal_targets::manifest::{Defaults, Manifest};
-use ordeal_targets::{BUILD_HINT, compose};
+use ordeal_targets::{BUILD_HINT, Selection, URL_ENTRY, compose};
 
 use crate::error::{PlanError, invalid};
 use crate::{RunRequest, Scratch};

@@ -1,10 +1,9 @@
 //! Adapts the plan of a use case to what its target states.
 
-use ordeal_core::internal::AvailabilityRequirement;
-use ordeal_core::{Plan, Target, Topology, Workload};
-use ordeal_targets::internal::option_default;
+use ordeal_core::{AvailabilityRequirement, Plan, Target, Topology, Workload};
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::internal::{DefaultFaults, find_pattern, has_pattern};
+use ordeal_targets::option_default;
+use ordeal_workloads::{DefaultFaults, find_pattern, has_pattern};
 
 /// The default faults of every business core.
 const CORE_FAULTS: &str = "partition, kill, pause, clock-step";

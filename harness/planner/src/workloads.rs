@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::suite;
-use ordeal_core::{Plan, VerdictFile, Workload, names};
+use ordeal_core::{Plan, VerdictFile, Workload, names, suite};
 use ordeal_runner::RunDir;
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::Program;
 use ordeal_workloads::custom::{self, Custom};
-use ordeal_workloads::internal::requests::{self, Requests};
-use ordeal_workloads::internal::{PATTERNS, find_pattern, variant_of};
+use ordeal_workloads::requests::{self, Requests};
+use ordeal_workloads::{PATTERNS, Program, find_pattern, variant_of};
 
 use crate::error::{PlanError, invalid};
 use crate::requests::requests_of;

@@ -1,8 +1,7 @@
 //! The anomalies as HTML: their drawings, their links, and their proofs.
 
 use maud::{Markup, html};
-use ordeal_core::Anomaly;
-use ordeal_core::internal::NodeNames;
+use ordeal_core::{Anomaly, NodeNames};
 use serde_json::Value;
 
 use crate::axis::lasted;

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, PreEscaped, html};
-use ordeal_core::internal::NodeNames;
-use ordeal_core::internal::suite::SuiteEvent;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Effect, Effects, HarnessEvent, Operation, Timeline};
+use ordeal_core::suite::SuiteEvent;
+use ordeal_core::{Effect, Effects, HarnessEvent, NodeNames, Operation, Timeline};
 use serde_json::{Value, json};
 
 use crate::blamed::blamed;
@@ -59,7 +58,7 @@ pub(crate) fn axis(
     let nodes = nodes(judged, &packed.nodes);
     let is_fresh_stack =
         |event: &&ordeal_core::Event| SuiteEvent::of(event) == Some(SuiteEvent::FreshStack {});
-    let stages = ordeal_core::internal::StageSpan::all(&judged.history.events);
+    let stages = ordeal_core::StageSpan::all(&judged.history.events);
     let data = json!({
         "end": last_ns,
         "first": time(packed.origin_ns),

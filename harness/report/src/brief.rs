@@ -2,8 +2,7 @@
 
 use std::fmt::{Result, Write};
 
-use ordeal_core::internal::{KNOWN_AS, suite};
-use ordeal_core::{Anomaly, Finding, Verdict};
+use ordeal_core::{Anomaly, Finding, KNOWN_AS, Verdict, suite};
 
 use crate::escape::{line, shell_word, without_commands};
 use crate::layout::{Style, row, unbroken_row};
@@ -151,8 +150,7 @@ impl Brief<'_> {
 mod tests {
     use std::path::Path;
 
-    use ordeal_core::internal::{LEFT_OUT, finding_names};
-    use ordeal_core::{Judgement, Plan};
+    use ordeal_core::{Judgement, LEFT_OUT, Plan, finding_names};
     use serde_json::{Value, json};
 
     use super::*;

@@ -1,9 +1,8 @@
 //! The report of a campaign: what it has tried and found. For a crash, it draws the calls that were kept and lost.
 
 use maud::{Markup, html};
-use ordeal_core::Verdict;
-use ordeal_core::internal::Fate;
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::{Fate, Verdict};
 
 use crate::format::{count, thousands, with_code};
 use crate::index::address;

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
-use ordeal_core::Anomaly;
-use ordeal_core::internal::NodeNames;
+use ordeal_core::{Anomaly, NodeNames};
 use serde_json::Value;
 
 use crate::format::unquoted;

@@ -3,9 +3,8 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::suite::{OUTPUT, SUITE_FOLDER, is_suite, plan_file};
-use ordeal_core::internal::{TestEvent, TestOutcome};
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
+use ordeal_core::suite::{OUTPUT, SUITE_FOLDER, is_suite, plan_file};
+use ordeal_core::{Anomaly, Finding, Judgement, Plan, TestEvent, TestOutcome, Verdict};
 use serde::Deserialize;
 
 use crate::escape::shell_word;

@@ -1,7 +1,8 @@
 //! Which faults were in force during given operations.
 
-use ordeal_core::internal::{NodeNames, StageSpan};
-use ordeal_core::{Effect, Effects, FaultWindow, History, Operation, Outage, Timeline, Topology};
+use ordeal_core::{
+    Effect, Effects, FaultWindow, History, NodeNames, Operation, Outage, StageSpan, Timeline, Topology,
+};
 
 use crate::format;
 

@@ -3,8 +3,7 @@
 //! A checker does not know why its evidence is missing, so its reason may blame the system or the settings. The early
 //! end comes before such reasons, and replaces them in the list of rules.
 
-use ordeal_core::internal::finding_names;
-use ordeal_core::{Finding, HarnessEvent, Judgement, Verdict};
+use ordeal_core::{Finding, HarnessEvent, Judgement, Verdict, finding_names};
 
 use crate::Judged;
 
@@ -72,9 +71,8 @@ impl EarlyEnd {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::History;
-    use ordeal_core::internal::LEFT_OUT;
-    use ordeal_core::internal::rules::RuleOutcome;
+    use ordeal_core::rules::RuleOutcome;
+    use ordeal_core::{History, LEFT_OUT};
 
     use super::*;
     use crate::brief::brief;

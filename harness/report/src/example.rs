@@ -1,9 +1,8 @@
 //! The example of a broken rule: all requests that prove it, what is wrong with them, and the faults of that time.
 
-use ordeal_core::internal::rules::Marked;
-use ordeal_core::internal::{Alternatives, EXPLANATION, SCRIPT};
+use ordeal_core::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
+use ordeal_core::{Alternatives, Anomaly, EXPLANATION, EventKind, History, Judgement, Operation, SCRIPT};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

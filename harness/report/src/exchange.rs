@@ -1,7 +1,6 @@
 //! An operation in short: `POST /trades {price: 131, …} → {status: "confirmed"}`.
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{EventKind, Operation};
+use ordeal_core::{EventKind, NodeNames, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use ordeal_core::Plan;
-use ordeal_core::internal::suite::is_suite;
+use ordeal_core::suite::is_suite;
 
 use crate::executions::{Execution, Outcome};
 use crate::{Judged, format};

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
-use ordeal_core::internal::{TestEvent, TestOutcome};
-use ordeal_core::{Event, Finding, History, Phase, RunEvent, Timeline, Verdict};
+use ordeal_core::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::{Event, Finding, History, Phase, RunEvent, TestEvent, TestOutcome, Timeline, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::during::{Faults, Span};

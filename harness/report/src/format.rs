@@ -7,10 +7,10 @@ use std::io::Read;
 use std::path::Path;
 
 use maud::{Markup, html};
-use ordeal_core::internal::{DiskModel, NodeNames, Settings, URL_TARGET};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Event, EventKind, FaultWindow, HarnessEvent, History, Plan, Process, Role, Timeline, Topology,
+    Anomaly, DiskModel, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan, Process, Role,
+    Settings, Timeline, Topology, URL_TARGET,
 };
 use serde_json::Value;
 
@@ -51,7 +51,7 @@ pub(crate) fn is_in_force(fault: &FaultWindow, from_ns: u64, to_ns: u64) -> bool
 
 /// A number with commas between thousands.
 pub fn thousands(n: u64) -> String {
-    ordeal_core::internal::thousands(n)
+    ordeal_core::thousands(n)
 }
 
 /// A number with its noun: `1 node`, `2,000 nodes`.

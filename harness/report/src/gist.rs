@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use ordeal_core::internal::NodeNames;
+use ordeal_core::NodeNames;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

@@ -1,8 +1,7 @@
 //! The rules that held, in a short verdict: the main ones, a line for the others, and one for forms and limits.
 
-use ordeal_core::Judgement;
-use ordeal_core::internal::finding_names;
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::rules::{RuleOutcome, RuleResult};
+use ordeal_core::{Judgement, finding_names};
 
 use crate::format::count;
 use crate::rule_list::{ListedRule, MAIN_RULES, RuleList, of_finding};

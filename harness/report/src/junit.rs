@@ -156,8 +156,7 @@ fn xml(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::LEFT_OUT;
-    use ordeal_core::{History, Judgement};
+    use ordeal_core::{History, Judgement, LEFT_OUT};
 
     use super::*;
     use crate::testing::{invalid, named, untested};

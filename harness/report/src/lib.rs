@@ -10,7 +10,6 @@ mod campaign;
 mod campaign_text;
 mod cited_lines;
 mod clocks;
-mod compat;
 mod curl;
 mod cycle;
 mod decisive_fault;
@@ -58,57 +57,38 @@ mod testing;
 mod text;
 mod transcript;
 
-#[allow(deprecated, reason = "exported for programs that still use it")]
-pub use compat::html;
+pub use brief::brief;
+pub use campaign::{CampaignPage, Line, RunRow, Section};
+pub use campaign_text::campaign_text;
+pub use curl::note_commands;
+pub use driver::{LOAD_LOG, SESSION, SESSION_COMMAND, SESSION_TEST, own_plan};
+pub use during::faults_at;
+pub use early_end::{COMPLETE, STOPPED_AT};
 pub use escape::{plain, plain_json, shell_word};
+pub use example::{CitedRequest, Example, note_exchanges};
+pub use exchange::Exchange;
+pub use executions::{COMMAND_TIMES, CommandTimes, Test};
+pub use fields::abridged;
 pub use format::{count, kind, thousands};
-pub use index::{Listed, index};
-pub use index_link::INDEX_MARK;
+pub use gist::Focus;
+pub use grid::{Grid, wrapped};
+pub use index::{IndexRow, Listed, index, index_of};
+pub use index_link::{INDEX_FILE, INDEX_MARK, RESULTS, index_above};
 pub use judged::{Judged, LogLine};
-pub use junit::{Case, junit, junit_suite};
-pub use layout::Style;
-pub use markdown::markdown;
-pub use operations::Operations;
+pub use junit::{Case, junit, junit_suite, junit_with_skipped};
+pub use keys::{is_about, keys_of};
+pub use layout::{Style, columns, row, unbroken_row, wrap};
+pub use markdown::{campaign_markdown, markdown};
+pub use operations::{Operations, list_operations};
 pub use ordeal_core::Totals;
 pub use page::page;
-pub use sentence::{CAVEATS, headline, note_faults};
-pub use text::{event, history, text, verdict_line};
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::brief::brief;
-    pub use crate::curl::note_commands;
-    pub use crate::driver::{LOAD_LOG, SESSION, SESSION_COMMAND, SESSION_TEST, own_plan};
-    pub use crate::during::faults_at;
-    pub use crate::early_end::{COMPLETE, STOPPED_AT};
-    pub use crate::example::{CitedRequest, Example, note_exchanges};
-    pub use crate::exchange::Exchange;
-    pub use crate::executions::{COMMAND_TIMES, CommandTimes, Test};
-    pub use crate::fields::abridged;
-    pub use crate::gist::Focus;
-    pub use crate::grid::{Grid, wrapped};
-    pub use crate::index::{IndexRow, index_of};
-    pub use crate::index_link::{INDEX_FILE, RESULTS, index_above};
-    pub use crate::junit::junit_with_skipped;
-    pub use crate::keys::{is_about, keys_of};
-    pub use crate::layout::{columns, row, unbroken_row, wrap};
-    pub use crate::markdown::campaign_markdown;
-    pub use crate::operations::list_operations;
-    pub use crate::release::RELEASE;
-    pub use crate::remarks::not_tested;
-    pub use crate::request::{Request, Terms, Wording};
-    pub use crate::rule_list::{ListedRule, MAIN_RULES, RULE_RESULTS, RuleList, results as rule_results_of};
-    pub use crate::rule_text::{Length, rule_text};
-    pub use crate::scripts::scripts;
-    pub use crate::sentence::{STAGES, UNTRIED, UNTRIED_LONG_FAULTS, left_out, phrases};
-    pub use crate::smallest::{faults_of_last_failure, plan_size};
-    pub use crate::text::history_line;
-    pub use crate::transcript::{Transcript, TranscriptOptions};
-
-    /// The report of a campaign.
-    pub mod campaign {
-        pub use crate::campaign::{CampaignPage, Line, RunRow, Section};
-        pub use crate::campaign_text::campaign_text;
-    }
-}
+pub use release::RELEASE;
+pub use remarks::not_tested;
+pub use request::{Request, Terms, Wording};
+pub use rule_list::{ListedRule, MAIN_RULES, RULE_RESULTS, RuleList, results as rule_results_of};
+pub use rule_text::{Length, rule_text};
+pub use scripts::scripts;
+pub use sentence::{CAVEATS, STAGES, UNTRIED, UNTRIED_LONG_FAULTS, headline, left_out, note_faults, phrases};
+pub use smallest::{faults_of_last_failure, plan_size};
+pub use text::{event, history, history_line, text, verdict_line};
+pub use transcript::{Transcript, TranscriptOptions};

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::rules::RuleOutcome;
+use ordeal_core::rules::RuleOutcome;
 
 use crate::campaign::CampaignPage;
 use crate::rule_list::{ListedRule, RuleList, by_reason};

@@ -1,8 +1,7 @@
 //! The effect of faults on clients: a table, and a sentence about an outage that no fault forced.
 
 use maud::{Markup, html};
-use ordeal_core::FaultWindow;
-use ordeal_core::internal::{NodeNames, finding_names};
+use ordeal_core::{FaultWindow, NodeNames, finding_names};
 use serde_json::Value;
 
 use crate::{Judged, format};

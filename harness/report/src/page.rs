@@ -4,9 +4,8 @@
 use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use ordeal_core::internal::TABLE;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names};
+use ordeal_core::{EventKind, Finding, History, Process, TABLE, Timeline, Verdict, names};
 use serde_json::Value;
 
 use crate::picture::Scene;

@@ -6,8 +6,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Anomaly, EventKind, FaultWindow, History, Operation};
+use ordeal_core::{Anomaly, EventKind, FaultWindow, History, NodeNames, Operation};
 use serde_json::Value;
 
 use crate::blamed::{blamed, is_proof};

@@ -1,8 +1,7 @@
 //! What stands below the list of rules: the limits of the verdict.
 
-use ordeal_core::internal::suite::{NOTES, WORKLOAD};
-use ordeal_core::internal::{POWER_LOSS_STAGE, StageSpan, URL_TARGET};
-use ordeal_core::{Anomaly, Verdict};
+use ordeal_core::suite::{NOTES, WORKLOAD};
+use ordeal_core::{Anomaly, POWER_LOSS_STAGE, StageSpan, URL_TARGET, Verdict};
 
 use crate::sentence::{UNTRIED, UNTRIED_LONG_FAULTS, caveats, left_out, not_counted, phrases, stages};
 use crate::{Judged, format, rule_list};

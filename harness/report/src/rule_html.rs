@@ -1,7 +1,7 @@
 //! The list of rules as HTML.
 
 use maud::{Markup, html};
-use ordeal_core::internal::rules::RuleOutcome;
+use ordeal_core::rules::RuleOutcome;
 
 use crate::example::Example;
 use crate::format::{capitalised, with_code};

@@ -2,9 +2,8 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
-use ordeal_core::internal::{KNOWN_AS, finding_names};
-use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
+use ordeal_core::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
+use ordeal_core::{Anomaly, Finding, Judgement, KNOWN_AS, Verdict, finding_names};
 use serde::{Deserialize, Serialize};
 
 use crate::early_end::EarlyEnd;

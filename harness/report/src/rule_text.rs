@@ -1,7 +1,7 @@
 //! The list of rules on a terminal.
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::rules::{RuleOutcome, cause_without_faults};
+use ordeal_core::rules::{RuleOutcome, cause_without_faults};
 
 use crate::cited_lines::{self, Margins};
 use crate::escape::line;
@@ -224,7 +224,7 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS, rule_results};
+    use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS, rule_results};
     use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan};
     use serde_json::{Value, json};
 

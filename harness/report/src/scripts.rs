@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::{SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES};
-use ordeal_core::{Anomaly, Judgement};
+use ordeal_core::{Anomaly, Judgement, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES};
 
 use crate::escape::shell_word;
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::Anomaly;
-use ordeal_core::internal::NodeNames;
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
+use ordeal_core::{Anomaly, NodeNames};
 
 use crate::blamed::blamed;
 use crate::curl;

@@ -3,11 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::KNOWN_AS;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::suite::{NOT_COUNTED, NOTES, WORKLOAD};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Finding, History, Judgement, Operation, Plan, Verdict};
+use ordeal_core::suite::{NOT_COUNTED, NOTES, WORKLOAD};
+use ordeal_core::{Anomaly, Finding, History, Judgement, KNOWN_AS, LEFT_OUT, Operation, Plan, Verdict};
 use serde_json::Value;
 
 use crate::blamed::{blamed, is_proof};
@@ -85,7 +83,7 @@ pub(crate) fn after_sentence(anomaly: &Anomaly) -> Vec<&str> {
 }
 
 /// The measurement in which a valid finding lists the reasons why its run has tested little.
-pub const CAVEATS: &str = ordeal_core::internal::suite::CAVEATS;
+pub const CAVEATS: &str = ordeal_core::suite::CAVEATS;
 /// The measurement that says how much of a suite's faults was tried, and how long the rest would take.
 pub(crate) const PROGRESS: &str = "progress";
 /// The measurement with the groups of faults that a run did not try.

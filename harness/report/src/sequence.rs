@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use ordeal_core::Anomaly;
-use ordeal_core::internal::suite::{Arrow, CallFault, Difference, Sequence};
+use ordeal_core::suite::{Arrow, CallFault, Difference, Sequence};
 use serde::Deserialize;
 
 use crate::pairs::cut;

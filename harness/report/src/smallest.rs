@@ -1,6 +1,6 @@
 //! Words about the smallest plan that still fails.
 
-use ordeal_core::internal::suite::{SuiteEvent, is_suite};
+use ordeal_core::suite::{SuiteEvent, is_suite};
 use ordeal_core::{Event, Plan};
 
 use crate::count;

@@ -1,6 +1,6 @@
 //! Small histories and anomalies for tests.
 
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Anomaly, Finding, History, Verdict};
 use serde_json::{Value, json};
 

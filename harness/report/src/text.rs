@@ -2,10 +2,8 @@
 
 use std::fmt::Write;
 
-use ordeal_core::internal::Alternatives;
-use ordeal_core::internal::NodeNames;
-use ordeal_core::internal::rules::Marked;
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Topology};
+use ordeal_core::rules::Marked;
+use ordeal_core::{Alternatives, Anomaly, Event, Finding, History, Judgement, NodeNames, Topology};
 
 use crate::escape::{line, without_commands};
 use crate::keys::shows;

@@ -17,8 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns};
-use ordeal_core::internal::{ConnectionRule, Mishap};
-use ordeal_core::{End, Fabric, LinkRule};
+use ordeal_core::{ConnectionRule, End, Fabric, LinkRule, Mishap};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring, node_ip};
 
 const FABRICS: [&str; 6] = ["bridge", "switch", "link rule", "port rule", "following", "connection rule"];

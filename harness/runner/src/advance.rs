@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::TimeLimit;
 use ordeal_os::mutex::lock;
 use ordeal_os::threads;
 use tokio::task::JoinSet;

@@ -45,7 +45,6 @@ pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a check may take to exit after `SIGTERM`.
 const GRACE: Duration = Duration::from_secs(10);
 /// Test runners cut the reason of a failure to fit the terminal.
-#[doc(hidden)]
 pub const WIDE_TERMINAL: (&str, &str) = ("COLUMNS", "200");
 /// The largest saved finding.
 const FINDING_BYTES_MAX: u64 = 64 << 20;

@@ -30,10 +30,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::internal::NodeNames;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeSpec, Target, Topology, names,
+    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeNames, NodeSpec, Target,
+    Topology, names,
 };
 use ordeal_os::{assertions, logs, pids, signals};
 use tokio::net::unix::pipe;

@@ -10,9 +10,8 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use ordeal_core::internal::HttpStatus;
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{EventKind, Op};
+use ordeal_core::{EventKind, HttpStatus, Op};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -13,13 +13,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::{
-    Aimed, Expectation, Marks, Nemesis, Outage, RANDOM_STAGE, Reach, Step, TrialPart, TypedPlan,
-    outage_ms_min,
-};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Condition, Decision, HarnessEvent, InjectionId, Observation, Order, RunEvent, Scheduler, Trigger, names,
+    Aimed, Condition, Decision, Expectation, HarnessEvent, InjectionId, Marks, Nemesis, Observation, Order,
+    RANDOM_STAGE, Reach, RunEvent, Scheduler, Step, TrialPart, Trigger, TypedPlan, WriteOutage, names,
+    outage_ms_min,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -121,7 +119,7 @@ impl Driver {
         let (mut tasks, mut ended_ms, mut delay_ms) = (JoinSet::new(), None, 0);
         let outage_after =
             |last| outages::next(self.cluster.0.operations(), last, self.outage_ms_min.unwrap_or(0), start);
-        let mut next_outage = std::pin::pin!(outage_after(Outage { from_ms: 0, to_ms: Some(0) }));
+        let mut next_outage = std::pin::pin!(outage_after(WriteOutage { from_ms: 0, to_ms: Some(0) }));
         let kind_of = |order: &Order| self.fault(&order.step.fault);
         let (reports, mut reported) = mpsc::unbounded_channel();
         let abandon = watch::Sender::new(());

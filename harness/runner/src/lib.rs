@@ -18,7 +18,6 @@ mod assertions;
 pub mod checks;
 mod cluster;
 mod command;
-mod compat;
 mod config;
 mod contact;
 mod drive;
@@ -41,45 +40,26 @@ mod trigger;
 mod versions;
 mod waits;
 
+pub use advance::{Awaited, Deadline, Sign, Watched};
+pub use cluster::activity::until_quiet;
 pub use cluster::cluster_spec;
-pub use command::CommandOutput;
-#[allow(deprecated, reason = "exported for programs that still use them")]
-pub use compat::{Audit, rehearse};
+pub use cluster::sleeping::is_sleeping;
+pub use command::{CommandOutput, Group};
 pub use config::RunConfig;
 pub use error::{CallError, RunError};
-pub use live::{Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary};
-pub use load::answer;
-pub use logs::{LogTimes, log_lines};
+pub use live::armed::Armed;
+pub use live::end::writes::send_again;
+pub use live::recovery::{CaughtUp, Recovery, Refusal, Stage, Start};
+pub use live::suite_host::{Entrance, SuiteHost};
+pub use live::waiting::Readiness;
+pub use live::{Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary, check_finished};
+pub use load::{answer, is_lasting, is_timeout};
+pub use log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
+pub use logs::{LogTimes, load_lengths, log_lines};
+pub use ordeal_core::Phase;
 pub use progress::{Checked, Progress, Totals};
 pub use recorder::{Journal, Recorder, RecorderError};
-pub use run::{run, run_on};
-
-pub use ordeal_core::Phase;
+pub use run::{run, run_load, run_on};
 pub use rundir::RunDir;
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::advance::{Awaited, Deadline, Sign, Watched};
-    pub use crate::cluster::activity::until_quiet;
-    pub use crate::cluster::sleeping::is_sleeping;
-    pub use crate::command::Group;
-    pub use crate::live::armed::{Armed, arm};
-    pub use crate::live::end::writes::send_again;
-    pub use crate::live::load::open_workload;
-    pub use crate::live::recovery::{CaughtUp, Recovery, Refusal, Stage, Start, open, start_timing_setup};
-    pub use crate::live::stack::{
-        connections, crashes, enter, has_finished, is_progressing, lend_injection_id, renew, revive,
-    };
-    pub use crate::live::status::{exit_status, exits, telling_lines};
-    pub use crate::live::suite_host::{Entrance, SuiteHost};
-    pub use crate::live::waiting::{Readiness, deadline, until_ready};
-    pub use crate::live::{check_finished, typed_plan};
-    pub use crate::load::{is_lasting, is_timeout};
-    pub use crate::log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
-    pub use crate::logs::load_lengths;
-    pub use crate::progress::{cut_load, take_warnings};
-    pub use crate::run::run_load;
-    pub use crate::sandbox::remedy::APPARMOR_COMMAND;
-    pub use crate::sandbox::variables::ListEntry;
-}
+pub use sandbox::remedy::APPARMOR_COMMAND;
+pub use sandbox::variables::ListEntry;

@@ -21,10 +21,10 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::internal::{NodeNames, Obligation, SetupStage, TimeLimit, TypedPlan};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, Phase, RunEvent, Topology,
+    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, NodeNames, Obligation, Phase,
+    RunEvent, SetupStage, TimeLimit, Topology, TypedPlan,
 };
 use ordeal_os::mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
@@ -359,7 +359,7 @@ impl LiveCluster {
     }
 
     /// Records a phase in the history and in the progress.
-    pub(crate) async fn enter(&self, phase: Phase) -> Result<(), RunError> {
+    pub async fn enter(&self, phase: Phase) -> Result<(), RunError> {
         tracing::info!(phase = phase.as_str(), "phase");
         let lasts = (phase == Phase::Load).then(|| Duration::from_millis(self.config.plan.duration_ms));
         self.config.progress.enter(phase, lasts);
@@ -394,15 +394,15 @@ impl LiveCluster {
     fn exited(&self) -> Vec<usize> {
         self.driver.as_ref().map(|driver| driver.cluster.0.exited()).unwrap_or_default()
     }
+
+    /// The plan of a cluster.
+    pub fn typed_plan(&self) -> &TypedPlan {
+        &self.plan
+    }
 }
 
 /// Runs the user's checks of a run that has stopped.
 pub async fn check_finished(RunConfig { plan, dir, interrupt, progress, .. }: &RunConfig) {
     let _wait = progress.waits.begin("each check of the run", checks::CHECK_TIMEOUT);
     checks::run_finished(plan, dir, interrupt).await;
-}
-
-/// The plan of a cluster.
-pub fn typed_plan(cluster: &LiveCluster) -> &TypedPlan {
-    &cluster.plan
 }

@@ -24,11 +24,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
-use ordeal_core::internal::{HttpStatus, NO_ANSWER, Properties, watch_pages};
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    CLIENT_ERROR, Client, ClusterSpec, EndState, Event, EventKind, Op, Outcome, Plan, Target, TargetError,
-    Topology, Workload,
+    CLIENT_ERROR, Client, ClusterSpec, EndState, Event, EventKind, HttpStatus, NO_ANSWER, Op, Outcome, Plan,
+    Properties, Target, TargetError, Topology, Workload, watch_pages,
 };
 use serde_json::Value;
 use tokio::sync::watch;
@@ -300,7 +299,7 @@ mod tests {
             fn invoke<'a>(&'a mut self, _: &'a Op) -> ordeal_core::BoxFuture<'a, Outcome> {
                 Box::pin(async {
                     for _ in 0..60 {
-                        ordeal_core::internal::begin_page();
+                        ordeal_core::begin_page();
                         tokio::time::sleep(self.0).await;
                     }
                     Outcome::Ok(Value::Null)

@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{EarlyAnomaly, EventKind, InjectionId};
+use ordeal_core::{EarlyAnomaly, EventKind, InjectionId, NodeNames};
 use ordeal_os::mutex::lock;
 use tokio::sync::watch;
 
@@ -71,17 +70,6 @@ pub struct Totals {
     pub info: u64,
 }
 
-/// Ends the load early, without a violation. The other phases follow as usual.
-pub fn cut_load(progress: &Progress) {
-    progress.is_load_cut.send_replace(true);
-}
-
-/// The warnings since the last call.
-pub fn take_warnings(progress: &Progress) -> Vec<String> {
-    let warnings = std::mem::take(&mut *lock(&progress.warnings));
-    warnings.iter().map(|text| progress.named(text)).collect()
-}
-
 impl Progress {
     pub(crate) fn ended(&self, kind: EventKind) {
         let counter = match kind {
@@ -125,25 +113,21 @@ impl Progress {
     }
 
     /// Adds a warning for the display.
-    #[doc(hidden)]
     pub fn warn(&self, text: String) {
         lock(&self.warnings).push(text);
     }
 
     /// Says that somebody sees the progress, so that findings are worth their time before the end.
-    #[doc(hidden)]
     pub fn watch(&self) {
         self.is_watched.store(true, Ordering::Relaxed);
     }
 
     /// Whether [`Progress::watch`] was called.
-    #[doc(hidden)]
     pub fn is_watched(&self) -> bool {
         self.is_watched.load(Ordering::Relaxed)
     }
 
     /// The sentence of the first rule that is certainly broken.
-    #[doc(hidden)]
     pub fn broken(&self) -> &OnceLock<&'static str> {
         &self.broken
     }
@@ -195,7 +179,6 @@ impl Progress {
     }
 
     /// The name of the stage of the run.
-    #[doc(hidden)]
     pub fn stage(&self) -> Option<String> {
         lock(&self.stage).clone()
     }
@@ -209,5 +192,16 @@ impl Progress {
     pub fn faults(&self) -> Vec<(&'static str, String)> {
         let faults = lock(&self.faults);
         faults.iter().map(|((name, _), what)| (*name, what.clone())).collect()
+    }
+
+    /// Ends the load early, without a violation. The other phases follow as usual.
+    pub fn cut_load(&self) {
+        self.is_load_cut.send_replace(true);
+    }
+
+    /// The warnings since the last call.
+    pub fn take_warnings(&self) -> Vec<String> {
+        let warnings = std::mem::take(&mut *lock(&self.warnings));
+        warnings.iter().map(|text| self.named(text)).collect()
     }
 }

@@ -5,8 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::Probes;
-use ordeal_core::{BoxFuture, CheckTime, HarnessEvent, Phase, Scheduler, scheduler_for};
+use ordeal_core::{BoxFuture, CheckTime, HarnessEvent, Phase, Probes, Scheduler, scheduler_for};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -6,9 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::Effect;
-use ordeal_core::internal::DiskModel;
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::{DiskModel, Effect};
 use serde::{Deserialize, Serialize};
 
 use crate::symptom::{Impact, KEPT_RUNS, Symptom};

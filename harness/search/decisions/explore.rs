@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ordeal_core::{Effect, Rng};
-use ordeal_nemesis::internal::{Feature, Registry};
+use ordeal_nemesis::{Feature, Registry};
 
 pub use self::events::{Cause, Event, Sighting, log_template};
 use self::experience::Experience;
@@ -96,7 +96,6 @@ impl Explorer {
     }
 
     /// The same, if its load should end within this time.
-    #[doc(hidden)]
     pub fn propose_within(&mut self, seed: u64, room_ms: u64) -> Proposal {
         // However little room there is, scenarios may begin in its first half.
         let half_ms = room_ms.min(LATEST_MS) / 2;
@@ -140,7 +139,6 @@ impl Explorer {
     }
 
     /// The proposal for another run of a plan that it has proposed. That counts as a walk.
-    #[doc(hidden)]
     pub fn repeat(&mut self, proposal: &Proposal) -> Proposal {
         let repetition = Proposal { tactic: Tactic::Walk, batch: Batch::default(), ..proposal.clone() };
         self.begin_run(&repetition.lesson_of(&RunFeedback::default()));
@@ -283,7 +281,6 @@ impl Explorer {
     }
 
     /// Learns from all that the driver reports about such a run. Returns the lesson.
-    #[doc(hidden)]
     pub fn learn(&mut self, proposal: &Proposal, feedback: &RunFeedback) -> Lesson {
         let lesson = proposal.lesson_of(feedback);
         self.observe(&lesson);
@@ -302,20 +299,17 @@ impl Explorer {
     }
 
     /// How far its sweep has got.
-    #[doc(hidden)]
     pub fn sweep_progress(&self) -> SweepProgress {
         SweepProgress::of(&self.sweep, &self.space)
     }
 
     /// The kinds and actions that it no longer draws, because they have no effect on the system.
-    #[doc(hidden)]
     pub fn dropped(&self) -> BTreeSet<String> {
         let labels = self.space.kinds.iter().map(FaultKind::label);
         labels.filter(|label| self.experience.is_dropped(label)).map(str::to_owned).collect()
     }
 
     /// The time that a run takes besides its load.
-    #[doc(hidden)]
     pub fn overhead_ms(&self) -> u64 {
         self.experience.overhead_ms().unwrap_or(self.space.settle_ms + OVERHEAD_MS)
     }

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ordeal_core::{Effect, FaultStep, Plan, Probe, Words};
-use ordeal_nemesis::internal::*;
-use ordeal_nemesis::{Asked, Clause, Group, Kind, Setting, When, schedule};
+use ordeal_nemesis::{Asked, Clause, Group, Kind, Setting, When, schedule, *};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -82,7 +81,7 @@ fn searched() -> Vec<Plan> {
         let proposal = explorer.propose(seed);
         let fault_kinds = proposal.kinds();
         let clause = |name: &String| {
-            let kind = ordeal_nemesis::find(name).unwrap_or(&SHRED);
+            let kind = find(name).unwrap_or(&SHRED);
             let clause =
                 Clause { kind, words: Words::default(), when: When::Drawn, trigger: None, by_name: true };
             (clause, (kind.build)(&Arc::default()))

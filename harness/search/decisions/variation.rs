@@ -4,7 +4,7 @@
 //! the node that has just acknowledged a write, and in many runs clients contend for few keys.
 
 use ordeal_core::{Effect, FaultStep, Plan, Rng};
-use ordeal_nemesis::internal::{Registry, Selection};
+use ordeal_nemesis::{Registry, Selection};
 
 use crate::shrink::{can_aim_at_a_write, close_gaps, end_load};
 

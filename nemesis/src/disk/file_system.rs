@@ -41,38 +41,29 @@ mod tests;
 mod tree;
 mod witness;
 
-/// The rules of the disks, and recordings of their calls.
-pub mod internal {
-    pub use super::class::{CallClass, ClassFilter, ClassScope, Classifier, NewClass, WantedClass};
-    pub use super::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
-    pub use super::pattern::{Call as CallKind, abridged, masked};
-    pub use super::point::{CallFailure, CallFault, CallPoint, Hit, Point};
-    pub use super::probe::{POINTS_MAX, Probe};
-    pub use super::recording::{Attributes, Files, Recorded, Recorder, Recording, RecordingError, Replay};
-    pub use super::{MountedFolder, Observers, cut_power, observe, set_model, sync_set_up};
-}
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use ordeal_core::internal::{CallSequence, DiskModel};
-use ordeal_core::{Cluster, RunEvent, names};
+use ordeal_core::{CallSequence, Cluster, DiskModel, RunEvent, names};
 
+pub(crate) use self::class::ClassWatch;
 use self::class::StruckClasses;
-pub(crate) use self::class::{CallClass, ClassWatch, WantedClass};
+pub use self::class::{CallClass, ClassFilter, ClassScope, Classifier, NewClass, WantedClass};
 use self::core::Setup;
 pub(crate) use self::core::{Lost, Unsynced};
 pub(crate) use self::countdown::Countdown;
 pub(crate) use self::device::{AttachedProbe, Disk};
+pub use self::durability::{Change, Changes, EntryEdit, FileCall, FileId, Losses, Names, Part, Verb};
 use self::layer::Layer;
 pub(crate) use self::layer::copy_marks;
+pub use self::pattern::{Call as CallKind, abridged, masked};
 pub(crate) use self::pattern::{Call, matches};
-pub(crate) use self::point::CallPoint;
-pub(crate) use self::probe::Probe;
-use self::recording::Recorder;
+pub use self::point::{CallFailure, CallFault, CallPoint, Hit, Point};
+pub use self::probe::{POINTS_MAX, Probe};
+pub use self::recording::{Attributes, Files, Recorded, Recorder, Recording, RecordingError, Replay};
 pub(crate) use self::rules::{Action, Rule};
 use crate::kernel::processes::blocking;
 use ordeal_os::mutex::lock;

@@ -2,3 +2,10 @@
 
 pub(crate) mod faults;
 pub(crate) mod file_system;
+
+pub use self::file_system::{
+    Attributes, CallClass, CallFailure, CallFault, CallKind, CallPoint, Change, Changes, ClassFilter,
+    ClassScope, Classifier, EntryEdit, FileCall, FileId, Files, Hit, Losses, MountedFolder, Names, NewClass,
+    Observers, POINTS_MAX, Part, Point, Probe, Recorded, Recorder, Recording, RecordingError, Replay, Verb,
+    WantedClass, abridged, cut_power, masked, observe, set_model, sync_set_up,
+};

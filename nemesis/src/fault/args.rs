@@ -1,8 +1,7 @@
 //! Strict parsing of arguments in plans, and arguments that several faults share.
 
 use nix::sys::signal::Signal;
-use ordeal_core::internal::FaultError;
-use ordeal_core::{Effect, Words, names};
+use ordeal_core::{Effect, FaultError, Words, names};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;

@@ -1,7 +1,6 @@
 //! What the [`Marks`] of a step say about its nodes.
 
-use ordeal_core::Rng;
-use ordeal_core::internal::Marks;
+use ordeal_core::{Marks, Rng};
 use serde_json::Value;
 
 use crate::fault::args::ArgsError;

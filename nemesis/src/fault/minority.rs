@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::MinorityLimit as Limit;
-use ordeal_core::{Cluster, Topology, names};
+use ordeal_core::{Cluster, MinorityLimit as Limit, Topology, names};
 use ordeal_os::mutex::lock;
 
 /// How long a node is reserved for a fault that was aimed at it. The fault may never be injected.

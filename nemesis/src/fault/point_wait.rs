@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::Arming;
+use ordeal_core::Arming;
 
 /// Poll interval for the end of a wait.
 const POLL: Duration = Duration::from_millis(5);

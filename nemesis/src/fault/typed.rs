@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::Arming;
-pub use ordeal_core::internal::FaultError;
-use ordeal_core::{Cluster, Effect, Probe, Rng, Words};
+pub use ordeal_core::FaultError;
+use ordeal_core::{Arming, Cluster, Effect, Probe, Rng, Words};
 use serde::Serialize;
 use serde_json::Value;
 

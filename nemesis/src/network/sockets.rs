@@ -14,8 +14,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
-use ordeal_core::internal::PROBE_PORTS;
-use ordeal_core::{Cluster, End};
+use ordeal_core::{Cluster, End, PROBE_PORTS};
 
 use crate::fault::link_ends::Link;
 use crate::kernel::netns::{Interface, Namespaces};

@@ -12,8 +12,7 @@ use nix::libc::{
     BPF_LD, BPF_LDX, BPF_MSH, BPF_RET, BPF_W,
 };
 use nix::sys::socket::{LinkAddr, SockaddrLike, bind};
-use ordeal_core::internal::{PROBE_PORTS, Reach};
-use ordeal_core::{Cluster, End};
+use ordeal_core::{Cluster, End, PROBE_PORTS, Reach};
 use socket2::{Domain, SockFilter, Socket, Type};
 
 use crate::fault::link_ends::{Links, in_words};

@@ -16,9 +16,8 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, connect, socket};
-use ordeal_core::internal::PROBE_PORTS;
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Cluster, End, names};
+use ordeal_core::{Cluster, End, PROBE_PORTS, names};
 use serde::Serialize;
 use tokio::net::TcpStream;
 

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{FaultFuture, Marks, Nemesis, SetupStage, Step};
-use ordeal_core::{Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultStep, Machine, Probe, Rng, Words};
+use ordeal_core::{
+    Aim, Applies, BoxFuture, Cluster, Effect, Fault, FaultFuture, FaultStep, Machine, Marks, Nemesis, Probe,
+    Rng, SetupStage, Step, Words,
+};
 use serde_json::Value;
 
 use crate::fault::context::FaultContext;

@@ -4,8 +4,7 @@
 
 use std::panic::RefUnwindSafe;
 
-use ordeal_core::internal::{FaultFuture, Step};
-use ordeal_core::{BoxFuture, Cluster, Effect, Probe, Words};
+use ordeal_core::{BoxFuture, Cluster, Effect, FaultFuture, Probe, Step, Words};
 use serde_json::{Value, json};
 
 use crate::fault::args::ArgsError;

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{
-    Aimed, Arming, CallSequence, FaultFuture, FaultProfile, Nemesis, SetupStage, Step,
+use ordeal_core::{
+    Aimed, Arming, BoxFuture, CallSequence, Cluster, Effect, FaultFuture, FaultProfile, Lock, Machine,
+    Nemesis, Probe, SetupStage, Step,
 };
-use ordeal_core::{BoxFuture, Cluster, Effect, Lock, Machine, Probe};
 use serde_json::Value;
 use tokio::sync::Mutex;
 

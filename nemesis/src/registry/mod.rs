@@ -10,8 +10,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 
-use ordeal_core::internal::{Marks, Step, StepFacts};
-use ordeal_core::{Effect, Effects, Fault, FaultStep, Rng};
+use ordeal_core::{Effect, Effects, Fault, FaultStep, Marks, Rng, Step, StepFacts};
 use serde_json::{Value, json};
 
 use crate::fault::args::{ArgsError, parts};
@@ -24,7 +23,11 @@ use crate::fault::typed::{Change, Need};
 use crate::registry::compat::public_fault;
 use crate::registry::erased::AnyFault;
 // Globs, so that a new fault needs no import.
-use crate::{clock, disk::faults::*, network::*, operator::*, process::*};
+use crate::clock;
+use crate::disk::faults::*;
+use crate::network::*;
+use crate::operator::*;
+use crate::process::*;
 
 /// [`Kind::build`] is a function pointer, so each fault needs a closure of its own.
 macro_rules! entry {

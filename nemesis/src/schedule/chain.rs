@@ -13,8 +13,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ordeal_core::internal::{self, Expectation, ScenarioMark, TrialPart, TypedPlan, scheduler_with};
-use ordeal_core::{Condition, Decision, Effect, FaultStep, Observation, Order, Scheduler};
+use ordeal_core::{
+    Condition, Decision, Effect, Expectation, FaultStep, Observation, Order, ScenarioMark, Scheduler,
+    TrialPart, TypedPlan, scheduler_with,
+};
 
 use self::passage::{Course, Passage};
 use self::tasks::{Task, Timed, tasks};
@@ -58,7 +60,7 @@ struct Step {
 }
 
 impl Step {
-    fn new(planned: &internal::Step) -> Self {
+    fn new(planned: &ordeal_core::Step) -> Self {
         Step {
             mark: planned.marks.scenario.clone().unwrap_or_default(),
             planned: FaultStep { for_ms: planned.for_ms.max(1), ..planned.stored() },

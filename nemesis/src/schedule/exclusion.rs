@@ -1,7 +1,6 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{FaultStep, Lock};
+use ordeal_core::{FaultStep, Lock, Marks};
 
 use crate::fault::kinds::Excludes;
 use crate::fault::selection::Selection;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Effect, FaultStep};
+use ordeal_core::{Effect, FaultStep, Marks};
 
 use crate::fault::minority::fit;
 use crate::registry::Registry;

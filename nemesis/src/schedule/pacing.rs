@@ -3,9 +3,8 @@
 //! Drawn times fit a system that reacts within a second. For slower ones, most periods wait until writes succeed, and
 //! some faults take out one node, a primary if they are known, until the system has failed over.
 
-use ordeal_core::internal::Marks;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Condition, Effect, FaultStep, Rng, Topology, Words, names};
+use ordeal_core::{Condition, Effect, FaultStep, Marks, Rng, Topology, Words, names};
 
 use super::{Asked, Setting};
 use crate::fault::kinds::Feature;

@@ -1,7 +1,6 @@
 //! What a schedule is drawn for, and the arguments of one requested fault.
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Fault, FaultStep, Rng, Topology, Words};
+use ordeal_core::{Fault, FaultStep, Marks, Rng, Topology, Words};
 use serde_json::Value;
 
 use super::text::Clause;

@@ -9,8 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Rng, Topology, Words, names};
+use ordeal_core::{Marks, Rng, Topology, Words, names};
 
 use crate::fault::kinds::{Group, Kind};
 use crate::fault::marks::draw_pick;

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Condition, Role};
+use ordeal_core::{Condition, Marks, Role};
 
 use super::drawing::deal;
 use super::*;

@@ -45,7 +45,6 @@ pub struct Clause {
 
 impl Clause {
     /// A fault that is requested by name, and whose time is left to the schedule.
-    #[doc(hidden)]
     pub fn untimed(kind: &'static Kind, words: Words) -> Clause {
         Clause { kind, words, when: When::Drawn, trigger: None, by_name: true }
     }
@@ -71,7 +70,6 @@ impl Clause {
     }
 
     /// The arguments that restrict the nodes of the fault.
-    #[doc(hidden)]
     pub fn node_words(&self, topology: &Topology) -> BTreeSet<&str> {
         const CHOICES: [&str; 7] =
             ["one", "minority", "minority-third", "majority", "primary", "last-acknowledged", "that-node"];
@@ -88,7 +86,6 @@ impl Clause {
     }
 
     /// The nodes that its arguments name, also by a role, and the other [node words](Self::node_words), such as `one`.
-    #[doc(hidden)]
     pub fn named_nodes(&self, topology: &Topology) -> (Vec<usize>, Vec<&str>) {
         let mut nodes = Vec::new();
         let mut others = Vec::new();

@@ -13,19 +13,13 @@ use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng, Words};
-use ordeal_nemesis::internal::Registry;
-use ordeal_nemesis::{Clause, FaultContext};
+use ordeal_nemesis::{Clause, FaultContext, Registry};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
 pub use cluster::Try;
 use cluster::{create, plan, try_one};
+pub use mechanism::{MECHANISMS, Mechanism, MechanismError, Prepared};
 pub use node::{COMMAND, run_node};
-
-/// What only Ordeal's own crates use. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::mechanism::{MECHANISMS, Mechanism, MechanismError, Prepared};
-}
 
 /// The timeout for the nodes to become ready between two faults, in real time.
 const READY: Duration = Duration::from_secs(20);

@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Fault, Rng, Words};
-use ordeal_nemesis::internal::no_other_users;
-use ordeal_nemesis::{FaultContext, Group};
+use ordeal_nemesis::{FaultContext, Group, no_other_users};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
 use crate::cluster::{PATIENCE, create, plan, try_one};

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::sys::signal::Signal;
-use ordeal_core::Container;
-use ordeal_core::internal::ContainerDetails;
+use ordeal_core::{Container, ContainerDetails};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 

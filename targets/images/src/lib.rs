@@ -32,18 +32,10 @@ mod tools;
 mod unpack;
 mod user;
 
-pub use cache::{Cache, Cached, Download};
+pub use cache::{Cache, Cached, Download, build, check_engines, evict_unused};
 pub use digest::digest_of;
 pub use error::ImageError;
-pub use image::{Image, signal_name};
-pub use progress::report_progress_to;
+pub use image::{Image, is_for_root, signal_name};
+pub use progress::{report_progress_to, report_warnings_to};
 pub use reference::absolute;
 pub use tools::installed_tools;
-
-/// What only Ordeal's own crates share. It may change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::cache::{build, check_engines, evict_unused};
-    pub use crate::image::is_for_root;
-    pub use crate::progress::report_warnings_to;
-}

@@ -9,9 +9,8 @@ use serde_json::{Value, json};
 use tar::{Builder, EntryType, Header};
 
 use crate::digest::Digest;
-use crate::internal::evict_unused;
 use crate::storage::{LAYERS, USED};
-use crate::{Cache, Download, Image};
+use crate::{Cache, Download, Image, evict_unused};
 
 /// A layer from lines such as `file PATH TEXT`, `dir PATH OWNER`, `link PATH TARGET` and `hard PATH TARGET`.
 fn layer(lines: &[&str]) -> Vec<u8> {

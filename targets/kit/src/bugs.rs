@@ -41,11 +41,10 @@ macro_rules! bugs {
 }
 
 /// Generates a constant [`ExtraBug`] for each `CONSTANT = "name": "description"`, and their table `EXTRA_BUGS`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! extra_bugs {
     ($($constant:ident = $name:literal: $about:literal),+ $(,)?) => {
-        $(pub(crate) const $constant: $crate::internal::ExtraBug = $crate::internal::ExtraBug($name);)+
+        $(pub(crate) const $constant: $crate::ExtraBug = $crate::ExtraBug($name);)+
 
         /// The bugs that the environment enables, each with a description.
         pub const EXTRA_BUGS: &[(&str, &str)] = &[$(($name, $about)),+];

@@ -10,28 +10,31 @@
 //! Neither this crate nor the nodes depend on the harness that tests them.
 
 mod bugs;
-mod compat;
 mod error;
 mod extract;
+mod helpers;
 mod id;
-#[doc(hidden)]
-pub mod internal;
 pub mod lease;
 mod limit;
 mod node;
 mod peers;
 mod serve;
 pub mod store;
+pub mod tables;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod throttle;
 
+pub use bugs::ExtraBug;
 pub use error::{ApiError, Failure};
 pub use extract::{Json, PageQuery, Path, Query};
+pub use helpers::{JsonResult, fnv1a, locked, post_json};
 pub use id::{ID_BYTES_MAX, Id, IdError, RequestIds};
 pub use limit::InFlight;
 pub use node::{ArgsError, NodeArgs, PlantedBug, ServeError, Server};
 pub use peers::{Peer, PeerClient, PeerError, PeerOptions, encode};
 pub use serve::{BoxFuture, listen, log_to_stderr, serve, strict, terminated};
+pub use throttle::Throttle;
 
 #[cfg(test)]
 mod tests;

@@ -138,7 +138,6 @@ impl PeerClient {
     }
 
     /// The name of the peer.
-    #[doc(hidden)]
     pub fn id(&self, peer: usize) -> &str {
         &self.links[peer].id
     }

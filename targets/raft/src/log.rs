@@ -21,7 +21,7 @@ use std::thread::JoinHandle;
 
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
-use ordeal_kit::internal::locked;
+use ordeal_kit::locked;
 use ordeal_kit::store::open_database;
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use serde::Serialize;

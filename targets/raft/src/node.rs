@@ -16,14 +16,12 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::DefaultBodyLimit;
-use axum::extract::State;
+use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::{BasicNode, Config, ServerState, SnapshotPolicy};
-use ordeal_kit::internal::post_json;
-use ordeal_kit::{BoxFuture, PeerClient, PeerError, PeerOptions};
+use ordeal_kit::{BoxFuture, PeerClient, PeerError, PeerOptions, post_json};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::Semaphore;

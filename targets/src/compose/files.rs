@@ -5,8 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::Settings;
-use ordeal_core::{Plan, TargetError};
+use ordeal_core::{Plan, Settings, TargetError};
 use ordeal_os::variables::of_process;
 
 use super::paths::{normal, relative};

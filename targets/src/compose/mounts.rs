@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_core::internal::Lack;
+use ordeal_core::Lack;
 
 use super::fields::Fields;
 use super::project::Project;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::arguments::time_us;
-use ordeal_core::internal::{ComposeService, ContainerDetails, Lack};
+use ordeal_core::{ComposeService, ContainerDetails, Lack};
 use ordeal_images::signal_name;
 
 use super::fields::Fields;

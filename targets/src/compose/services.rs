@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use ordeal_core::internal::suite::IDLE;
 use ordeal_core::names;
+use ordeal_core::suite::IDLE;
 
 use super::files::Selection;
 use super::notes::Notes;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::DATA_MOUNT;
-use ordeal_core::{ClusterSpec, NodeSpec, Role, TargetError};
+use ordeal_core::{ClusterSpec, DATA_MOUNT, NodeSpec, Role, TargetError};
 
 use super::Manifest;
 use super::roles::Layout;

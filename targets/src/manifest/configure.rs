@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::{Plan, Target, TargetError};
-use ordeal_workloads::Entry;
 use ordeal_workloads::custom::Custom;
-use ordeal_workloads::internal::requests;
+use ordeal_workloads::{Entry, requests};
 
 use super::Manifest;
 use super::described::ManifestTarget;
@@ -77,7 +76,7 @@ impl Manifest {
             let mut own = own.into_iter().chain([&requests::ENTRY]);
             ordeal_workloads::find(name).or(own.find(|own| own.name == name)).ok_or_else(|| {
                 let all = ordeal_workloads::WORKLOADS.iter().map(|entry| entry.name);
-                let meant = match ordeal_workloads::internal::find_pattern(name) {
+                let meant = match ordeal_workloads::find_pattern(name) {
                     Some(pattern) => format!(", but the pattern of `{}`", pattern.workload),
                     None => ordeal_core::names::meant(name, all.clone()),
                 };

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::{Container, Launch, Mount, NodeSpec};
-use ordeal_images::Image;
-use ordeal_images::internal::is_for_root;
+use ordeal_images::{Image, is_for_root};
 
 use super::Manifest;
 use super::commands::Values;

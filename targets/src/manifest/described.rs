@@ -15,8 +15,7 @@ use ordeal_core::{
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
 use ordeal_workloads::forward::Contract;
-use ordeal_workloads::internal::Service;
-use ordeal_workloads::{Entry, objects};
+use ordeal_workloads::{Entry, Service, objects};
 
 use super::client::{CommandClient, Survivors};
 use super::commands::Values;

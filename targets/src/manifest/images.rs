@@ -5,8 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{TargetError, in_image};
-use ordeal_images::internal::{build, evict_unused};
-use ordeal_images::{Cache, Download, Image};
+use ordeal_images::{Cache, Download, Image, build, evict_unused};
 
 use super::Manifest;
 use super::commands::Values;

@@ -51,8 +51,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use ordeal_core::internal::{ComposeService, DiskModel};
-use ordeal_core::{Restart, TargetError};
+use ordeal_core::{ComposeService, DiskModel, Restart, TargetError};
 use ordeal_images::Image;
 use ordeal_os::program::is_executable;
 use ordeal_workloads::custom::Operations;

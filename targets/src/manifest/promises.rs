@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::{DiskModel, Settings};
-use ordeal_core::{Plan, Promise, TargetError, Workload};
+use ordeal_core::{DiskModel, Plan, Promise, Settings, TargetError, Workload};
 use ordeal_workloads::Entry;
 use serde_json::Value;
 

@@ -4,8 +4,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::net::SocketAddr;
 use std::path::Path;
 
-use ordeal_core::NodeSpec;
-use ordeal_core::internal::HttpStatus;
+use ordeal_core::{HttpStatus, NodeSpec};
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use tokio::net::TcpStream;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_core::{Plan, Restart, TargetError};
-use ordeal_workloads::internal::requests::NAME;
+use ordeal_workloads::requests::NAME;
 
 use super::{Manifest, RoleConfig};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use ordeal_core::Plan;
-use ordeal_workloads::internal::Service;
+use ordeal_workloads::Service;
 
 use super::Manifest;
 use super::commands::Values;

@@ -17,7 +17,7 @@ use ordeal_core::{
     BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Role, Target, TargetError,
     Topology, Versions, Workload,
 };
-use ordeal_kit::internal::ExtraBug;
+use ordeal_kit::ExtraBug;
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

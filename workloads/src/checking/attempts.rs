@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_checkers::internal::resent;
+use ordeal_checkers::resent;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Intake, Limits, Operation, judge_operations};
 

@@ -5,7 +5,7 @@ use std::panic::Location;
 use std::path::Path;
 
 use ordeal_checkers::wording::first_sentence;
-use ordeal_core::internal::rules::{CheckerRules, Marked, RuleOutcome, rule_results};
+use ordeal_core::rules::{CheckerRules, Marked, RuleOutcome, rule_results};
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Op, Plan, Process, Verdict, Workload};
 use serde_json::{Value, json};
 

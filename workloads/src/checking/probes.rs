@@ -6,11 +6,12 @@ mod never_done;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_checkers::at_time;
 use ordeal_checkers::format::count;
-use ordeal_checkers::internal::at_time;
-use ordeal_core::internal::rules::{Evidence, Rule};
-use ordeal_core::internal::{Alternatives, PROBE_EVENT};
-use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation};
+use ordeal_core::rules::{Evidence, Rule};
+use ordeal_core::{
+    Alternatives, Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, PROBE_EVENT,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ use self::never_done::NeverDone;
 use crate::checking::report::Report;
 
 /// The name of the checker.
-pub const NAME: &str = ordeal_core::internal::finding_names::PROBES;
+pub const NAME: &str = ordeal_core::finding_names::PROBES;
 
 /// What a probe demands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
 
+use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_checkers::internal::at_time;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::rules::{COUNTS, Evidence, INCOMPLETE, Rule};
-use ordeal_core::{Anomaly, Finding, Key, Operation, Verdict};
+use ordeal_core::rules::{COUNTS, Evidence, INCOMPLETE, Rule};
+use ordeal_core::{Anomaly, Finding, Key, LEFT_OUT, Operation, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::{count, cut, quoted};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation};
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ use crate::checking::mismatch::{Mismatch, wrapped_result};
 use crate::checking::probes::ProbeResults;
 use crate::checking::report::{Report, anomaly, answered, which};
 
-const NAME: &str = ordeal_core::internal::finding_names::RESPONSES;
+const NAME: &str = ordeal_core::finding_names::RESPONSES;
 /// The most wrong fields that keep an example each.
 const FIELDS_MAX: usize = 50;
 /// The most characters of a value in a mark, and of what it is or had to be.

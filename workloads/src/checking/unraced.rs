@@ -4,9 +4,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::LEFT_OUT;
 use ordeal_core::{
-    Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation, Plan, Verdict, Workload,
+    Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, LEFT_OUT, Operation, Plan, Verdict, Workload,
 };
 
 use crate::checking::attempts::REQUEST_ID;

@@ -5,8 +5,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn};
 
 use super::declared::{Fields, Functions, Values};
 use super::generator::{Choice, GeneratorProgram};

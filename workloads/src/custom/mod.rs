@@ -16,10 +16,10 @@ pub(crate) mod saved;
 #[cfg(test)]
 mod tests;
 
-use ordeal_checkers::internal::eventual_convergence;
 use ordeal_checkers::{Convergence, Options, Stats};
-use ordeal_core::internal::{LEFT_OUT, Properties};
-use ordeal_core::{Ask, Checker, EndState, Finding, Generator, Next, Op, Plan, Rng, Verdict, Workload};
+use ordeal_core::{
+    Ask, Checker, EndState, Finding, Generator, LEFT_OUT, Next, Op, Plan, Properties, Rng, Verdict, Workload,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -168,8 +168,7 @@ impl Custom {
 
     fn checkers_of_convergence(&self) -> Vec<Box<dyn Checker>> {
         let agreement = Convergence::new(self.names(|fields| fields.read)).of_computed();
-        let mut checkers: Vec<Box<dyn Checker>> =
-            vec![Box::new(eventual_convergence(agreement)), Box::new(Stats)];
+        let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(agreement.eventually()), Box::new(Stats)];
         if self.model.is_some() || self.saved.is_some() {
             let unused =
                 Finding::new(NO_MODEL, Verdict::Valid, "it would demand linearizability, so it was not used");

@@ -14,9 +14,8 @@ mod tests;
 
 use std::time::{Duration, Instant};
 
-use ordeal_checkers::internal::WithHindsight;
-use ordeal_checkers::{Budget, Linearizable, Options};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_checkers::{Budget, Linearizable, Options, WithHindsight};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Event, Finding, Intake, Limits, Op, Operation, Verdict};
 
 use self::affinity::Core;

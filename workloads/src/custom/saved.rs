@@ -1,8 +1,9 @@
 //! The model's finding in a recorded run. Checking a run starts no program, so the finding is saved with a digest of the
 //! operations, and only counts for those.
 
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, History, Intake, Limits, Operation, Rng, Verdict};
+use ordeal_core::{
+    Checker, EarlyAnomaly, Event, Finding, History, Intake, LEFT_OUT, Limits, Operation, Rng, Verdict,
+};
 use serde::Deserialize;
 use serde_json::json;
 

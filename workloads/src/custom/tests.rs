@@ -1,7 +1,6 @@
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{EventKind, Key, Next};
+use ordeal_core::{EventKind, Key, Next, Turn};
 
 use super::*;
 use crate::checking::attempts::REQUEST_ID;

@@ -1,8 +1,7 @@
 //! Responses, and the table that classifies them.
 
 use hyper::body::Bytes;
-use ordeal_core::internal::{CLOSED, HttpStatus, NOT_SENT};
-use ordeal_core::{CLIENT_ERROR, Event, Outcome};
+use ordeal_core::{CLIENT_ERROR, CLOSED, Event, HttpStatus, NOT_SENT, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

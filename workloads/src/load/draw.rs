@@ -2,8 +2,7 @@
 //!
 //! Invariant: a setting that is absent or has its default draws no random number, so stored seeds keep their meaning.
 
-use ordeal_core::internal::Focus;
-use ordeal_core::{Ask, Generator, Next, Op, Plan, Promise, Rng};
+use ordeal_core::{Ask, Focus, Generator, Next, Op, Plan, Promise, Rng};
 
 use crate::promises::{one_of, promised};
 

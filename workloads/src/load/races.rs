@@ -1,7 +1,6 @@
 //! Arranged races: two clients release their writes together, because writes that are drawn at random seldom collide.
 
-use ordeal_core::internal::{RACE_PROBABILITY, Race, Turn};
-use ordeal_core::{Op, Rng};
+use ordeal_core::{Op, RACE_PROBABILITY, Race, Rng, Turn};
 
 /// Each pair races this often at the start of the load, but all pairs together no more often than the maximum.
 const FIRST_ROUNDS: usize = 4;

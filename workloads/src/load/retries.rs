@@ -9,8 +9,9 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use ordeal_core::internal::{Race, Turn, upset_nodes};
-use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{
+    Ask, CLIENT_ERROR, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, upset_nodes,
+};
 
 use crate::load::races::race;
 use crate::promises::has_idempotency_keys;

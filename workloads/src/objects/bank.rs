@@ -4,8 +4,7 @@
 //! isolation is sufficient, so a replica may at first show a snapshot from before `open`.
 
 use ordeal_checkers::{Bank, Convergence, Options, Stats};
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Next, Op, Plan, Rng, Workload};
+use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Next, Op, Plan, Rng, Turn, Workload};
 use serde_json::{Map, Value, json};
 
 use super::abilities::supports;

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{Consumer, ConsumerTrial, LEFT_OUT, TimeBound};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Event, EventKind, Finding, Intake, Op, Operation, RunEvent, Timeline,
+    Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, LEFT_OUT, Op,
+    Operation, RunEvent, TimeBound, Timeline,
 };
 use serde_json::Value;
 

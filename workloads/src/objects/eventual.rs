@@ -9,10 +9,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::internal::{Eventual, Expectations, Shape, agreeing_within, eventual_convergence};
-use ordeal_checkers::{Convergence, Stats};
-use ordeal_core::internal::Properties;
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
+use ordeal_checkers::{Convergence, Eventual, Expectations, Shape, Stats};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Properties, Workload};
 
 use self::end_state::Converging;
 use self::load::Load;
@@ -126,8 +124,8 @@ impl Workload for Variant {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let reads = Convergence::new(["read"]);
-        let agreement = eventual_convergence(if self.shape == Shape::Set { reads.as_sets() } else { reads });
-        let agreement = agreeing_within(agreement, promised(plan, &AGREE).parse().ok());
+        let agreement = (if self.shape == Shape::Set { reads.as_sets() } else { reads }).eventually();
+        let agreement = agreement.within(promised(plan, &AGREE).parse().ok());
         let mut checkers = Vec::from_iter(convergence(plan, agreement));
         checkers.push(Box::new(self.checker(plan)));
         checkers.push(Box::new(Stats));

@@ -10,10 +10,8 @@ mod of_load;
 pub(crate) mod promises;
 mod rounds;
 
-use ordeal_checkers::Stats;
-use ordeal_checkers::internal::lock_exclusivity;
-use ordeal_core::internal::TypedPlan;
-use ordeal_core::{Checker, Effect, Effects, EndState, Generator, Op, Plan, Sequence, Workload};
+use ordeal_checkers::{LockExclusivity, Stats};
+use ordeal_core::{Checker, Effect, Effects, EndState, Generator, Op, Plan, Sequence, TypedPlan, Workload};
 use serde_json::Value;
 
 use self::expiry::{CLOCKS, End, Expiry};
@@ -96,7 +94,8 @@ impl Workload for Locks {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        let exclusivity = lock_exclusivity(lease_ms(plan), long_holds(plan));
+        let exclusivity =
+            LockExclusivity::default().lease_ms(lease_ms(plan)).with_long_holds(long_holds(plan));
         let has_lease = fixed_lease_ms(plan).is_some();
         let exclusivity: Box<dyn Checker> =
             if has_lease { Box::new(exclusivity) } else { Box::new(OfLoad(exclusivity)) };

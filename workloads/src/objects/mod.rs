@@ -11,9 +11,9 @@ macro_rules! described_by_constants {
         named_by_constants!();
         configured_by!($($promise,)* super::abilities::WITHOUT, super::abilities::ANSWERS, super::SERVE_MS; $($setting),*);
 
-        fn properties(&self, plan: &ordeal_core::Plan) -> ordeal_core::internal::Properties {
+        fn properties(&self, plan: &ordeal_core::Plan) -> ordeal_core::Properties {
             let usual = crate::promises::properties(self, plan);
-            let own = ordeal_core::internal::Properties { $($($property: $value,)* $($derived: $of_plan(plan),)?)? ..usual };
+            let own = ordeal_core::Properties { $($($property: $value,)* $($derived: $of_plan(plan),)?)? ..usual };
             super::with_availability(self, plan, own)
         }
 
@@ -57,8 +57,7 @@ pub mod wire;
 pub mod wr;
 
 use ordeal_checkers::Convergence;
-use ordeal_core::internal::writes_fresh_key;
-use ordeal_core::{Checker, Generator, Key, Op, Plan, Rng};
+use ordeal_core::{Checker, Generator, Key, Op, Plan, Rng, writes_fresh_key};
 use serde_json::Value;
 
 use crate::load::draw::{Drawn, Keys, Readers};

@@ -5,8 +5,7 @@
 
 mod backlog;
 
-use ordeal_checkers::internal::with_explained_repeats;
-use ordeal_checkers::{Stats, TotalQueue};
+use ordeal_checkers::{Stats, TotalQueue, with_explained_repeats};
 use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Promise, Rng, Workload};
 use serde_json::{Value, json};
 

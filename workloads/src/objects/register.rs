@@ -7,11 +7,11 @@
 
 use std::collections::HashMap;
 
-use ordeal_checkers::internal::{WithHindsight, WriteVersions};
 use ordeal_checkers::models::RegisterNames;
-use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister};
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Workload};
+use ordeal_checkers::{Convergence, Linearizable, Stats, VersionedRegister, WithHindsight, WriteVersions};
+use ordeal_core::{
+    Ask, Checker, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn, Workload,
+};
 use serde_json::{Value, json};
 
 use super::abilities::{is_in_load, omit};

@@ -9,8 +9,9 @@ pub(crate) mod latest;
 mod tests;
 mod vanishing;
 
-use ordeal_checkers::internal::{SetPromises, SetReads, set_convergence, set_full};
-use ordeal_checkers::{GrowSet, Linearizable, SetDurability, Stats};
+use ordeal_checkers::{
+    Convergence, GrowSet, Linearizable, SetDurability, SetFull, SetPromises, SetReads, Stats,
+};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Promise, Workload};
 use serde_json::json;
 
@@ -117,10 +118,10 @@ impl Workload for Set {
         let promises = SetPromises::of(&plan.promise);
         let mut checkers: Vec<Box<dyn Checker>> = match promises.reads {
             reads if may_lose(plan) => vec![latest::checker(reads)],
-            SetReads::Stale | SetReads::AfterWrite => vec![Box::new(set_full(promises))],
+            SetReads::Stale | SetReads::AfterWrite => vec![Box::new(SetFull::promising(promises))],
             // Only `set-full` can follow a run: what the other must leave out is not known before the end.
             SetReads::Linearizable if promises.may_vanish => {
-                vec![Box::new(set_full(promises)), vanishing::checker(linearizable("add", "read"))]
+                vec![Box::new(SetFull::promising(promises)), vanishing::checker(linearizable("add", "read"))]
             }
             SetReads::Linearizable => vec![linearizable("add", "read")],
         };
@@ -128,7 +129,10 @@ impl Workload for Set {
             checkers.push(Box::new(SetDurability::new("add", "read")));
         }
         checkers.push(Box::new(Stats));
-        checkers.extend(convergence(plan, set_convergence(promises)));
+        checkers.extend(convergence(
+            plan,
+            Convergence::new(["read"]).as_sets().ignoring_unknown(promises.may_vanish),
+        ));
         dumps::checkers(plan, checkers)
     }
 }

@@ -13,8 +13,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_core::internal::{Properties, Settings, URL_TARGET};
-use ordeal_core::{Checker, Client, Event, Generator, Key, Op, Phase, Plan, Sequence, Workload};
+use ordeal_core::{
+    Checker, Client, Event, Generator, Key, Op, Phase, Plan, Properties, Sequence, Settings, URL_TARGET,
+    Workload,
+};
 use ordeal_os::mutex::lock;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
-use ordeal_core::internal::{HttpStatus, NOT_SENT};
-use ordeal_core::{CLIENT_ERROR, Event, EventKind, Key};
+use ordeal_core::{CLIENT_ERROR, Event, EventKind, HttpStatus, Key, NOT_SENT};
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -3,8 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::fs;
 
-use ordeal_core::internal::TimeBound;
-use ordeal_core::{History, Key, Next, Plan};
+use ordeal_core::{History, Key, Next, Plan, TimeBound};
 use serde_json::json;
 
 use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, with_reference_settings, written};

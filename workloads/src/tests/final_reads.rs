@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{KEYS, ask, build, draw_plan, ok, plan, with_reference_settings};
 use crate::checking::by_hand::event_of;
-use crate::internal::read_back;
+use crate::read_back;
 use crate::registry::WORKLOADS;
 use crate::use_cases::telecom::{TelecomOp, balance_ms};
 

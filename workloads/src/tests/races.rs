@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Key, Op};
+use ordeal_core::{Key, Op, Turn};
 use serde_json::{Value, json};
 
 use super::{ask, build, ok, plan};

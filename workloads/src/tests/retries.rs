@@ -1,7 +1,8 @@
 //! Retries in the loads, and how checkers see them.
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, History, Key, Mix, Next, Op, Process, Rng, Verdict};
+use ordeal_core::{
+    Ask, Event, EventKind, Generator, History, Key, Mix, Next, Op, Process, Rng, Turn, Verdict,
+};
 use serde_json::{Value, json};
 
 use super::recording::Recording;
@@ -159,7 +160,7 @@ async fn a_correct_service_may_answer_or_refuse_either_of_two_attempts() {
         core.promise.insert("pattern".into(), "false".into());
         let mut checkers = build(name).checkers(&recording.plan);
         // Some checkers of a business core cannot read the operations of the whole contract.
-        let of_core = crate::internal::variant_of(&core).unwrap().checkers(&core);
+        let of_core = crate::variant_of(&core).unwrap().checkers(&core);
         checkers
             .extend(of_core.into_iter().filter(|checker| checker.check(&valid).verdict == Verdict::Valid));
         for refusal in [None, Some(("HTTP 409 in progress", 3)), Some(("HTTP 503 busy", 1))] {

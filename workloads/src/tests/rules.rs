@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::sync::Arc;
 
-use ordeal_core::internal::rules::{CheckerRules, Rule, RuleOutcome};
+use ordeal_core::rules::{CheckerRules, Rule, RuleOutcome};
 use ordeal_core::{EventKind, Finding, History, Plan, Process, Workload};
 
 use super::recording::Recording;

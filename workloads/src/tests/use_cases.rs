@@ -4,8 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::Router;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Ask, Event, EventKind, Key, Next, Op, Outcome, Plan, Workload};
+use ordeal_core::{Ask, Event, EventKind, Key, LEFT_OUT, Next, Op, Outcome, Plan, Workload};
 use serde_json::{Value, json};
 
 use super::{CLIENTS, DRAWS, ask, build, ok, plan};

@@ -1,8 +1,7 @@
 //! The rules of registers and sets that only promise to converge, and the words for their violations.
 
-use ordeal_core::internal::Alternatives;
-use ordeal_core::internal::rules::{CheckerRules, Marked, Rule};
-use ordeal_core::{Anomaly, Key};
+use ordeal_core::rules::{CheckerRules, Marked, Rule};
+use ordeal_core::{Alternatives, Anomaly, Key};
 use serde_json::json;
 
 use super::object::{Action, Analysis, Flaw, Problem, Shape, Step};

@@ -1,11 +1,10 @@
-use ordeal_core::internal::rules::{CheckerRules, RuleOutcome};
+use ordeal_core::rules::{CheckerRules, RuleOutcome};
 use ordeal_core::{EventKind, FaultReport, HarnessEvent, History, Phase, Process, Rng};
 
 use super::*;
-use crate::Convergence;
-use crate::internal::{RULES, agreeing_within, eventual_convergence};
 use crate::testing::{assert_has_rules, intervals};
 use crate::wording::first_sentence;
+use crate::{Convergence, RULES};
 
 fn event(ms: u64, client: u64, node: u64, kind: EventKind, f: &str, value: Value) -> Event {
     let (process, node) = (Process::Client(client), Some(format!("n{node}").into()));
@@ -232,7 +231,7 @@ fn a_rule_is_held_only_with_a_chance_to_fail() {
 
 #[test]
 fn nodes_diverge_only_if_they_have_stopped_changing() {
-    let agreement = eventual_convergence(Convergence::new(["read"]).of_computed());
+    let agreement = Convergence::new(["read"]).of_computed().eventually();
     let ended = |rounds: &str| check(&agreement, &format!("1 write 1; 2 write 2 info; 1 write 3; {rounds}"));
     let stable = ended("settle; 1 read 1; 2 read 2; final; 1 read 1; 2 read 2");
     let message = &stable.anomalies[0].message;
@@ -247,7 +246,7 @@ fn nodes_diverge_only_if_they_have_stopped_changing() {
 
 #[test]
 fn agreement_is_held_only_if_a_write_has_changed_what_is_read() {
-    let agreement = eventual_convergence(Convergence::new(["read"]));
+    let agreement = Convergence::new(["read"]).eventually();
     let ended = |text| format!(r#"1 read "a"; 1 edit 7; final; 1 read "{text}"; 2 read "{text}""#);
     assert!(is_held(&check(&agreement, &ended("ab")), "divergence"));
     assert!(!is_held(&check(&agreement, &ended("a")), "divergence"));
@@ -387,7 +386,7 @@ fn the_verdict_equals_that_of_a_search_through_all_orders() {
 
 #[test]
 fn nodes_must_agree_in_the_promised_time_after_the_last_write_and_fault() {
-    let agreement = |ms| agreeing_within(eventual_convergence(Convergence::new(["read"])), ms);
+    let agreement = |ms| Convergence::new(["read"]).eventually().within(ms);
     let ended = |load: &str| format!("1 write 1; 1 read 1; {load}; 2 read 1; final; 1 read 1; 2 read 1");
     let late = ended("2 read null; 2 read null");
     let finding = check(&agreement(Some(25)), &late);
@@ -409,7 +408,7 @@ fn nodes_must_agree_in_the_promised_time_after_the_last_write_and_fault() {
 fn without_that_promise_a_long_lag_gets_a_note() {
     let stale = ["2 read null"; 150].join("; ");
     let history = format!("1 write 1; {stale}; final; 1 read 1; 2 read 1");
-    let finding = check(&eventual_convergence(Convergence::new(["read"])), &history);
+    let finding = check(&Convergence::new(["read"]).eventually(), &history);
     let note = finding.measurements[NOTES][0].as_str().unwrap();
     assert!(note.starts_with("a change did not spread for 1.5 s"), "{note}");
 }

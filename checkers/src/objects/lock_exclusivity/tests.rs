@@ -1,7 +1,7 @@
 use ordeal_core::{Checker, FaultReport, HarnessEvent, History, Process};
 
 use super::*;
-use crate::internal::{RULES, lock_exclusivity};
+use crate::RULES;
 use crate::testing::assert_has_rules;
 
 /// Steps such as `500 1 acquire`: the time in milliseconds, the client and the function. `fail` or `info` may follow.
@@ -43,7 +43,8 @@ fn history(text: &str) -> History {
 #[track_caller]
 fn assert_anomalies(lease_ms: Option<u64>, promises: LongHolds, cases: &[(&str, &str)]) {
     for (expected, text) in cases {
-        let finding = lock_exclusivity(lease_ms, promises).check(&history(text));
+        let finding =
+            LockExclusivity::default().lease_ms(lease_ms).with_long_holds(promises).check(&history(text));
         assert_has_rules(RULES, &finding);
         let names = Vec::from_iter(finding.anomalies.iter().map(|anomaly| &*anomaly.name));
         assert_eq!(names.join(" "), *expected, "{text}");

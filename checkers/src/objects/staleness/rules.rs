@@ -1,6 +1,6 @@
 //! The rules of registers whose reads may be stale.
 
-use ordeal_core::internal::rules::Rule;
+use ordeal_core::rules::Rule;
 
 pub(super) const WRITTEN: Rule = Rule {
     sentence: "A read returns only values that had been written",

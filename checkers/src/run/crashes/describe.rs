@@ -3,17 +3,16 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use ordeal_core::internal::{Alternatives, NodeNames};
 use ordeal_core::{
-    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Restart, RunEvent,
-    Topology, names,
+    Alternatives, Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit,
+    NodeNames, Restart, RunEvent, Topology, names,
 };
 use serde_json::json;
 
+use crate::at_time;
 use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::{count, cut, listed, quoted};
 use crate::finding::wording::LONGEST;
-use crate::internal::at_time;
 
 /// The most files that the first sentence names, and the most characters that they take.
 const FILES: usize = 3;

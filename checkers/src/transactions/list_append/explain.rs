@@ -1,7 +1,7 @@
 //! Descriptions of violations.
 
 use ordeal_core::Anomaly;
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 
 use super::direct::Direct;
 use super::edges::last_writer;

@@ -1,6 +1,6 @@
 //! Each rule of the checkers of transactions is broken by one history, held by a second, and not tested by a third.
 
-use ordeal_core::internal::rules::{CheckerRules, RuleOutcome};
+use ordeal_core::rules::{CheckerRules, RuleOutcome};
 use ordeal_core::{EventKind, Finding, History, Verdict};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Describes contradictions that need no order.
 
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 

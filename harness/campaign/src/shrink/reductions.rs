@@ -8,10 +8,9 @@ mod suspects;
 
 use std::ops::Range;
 
-use ordeal_core::internal::suite::{Placement, is_suite};
-use ordeal_core::internal::{DiskModel, Marks, Settings};
-use ordeal_core::{FaultStep, Plan, Trigger, names};
-use ordeal_nemesis::internal::{Registry, Selection};
+use ordeal_core::suite::{Placement, is_suite};
+use ordeal_core::{DiskModel, FaultStep, Marks, Plan, Settings, Trigger, names};
+use ordeal_nemesis::{Registry, Selection};
 
 pub use self::faults::end_load_at;
 pub(crate) use self::faults::{can_aim_at_a_write, close_gaps, end_load};

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
-use ordeal_core::internal::{DATA_MOUNT, DiskModel};
+use ordeal_core::{DATA_MOUNT, DiskModel};
 use ordeal_engine::campaign::shard;
 
 use super::many::Known;

@@ -4,9 +4,8 @@
 mod tests;
 
 use clap::{Arg, Command};
-use ordeal_report::Style;
-use ordeal_report::internal::{Grid, wrapped};
-use ordeal_workloads::internal::PATTERNS;
+use ordeal_report::{Grid, Style, wrapped};
+use ordeal_workloads::PATTERNS;
 
 /// The first commands to type.
 const EXAMPLES: [(&str, &str); 4] = [

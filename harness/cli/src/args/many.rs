@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
-use ordeal_campaign::internal::KnownCause;
+use ordeal_campaign::{KnownCause, Shard};
 use ordeal_engine::campaign::shard;
 
 use super::Summaries;

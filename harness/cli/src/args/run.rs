@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use ordeal_campaign::internal::Order;
-use ordeal_core::internal::DiskModel;
-use ordeal_core::internal::URL_TARGET;
+use ordeal_campaign::Order;
+use ordeal_core::{DiskModel, URL_TARGET};
 use ordeal_engine::RunFiles;
 use ordeal_engine::run::{EarlyStop, RunOptions, read_order};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use ordeal_campaign::Shard;
-use ordeal_core::internal::Settings;
+use ordeal_core::Settings;
 use ordeal_engine::campaign::shard;
 use ordeal_engine::run::RunOptions;
 use ordeal_engine::{Options, RunFiles};
@@ -114,7 +114,7 @@ impl TestArgs {
 
     pub(crate) fn request(&self) -> RunRequest {
         let mut request = self.stack.request(&self.target);
-        request.workload = Some(ordeal_core::internal::suite::WORKLOAD.to_owned());
+        request.workload = Some(ordeal_core::suite::WORKLOAD.to_owned());
         request.load = Some(match &self.command[..] {
             [line] => line.clone(),
             words => words.iter().map(|word| shell_word(word)).collect::<Vec<_>>().join(" "),

@@ -11,7 +11,7 @@ use ordeal_core::{Client, Key, Op, Outcome};
 use ordeal_engine::Exit;
 use ordeal_engine::run::signals;
 use ordeal_planner::this_program;
-use ordeal_report::internal::Grid;
+use ordeal_report::Grid;
 use ordeal_targets::manifest::client::{CommandClient, Program};
 use serde_json::Value;
 

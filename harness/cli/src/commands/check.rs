@@ -62,7 +62,7 @@ fn printed(args: &CheckArgs, judged: &Judged<'_>, file: &HistoryJudged) -> Strin
         "parse_ms": parse_ms,
         "judge_ms": judge_ms,
         "parse_and_judge_ms": parse_ms + judge_ms,
-        "peak_memory_mb": ordeal_bench::internal::peak_bytes().map(|bytes| bytes / 1_000_000),
+        "peak_memory_mb": ordeal_bench::peak_bytes().map(|bytes| bytes / 1_000_000),
     });
     match args.timing {
         false => summaries::printed(judged, args.json),

@@ -5,15 +5,14 @@ mod trials;
 
 use anyhow::Context;
 use ordeal_engine::Exit;
-use ordeal_images::Cache;
-use ordeal_images::internal::check_engines;
+use ordeal_images::{Cache, check_engines};
 use ordeal_planner::{first_launch, this_program};
-use ordeal_report::internal::Grid;
-use ordeal_runner::internal::APPARMOR_COMMAND;
-use ordeal_trial::internal::MECHANISMS;
+use ordeal_report::Grid;
+use ordeal_runner::APPARMOR_COMMAND;
+use ordeal_trial::MECHANISMS;
 
 use self::trials::Answer;
-pub(crate) use self::trials::{probe, trial};
+pub(crate) use self::trials::trial;
 use crate::exit::print;
 use crate::terminal::style;
 

@@ -5,7 +5,7 @@ use ordeal_engine::run::{signals, speed};
 use ordeal_engine::{Error, Exit};
 use ordeal_nemesis::Severity;
 use ordeal_planner::this_program;
-use ordeal_report::internal::Grid;
+use ordeal_report::Grid;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_trial::{Settings, Trial, Try};

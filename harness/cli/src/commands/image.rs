@@ -9,8 +9,7 @@ use std::process::Command;
 use anyhow::Context;
 use ordeal_core::Mount;
 use ordeal_engine::{Error, Exit};
-use ordeal_images::internal::evict_unused;
-use ordeal_images::{Cache, Cached, ImageError};
+use ordeal_images::{Cache, Cached, ImageError, evict_unused};
 use ordeal_os::program::{CANNOT_START, check_first_line};
 
 use crate::args::ImageCommand;

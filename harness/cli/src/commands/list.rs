@@ -4,9 +4,9 @@ use clap::ValueEnum;
 use ordeal_checkers::About;
 use ordeal_engine::Exit;
 use ordeal_nemesis::Severity;
-use ordeal_report::internal::Grid;
+use ordeal_report::Grid;
 use ordeal_targets::Entry;
-use ordeal_workloads::internal::{PATTERNS, Pattern};
+use ordeal_workloads::{PATTERNS, Pattern};
 use serde_json::{Map, Value, json};
 
 use crate::args::{ListArgs, Listed};
@@ -136,7 +136,7 @@ impl List {
     }
 
     fn stages(&mut self) {
-        for (stage, priority) in ordeal_planner::internal::STAGES {
+        for (stage, priority) in ordeal_planner::STAGES {
             self.row(stage.name, stage.about);
             self.entry(stage.name, stage.about, json!({ "priority": priority }));
         }

@@ -5,12 +5,12 @@ use std::{fs, io};
 
 use ordeal_core::names;
 use ordeal_engine::{Error, Exit};
-use ordeal_report::internal::Grid;
+use ordeal_report::Grid;
 use ordeal_targets::compose::Imported;
-use ordeal_targets::internal::{Selection, write_use_case};
 use ordeal_targets::manifest::plain_name;
 use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, Shipped, TEMPLATE};
-use ordeal_workloads::internal::{PATTERNS, find_pattern};
+use ordeal_targets::{Selection, write_use_case};
+use ordeal_workloads::{PATTERNS, find_pattern};
 
 use crate::exit::{print, print_wrapped, usage};
 use crate::terminal::style;

@@ -1,13 +1,12 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
-use ordeal_core::internal::suite::is_suite;
+use ordeal_core::suite::is_suite;
 use ordeal_engine::run::resolve::resolve;
 use ordeal_engine::run::session::{self, SessionOptions};
 use ordeal_engine::run::{RunOptions, run};
 use ordeal_engine::{Event, Events, Exit};
-use ordeal_planner::internal::manifest_of;
-use ordeal_planner::{PlanError, RunRequest};
-use ordeal_targets::internal::{build_images, nearest_stack};
+use ordeal_planner::{PlanError, RunRequest, manifest_of};
+use ordeal_targets::{build_images, nearest_stack};
 use ordeal_test::stacks::run_stack;
 
 use crate::args::{Expect, RunArgs, Summaries, UpArgs};

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::fmt::Write;
 
 use ordeal_client::{Control, Error, ErrorCode, Injection, NodeState, Operations, Outcome};
-use ordeal_core::Plan;
-use ordeal_core::internal::NodeNames;
+use ordeal_core::{NodeNames, Plan};
 use ordeal_engine::Exit;
 use ordeal_os::program::CANNOT_START;
 use ordeal_report::{plain, plain_json};

@@ -10,8 +10,7 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::run::resolve;
 use ordeal_engine::stored::{file, saved};
 use ordeal_judge::OPTIONS;
-use ordeal_report::Judged;
-use ordeal_report::internal::RuleList;
+use ordeal_report::{Judged, RuleList};
 use ordeal_runner::RunDir;
 
 use crate::args::ShowArgs;

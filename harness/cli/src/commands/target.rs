@@ -11,14 +11,12 @@ use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
 use ordeal_engine::run::{resolve, signals};
 use ordeal_engine::{Error, Exit};
-use ordeal_planner::internal::{record_options, record_roles, requests_of};
-use ordeal_planner::{Resolved, RunRequest, Scratch, workload_of};
-use ordeal_runner::internal::open_workload;
+use ordeal_planner::{Resolved, RunRequest, Scratch, record_options, record_roles, requests_of, workload_of};
 use ordeal_runner::sandbox::{self, Entered};
 use ordeal_runner::{LiveCluster, Progress, RunDir};
-use ordeal_targets::internal::Selection;
+use ordeal_targets::Selection;
 use ordeal_targets::manifest::Manifest;
-use ordeal_workloads::internal::requests::{self, Requests};
+use ordeal_workloads::requests::{self, Requests};
 use tokio::sync::watch;
 
 use self::rehearsal::{Rehearsed, rehearse};
@@ -125,7 +123,7 @@ async fn try_requests(
     resolved: &Resolved,
     requests: &Requests,
 ) -> (Exit, Rehearsed) {
-    if let Err(error) = open_workload(cluster).await {
+    if let Err(error) = cluster.open().await {
         print(&ordeal_report::plain(&format!("{error}\n")));
         return (Exit::Undecided, Rehearsed::Skipped);
     }

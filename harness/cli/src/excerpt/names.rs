@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Anomaly, Plan, Topology, names};
+use ordeal_core::{Anomaly, NodeNames, Plan, Topology, names};
 use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
 

@@ -26,7 +26,7 @@ fn copy(name: &str) -> System {
 #[ignore = "long"]
 fn the_reference_targets_keep_their_business_cores() {
     let system = System::of(&[]);
-    for workload in ordeal_workloads::internal::PATTERNS.iter().map(|pattern| pattern.workload) {
+    for workload in ordeal_workloads::PATTERNS.iter().map(|pattern| pattern.workload) {
         let args = format!("run {workload} --promise pattern=false --out {workload} {SHORT}");
         system.expect(&args, 0, &["only the business rules were checked"]);
         system.expect(&format!("check {workload}"), 0, &["only the business rules were checked"]);

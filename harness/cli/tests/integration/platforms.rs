@@ -5,7 +5,7 @@ mod hosts;
 use std::process::Command;
 
 use ordeal_testing::need_program;
-use ordeal_trial::internal::MECHANISMS;
+use ordeal_trial::MECHANISMS;
 
 use crate::clocks::in_guest;
 use crate::common::{Folder, Printed, need_sandbox, repository};

@@ -4,12 +4,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Plan, Workload};
-use ordeal_judge::internal::rules_of;
+use ordeal_judge::rules_of;
 use ordeal_targets::TARGETS;
-use ordeal_workloads::WORKLOADS;
-use ordeal_workloads::internal::{PATTERNS, find_pattern};
+use ordeal_workloads::{PATTERNS, WORKLOADS, find_pattern};
 
 /// With these lengths, a sentence fits beside its anomaly and a cause on a line of its own, at 100 columns.
 const SENTENCE_CHARS_MAX: usize = 70;
@@ -24,8 +23,7 @@ fn of_use_cases() -> impl Iterator<Item = (&'static str, &'static CheckerRules)>
 }
 
 fn tables() -> Vec<&'static [CheckerRules]> {
-    let shared =
-        [ordeal_judge::internal::RULES, ordeal_workloads::internal::RULES, ordeal_checkers::internal::RULES];
+    let shared = [ordeal_judge::RULES, ordeal_workloads::RULES, ordeal_checkers::RULES];
     let own = PATTERNS.iter().flat_map(|pattern| [pattern.use_case.rules(), pattern.use_case.core_rules()]);
     shared.into_iter().chain(own).collect()
 }
@@ -94,8 +92,8 @@ fn every_checker_of_a_workload_has_an_entry() {
 
 #[test]
 fn every_anomaly_of_a_planted_bug_has_a_rule() {
-    let of_any_run = ordeal_judge::internal::RULES.iter().map(|entry| entry.checker);
-    let of_any_run = Vec::from_iter(of_any_run.chain(ordeal_core::internal::finding_names::ALL));
+    let of_any_run = ordeal_judge::RULES.iter().map(|entry| entry.checker);
+    let of_any_run = Vec::from_iter(of_any_run.chain(ordeal_core::finding_names::ALL));
     let mut missing = BTreeSet::new();
     for target in TARGETS {
         for bug in target.bugs {
@@ -123,15 +121,14 @@ fn every_rule_of_a_workload_has_an_example() {
     // The general checkers have their examples in their own crate, and the shared ones in any workload.
     let family = |entry: &CheckerRules| entry.checker.split('(').next();
     let is_shared =
-        |entry: &CheckerRules| CheckerRules::find(ordeal_workloads::internal::RULES, entry.checker).is_some();
-    let is_own =
-        |entry: &CheckerRules| ordeal_checkers::internal::RULES.iter().all(|it| family(it) != family(entry));
+        |entry: &CheckerRules| CheckerRules::find(ordeal_workloads::RULES, entry.checker).is_some();
+    let is_own = |entry: &CheckerRules| ordeal_checkers::RULES.iter().all(|it| family(it) != family(entry));
     let mut missing = BTreeSet::new();
     for (workload, entry) in of_use_cases().filter(|(_, entry)| is_own(entry) && !is_shared(entry)) {
         let lacking = entry.all().filter(|rule| !has_example(workload, rule));
         missing.extend(lacking.map(|rule| format!("{workload}: {}", rule.sentence)));
     }
-    for entry in ordeal_workloads::internal::RULES.iter().filter(|entry| is_own(entry)) {
+    for entry in ordeal_workloads::RULES.iter().filter(|entry| is_own(entry)) {
         let lacking = entry.all().filter(|rule| !WORKLOADS.iter().any(|it| has_example(it.name, rule)));
         missing.extend(lacking.map(|rule| format!("{}: {}", entry.checker, rule.sentence)));
     }

@@ -12,8 +12,7 @@ use ordeal_checkers::wording::first_sentence;
 use ordeal_checkers::{JUDGES, MODELS, Options};
 use ordeal_core::{Checker, Finding, History, Judgement, Plan};
 use ordeal_targets::TARGETS;
-use ordeal_workloads::Entry;
-use ordeal_workloads::internal::find_pattern;
+use ordeal_workloads::{Entry, find_pattern};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")

@@ -19,7 +19,7 @@ pub(super) fn places(dir: &Path, candidate: &Candidate, seed: u64) -> impl Itera
 /// has left out.
 pub(super) fn read(run: &Path, candidate: &Candidate, left_out: &mut BTreeSet<String>) -> Option<Ran> {
     let ran = RunOutcome::read(run)?;
-    left_out.extend(ordeal_judge::internal::left_out(&ran.judgement));
+    left_out.extend(ordeal_judge::left_out(&ran.judgement));
     let found_after_s = ran.detections(run).into_values().map(|seen| seen.after_s).min_by(f64::total_cmp);
     let is_whole = ran.cut_short.is_none();
     let ran = Ran::of(ran.judgement.verdict, candidate.subject.bug, ran.anomalies, found_after_s);

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::Shard;
 use ordeal_campaign::audit::{self, Outcome, Row};
-use ordeal_campaign::internal::{KnownCause, Symptom};
+use ordeal_campaign::{KnownCause, Shard, Symptom};
 use ordeal_core::Verdict;
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::report::{Finding, Report, Signature};
@@ -14,8 +13,7 @@ use ordeal_engine::campaign::results::{Format, Header, Results};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::exit::Exit;
 use ordeal_engine::stored::folder;
-use ordeal_report::Case;
-use ordeal_report::internal::campaign::Section;
+use ordeal_report::{Case, Section};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use ordeal_checkers::internal::{SetPromises, SetReads, set_full};
 use ordeal_checkers::{
-    Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, Understood, UnknownOperations,
+    Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, SetFull, SetPromises, SetReads,
+    Understood, UnknownOperations,
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, Workload, names};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_formats::{Format, Profile, ReadOptions, whole_numbers};
-use ordeal_workloads::Program;
-use ordeal_workloads::internal::{derived_availability, is_eventual, variant_of};
+use ordeal_workloads::{Program, derived_availability, is_eventual, variant_of};
 use serde_json::Value;
 
 use super::echoes::{MISREAD_BY, WithoutEchoes};
@@ -199,7 +198,7 @@ fn of_promised_set(request: &CheckRequest, entry: &JudgeEntry) -> Result<Box<dyn
     if request.strict && promises.reads != SetReads::Linearizable {
         return usage("--strict stands for --promise reads=linearizable; leave out one of them");
     }
-    let checker: Box<dyn Checker> = Box::new(set_full(promises));
+    let checker: Box<dyn Checker> = Box::new(SetFull::promising(promises));
     Ok(Box::new(Understood::new((entry.about.name, checker), entry.functions(), renamed(request)?, true)))
 }
 

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::finding_names;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Phase, Phases, Plan, Verdict, VerdictFile};
+use ordeal_core::{Phase, Phases, Plan, Verdict, VerdictFile, finding_names};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_engine::run::resolve;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_core::{Plan, Settings};
 use ordeal_targets::manifest::{BINARY, IMAGE, VERSION};
 use serde_json::{Map, Value, json};
 

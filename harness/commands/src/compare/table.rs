@@ -3,8 +3,7 @@
 use ordeal_campaign::{Share, difference, mean, paired_difference};
 use ordeal_core::Verdict;
 use ordeal_engine::exit::{Conclusion, Exit};
-use ordeal_report::Style;
-use ordeal_report::internal::Grid;
+use ordeal_report::{Grid, Style};
 
 use super::figures::{FIGURES, MeasuredRun, column};
 use super::settings;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_report::internal::wrapped;
-use ordeal_report::{Style, plain};
+use ordeal_report::{Style, plain, wrapped};
 
 const INDENT: &str = "  ";
 const COMMENT: &str = "  # ";

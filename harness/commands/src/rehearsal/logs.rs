@@ -4,12 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use ordeal_checkers::format::cut;
-use ordeal_core::internal::NodeNames;
-use ordeal_core::names;
+use ordeal_core::{NodeNames, names};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::stored::index::campaign_dir;
 use ordeal_os::{beneath, secrets};
-use ordeal_runner::internal::telling_lines;
 use ordeal_runner::{LiveCluster, RunDir};
 
 /// The most characters of a quoted line.
@@ -19,7 +17,7 @@ const QUOTED_CHARS: usize = 240;
 pub fn quoted(cluster: &LiveCluster, node: usize) -> String {
     let name = NodeNames::of(cluster.topology()).get(&names::node(node)).to_owned();
     let quote = |line: String| format!("    {name}: {}\n", cut(&secrets::mask(&line), QUOTED_CHARS));
-    telling_lines(cluster, node).into_iter().map(quote).collect()
+    cluster.telling_lines(node).into_iter().map(quote).collect()
 }
 
 /// Copies the logs of a cluster that has stopped into a new folder of the results, and returns that.

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::{Ask, Client, Key, Next, Op, Outcome, Plan, Workload};
+use ordeal_core::{Ask, Client, HttpStatus, Key, Next, Op, Outcome, Plan, Workload};
 use ordeal_engine::error::Result;
 use ordeal_runner::{LiveCluster, answer};
 use serde_json::Value;

@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_checkers::internal::restart_policy;
-use ordeal_core::internal::TimeLimit;
+use ordeal_checkers::restart_policy;
+use ordeal_core::TimeLimit;
 use ordeal_engine::error::Result;
-use ordeal_runner::internal::{Awaited, Readiness, deadline, exit_status, exits, revive, until_ready};
-use ordeal_runner::{CallError, RunError};
+use ordeal_runner::{Awaited, CallError, Readiness, RunError};
 
 use super::advice::{Advice, seconds};
 use super::probe::RETRY_PAUSE;
@@ -43,7 +42,7 @@ impl Course<'_> {
     pub(super) async fn restart(&mut self, step: &str, nodes: &[usize]) -> Result<()> {
         let began = Instant::now();
         let cluster = self.rehearsal.cluster;
-        let exits_before = Vec::from_iter(nodes.iter().map(|&node| exits(cluster, node).0));
+        let exits_before = Vec::from_iter(nodes.iter().map(|&node| cluster.exits(node).0));
         // A node that exits at once is not healed, which the wait reports better.
         if let Err(CallError::Run(error)) = cluster.heal(None).await {
             return Err(error.into());
@@ -51,7 +50,7 @@ impl Course<'_> {
         // The healing starts a node again if it exits before it was seen to run.
         let mut after_exits = Vec::new();
         for (&node, before) in nodes.iter().zip(exits_before) {
-            if exits(cluster, node).0 > before {
+            if cluster.exits(node).0 > before {
                 self.report_exit(step, node, &mut after_exits);
             }
         }
@@ -98,12 +97,12 @@ impl Course<'_> {
         let limit = TimeLimit::chosen(if is_last_step { timeout / 2 } else { timeout });
         let operator = Advice::NeedsOperator { survives_minority: is_last_step && members >= REPLICAS_MIN };
         loop {
-            match until_ready(cluster, limit).await {
+            match cluster.until_ready(limit).await {
                 Readiness::Ready => {}
                 Readiness::Exited(node) if began.elapsed() < limit.timeout() => {
                     self.report_exit(step, node, &mut after_exits);
                     tokio::time::sleep(RESTART_PAUSE).await;
-                    match revive(cluster, Duration::ZERO).await {
+                    match cluster.revive(Duration::ZERO).await {
                         Ok(()) => continue,
                         Err(RunError::Start(seen)) => {
                             return Ok(Recovery::Failed { seen, node, advice: Advice::DoesNotStart });
@@ -151,7 +150,7 @@ impl Course<'_> {
     /// Adds the advice for the exit of a node, and reports the exit if that is new.
     fn report_exit(&self, step: &str, node: usize, known: &mut Vec<Advice>) {
         let cluster = self.rehearsal.cluster;
-        let (_, status) = exits(cluster, node);
+        let (_, status) = cluster.exits(node);
         let topology = cluster.topology();
         let role = if topology.roles().len() > 1 { topology.role_of(node) } else { None };
         let advice = match restart_policy(&status) {
@@ -169,8 +168,8 @@ impl Course<'_> {
     async fn until_serving(&mut self, nodes: &[usize]) -> Result<Service> {
         let cluster = self.rehearsal.cluster;
         let members = self.members();
-        let has_exit = || members.iter().any(|&node| exit_status(cluster, node).is_some());
-        let deadline = deadline(cluster, TimeLimit::chosen(SERVICE_TIMEOUT));
+        let has_exit = || members.iter().any(|&node| cluster.exit_status(node).is_some());
+        let deadline = cluster.deadline_within(TimeLimit::chosen(SERVICE_TIMEOUT));
         let mut since = loop {
             match self.probe.write_without(None).await? {
                 _ if has_exit() => return Ok(Service::Exit),

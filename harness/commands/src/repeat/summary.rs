@@ -3,8 +3,7 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::Symptom;
-use ordeal_campaign::{Share, median};
+use ordeal_campaign::{Share, Symptom, median};
 use ordeal_core::Verdict;
 use ordeal_engine::campaign::report::{Finding, Report, UNRECORDED, link};
 use ordeal_engine::campaign::results::{Format, Results};
@@ -13,8 +12,7 @@ use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::backend::JobResult;
 use ordeal_engine::quote::argument;
 use ordeal_engine::stored::outcome::shows;
-use ordeal_report::internal::campaign::{RunRow, Section};
-use ordeal_report::{count, thousands};
+use ordeal_report::{RunRow, Section, count, thousands};
 
 use super::results::{Entry, Repetitions};
 

@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::{CLIENT_ERROR, Finding, Key, Op, Outcome, Plan};
+use ordeal_core::{CLIENT_ERROR, Finding, HttpStatus, Key, Op, Outcome, Plan};
 use ordeal_engine::exit::Exit;
-use ordeal_report::internal::{Grid, Request, abridged, wrapped};
-use ordeal_report::{Style, plain};
-use ordeal_workloads::internal::{breaks_contract, has_pattern};
+use ordeal_report::{Grid, Request, Style, abridged, plain, wrapped};
+use ordeal_workloads::{breaks_contract, has_pattern};
 use serde_json::Value;
 
 /// The longest part of an operation or an answer that is shown, in characters.
@@ -130,13 +128,11 @@ impl Tried {
     }
 
     /// Whether the text has a warning, which does not change the exit code.
-    #[doc(hidden)]
     pub fn has_warning(&self) -> bool {
         self.repetition.is_some()
     }
 
     /// Whether there is a client error that no response of a use case has caused.
-    #[doc(hidden)]
     pub fn breaks_protocol(&self) -> bool {
         self.rows
             .iter()
@@ -144,7 +140,6 @@ impl Tried {
     }
 
     /// Lines that say what to do, if the system does not serve the contract of this plan's use case.
-    #[doc(hidden)]
     pub fn contract_advice(&self, plan: &Plan) -> Option<String> {
         let mut errors = self.rows.iter().filter_map(Row::request_error);
         let contract = format!("the contract (workloads/src/use_cases/{}/openapi.yaml)", plan.workload);

@@ -19,10 +19,9 @@ use std::ops::Range;
 
 use serde_json::json;
 
-use super::service::{Outage, Service};
+use super::service::{Service, WriteOutage};
 use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
-use crate::internal::{RANDOM_STAGE, Step, TypedPlan};
-use crate::{Condition, Effects, Plan};
+use crate::{Condition, Effects, Plan, RANDOM_STAGE, Step, TypedPlan};
 
 /// The longest wait for a condition. Few systems take longer to fail over with their default settings.
 const WAIT_MS: u64 = 45_000;
@@ -401,7 +400,7 @@ impl Scheduler for PacedPlan {
             Observation::LoadEnded => self.has_ended = true,
             Observation::Begun { .. } | Observation::Proved { .. } => {}
             Observation::Event(event) => {
-                Outage::of(event).into_iter().for_each(|seen| self.service.observe(seen));
+                WriteOutage::of(event).into_iter().for_each(|seen| self.service.observe(seen));
             }
         }
     }

@@ -5,8 +5,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::internal::TypedPlan;
-use crate::{Event, EventKind, Plan, Process};
+use crate::{Event, EventKind, Plan, Process, TypedPlan};
 
 /// The system is out of service if no write succeeds for this long, and for as long as this many operations take.
 const OUTAGE_MS_MIN: u64 = 1_000;
@@ -27,14 +26,14 @@ pub fn outage_ms_min(plan: &Plan) -> u64 {
 
 /// A time of the load in which no write succeeded. A scheduler observes it once it is noticed, and again when it ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outage {
+pub struct WriteOutage {
     /// The last write before it.
     pub from_ms: u64,
     /// The first write after it; `None` while it lasts.
     pub to_ms: Option<u64>,
 }
 
-impl Outage {
+impl WriteOutage {
     const F: &str = "outage";
 
     /// The event for a scheduler. Histories do not have it, because it follows from their operations.
@@ -44,7 +43,7 @@ impl Outage {
             time: 0,
             process: Process::nemesis(),
             kind: EventKind::Info,
-            f: Outage::F.into(),
+            f: WriteOutage::F.into(),
             value: json!(self),
             key: None,
             node: None,
@@ -52,8 +51,8 @@ impl Outage {
         }
     }
 
-    pub(super) fn of(event: &Event) -> Option<Outage> {
-        (event.f == Outage::F).then(|| Outage::deserialize(&event.value).ok()).flatten()
+    pub(super) fn of(event: &Event) -> Option<WriteOutage> {
+        (event.f == WriteOutage::F).then(|| WriteOutage::deserialize(&event.value).ok()).flatten()
     }
 }
 
@@ -63,7 +62,7 @@ pub(super) struct Service {
     /// The share of the load in service; less than 1.
     share: f64,
     rest_ms_min: u64,
-    outages: Vec<Outage>,
+    outages: Vec<WriteOutage>,
     /// The start and the end of the last rest.
     rest: (u64, u64),
     /// The time out of service that is not made up for.
@@ -77,7 +76,7 @@ impl Service {
         Service { share: plan.settings().in_service.unwrap_or(0.0), rest_ms_min, ..Service::default() }
     }
 
-    pub(super) fn observe(&mut self, outage: Outage) {
+    pub(super) fn observe(&mut self, outage: WriteOutage) {
         self.outages.pop_if(|last| last.to_ms.is_none());
         self.outages.push(outage);
     }

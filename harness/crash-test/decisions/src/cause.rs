@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::{FileCall, Verb, abridged};
+use ordeal_core::DiskModel;
+use ordeal_nemesis::disk::{FileCall, Verb, abridged};
 use serde::{Deserialize, Serialize};
 
 use crate::crash::{Crash, Loss};

@@ -20,7 +20,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_campaign::internal::{Confirmation, Recurrence, Threshold};
+use ordeal_campaign::{Confirmation, Recurrence, Threshold};
 
 use crate::trial::{Company, HANG, StateResult, SubjectKind};
 

@@ -1,7 +1,7 @@
 //! A crash, and the state that it leaves.
 
-use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_core::DiskModel;
+use ordeal_nemesis::disk::Files;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

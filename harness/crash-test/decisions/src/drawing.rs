@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use ordeal_core::internal::Fate;
-use ordeal_nemesis::internal::disk::{Changes, Losses, Part, Recorded};
+use ordeal_core::Fate;
+use ordeal_nemesis::disk::{Changes, Losses, Part, Recorded};
 use serde::{Deserialize, Serialize};
 
 use crate::crash::{Crash, Moment};

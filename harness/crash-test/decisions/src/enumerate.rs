@@ -8,7 +8,7 @@ use std::iter;
 use std::ops::Range;
 
 use ordeal_campaign::Shard;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use crate::crash::{Crash, CrashKind, Loss, Moment, Tear};
 use crate::losses::{tears, unsynced_calls};

@@ -7,8 +7,8 @@ pub(crate) mod lone;
 
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 
-use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::{FileCall, Recording};
+use ordeal_core::DiskModel;
+use ordeal_nemesis::disk::{FileCall, Recording};
 
 use crate::cause::{Cause, CitedCall, SpanEnd};
 use crate::crash::{Crash, CrashKind, CrashState, Loss, Moment, StateId};

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use ordeal_campaign::Shard;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_nemesis::internal::disk::{CallFailure, CallFault, CallKind, Point};
+use ordeal_nemesis::disk::{CallFailure, CallFault, CallKind, Point};
 
 use crate::shape::combine;
 

@@ -12,8 +12,6 @@
 //! Every state is built by the disk's own rules, so it can really occur. Sources: ALICE (Pillai et al., OSDI 2014) for
 //! the states, and Pathfinder (arXiv 2503.01390) for trying one of each class first.
 
-#![doc(hidden)]
-
 mod cause;
 mod confirm_call;
 mod confirm_state;

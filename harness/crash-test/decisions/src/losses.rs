@@ -1,6 +1,6 @@
 //! The losses that are tried at one moment.
 
-use ordeal_nemesis::internal::disk::{Change, Changes, Losses, Part};
+use ordeal_nemesis::disk::{Change, Changes, Losses, Part};
 
 use crate::crash::{Loss, Tear};
 

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_nemesis::internal::disk::FileCall;
+use ordeal_nemesis::disk::FileCall;
 
 use crate::crash::Moment;
 use crate::run::RecordedRun;

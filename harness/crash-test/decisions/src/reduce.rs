@@ -3,7 +3,7 @@
 //! The functions ask an oracle whether other crashes fail. If it does not know that yet, they end with its error, and
 //! are called again from the start once it does.
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use crate::crash::{Crash, Loss, Moment};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::rc::Rc;
 
-use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::{Changes, FileCall, Losses, Recording, Replay, Verb};
+use ordeal_core::DiskModel;
+use ordeal_nemesis::disk::{Changes, FileCall, Losses, Recording, Replay, Verb};
 
 use crate::crash::{Crash, CrashState, Loss, Moment, StateId, Tear};
 use crate::losses::resolve;

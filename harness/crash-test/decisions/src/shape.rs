@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_nemesis::internal::disk::{FileCall, Recorded, Recording, masked};
+use ordeal_nemesis::disk::{FileCall, Recorded, Recording, masked};
 
 use crate::crash::Tear;
 

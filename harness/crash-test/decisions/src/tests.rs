@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
 
 use ordeal_campaign::Shard;
-use ordeal_core::Rng;
-use ordeal_core::internal::DiskModel;
-use ordeal_nemesis::internal::disk::{
+use ordeal_core::{DiskModel, Rng};
+use ordeal_nemesis::disk::{
     Change, EntryEdit, FileCall, FileId, Files, Names, Part, Recorded, Recording, Replay, Verb,
 };
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::internal::general_line;
+use ordeal_campaign::general_line;
 use serde::{Deserialize, Serialize};
 
 /// The symptom of a command or a start that does not end.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use ordeal_core::names;
 use ordeal_engine::error::{Context, Result, unusable};
 use ordeal_engine::stored::{folder, saved};
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::disk::Files;
 use ordeal_os::beneath;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

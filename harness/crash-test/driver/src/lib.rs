@@ -11,7 +11,7 @@
 //!
 //! The recording stays in the folder, so an interrupted crash test continues with the same states.
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 mod again;
 mod layout;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::{DiskModel, Settings};
 use ordeal_crash_test_decisions::CrashKind;
 use ordeal_engine::campaign::Campaign;
 use ordeal_engine::campaign::budget::Budget;

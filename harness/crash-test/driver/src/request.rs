@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use ordeal_core::Plan;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::{DiskModel, Plan};
 use ordeal_crash_test_decisions::{CrashKind, SubjectKind};
 use ordeal_engine::campaign::Options;
 use ordeal_engine::pool::run_backend::RunCommand;

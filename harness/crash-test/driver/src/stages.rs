@@ -19,7 +19,7 @@ use ordeal_crash_test_decisions::{CallScope, CrashKind, CrashScope, Explorer, ca
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
-use ordeal_nemesis::internal::disk::{CallKind, POINTS_MAX, Point};
+use ordeal_nemesis::disk::{CallKind, POINTS_MAX, Point};
 use ordeal_report::{count, thousands};
 
 use self::calls::{CallQueue, CallTrials};

@@ -5,15 +5,13 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use ordeal_core::internal::Settings;
-use ordeal_core::{CheckTime, FaultStep, Plan};
+use ordeal_core::{CheckTime, FaultStep, Plan, Settings};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::event::Events;
 use ordeal_engine::pool::run_backend::RunCommand;
 use ordeal_engine::run::resolve::resolve;
-use ordeal_nemesis::internal::{Need, Registry};
-use ordeal_planner::internal::named_disk;
-use ordeal_planner::{Resolved, RunRequest};
+use ordeal_nemesis::{Need, Registry};
+use ordeal_planner::{Resolved, RunRequest, named_disk};
 
 use crate::request::CrashTestRequest;
 

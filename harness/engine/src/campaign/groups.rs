@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::{KEPT_RUNS, Symptom};
-use ordeal_report::count;
-use ordeal_report::internal::campaign::Section;
+use ordeal_campaign::{KEPT_RUNS, Symptom};
+use ordeal_report::{Section, count};
 
 use super::kept::broken_rule;
 use super::report::{Finding, Signature, link};

@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::rules::RuleResult;
+use ordeal_campaign::Symptom;
+use ordeal_core::rules::RuleResult;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
 use ordeal_os::secrets::mask_json;
-use ordeal_report::Judged;
-use ordeal_report::internal::{ListedRule, RuleList, rule_results_of};
+use ordeal_report::{Judged, ListedRule, RuleList, rule_results_of};
 use ordeal_runner::RunDir;
 
 use crate::stored::outcome::fatal_line;

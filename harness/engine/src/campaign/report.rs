@@ -3,13 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::internal::{Impact, KnownCause, Symptom};
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_campaign::{Impact, KnownCause, Symptom};
+use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_os::secrets::mask;
-use ordeal_report::internal::campaign::{CampaignPage, RunRow, Section};
-use ordeal_report::internal::{Example, ListedRule, RuleList};
-use ordeal_report::{Case, count, shell_word};
+use ordeal_report::{CampaignPage, Case, Example, ListedRule, RuleList, RunRow, Section, count, shell_word};
 
 use crate::exit::{Body, Conclusion, Exit};
 

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::Shard;
-use ordeal_campaign::internal::KnownCause;
+use ordeal_campaign::{KnownCause, Shard};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

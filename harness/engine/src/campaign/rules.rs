@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult};
+use ordeal_core::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult};
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};
 

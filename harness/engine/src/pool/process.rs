@@ -13,7 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use ordeal_os::program::exit_code;
 use ordeal_os::threads;
-use ordeal_targets::internal::SAVED_DIR_VARIABLE;
+use ordeal_targets::SAVED_DIR_VARIABLE;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::{Impact, Order, Symptom};
+use ordeal_campaign::{Impact, Order, Symptom};
 use ordeal_core::{Plan, Timeline, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_planner::RunRequest;

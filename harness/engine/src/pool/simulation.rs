@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::internal::Order;
+use ordeal_campaign::Order;
 use ordeal_core::{Event, Judgement, Plan, VERDICT_VERSION, VerdictFile};
 use ordeal_runner::RunDir;
 

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use nix::sys::signal::Signal;
-use ordeal_campaign::internal::Impact;
+use ordeal_campaign::Impact;
 use ordeal_core::HarnessEvent;
-use ordeal_runner::RunDir;
-use ordeal_runner::internal::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
+use ordeal_runner::{FAILED_ON_FULL_DISK, RunDir, disk_full, free_bytes, names_full_disk};
 
 use crate::pool::backend::{Backend, Failure, JobResult};
 use crate::stored::saved;

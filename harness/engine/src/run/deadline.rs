@@ -32,7 +32,7 @@ pub async fn obey(out: PathBuf, progress: Arc<Progress>) {
     while !progress.is_load_over() {
         if beside(&out, REQUEST).exists() {
             let _ = fs::write(beside(&out, REPLY), "");
-            return ordeal_runner::internal::cut_load(&progress);
+            return progress.cut_load();
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -4,13 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordeal_control::{Endpoint, Server};
-use ordeal_judge::internal::{show_findings_so_far, stop_waiting_when_certain};
-use ordeal_judge::{Following, SkipFinalReads};
-use ordeal_nemesis::internal::scheduler_for;
+use ordeal_judge::{Following, SkipFinalReads, show_findings_so_far, stop_waiting_when_certain};
+use ordeal_nemesis::scheduler_for;
 use ordeal_planner::Resolved;
 use ordeal_proxy::relay::Proxy;
-use ordeal_runner::internal::{check_finished, typed_plan};
-use ordeal_runner::{LiveCluster, RunConfig, RunError};
+use ordeal_runner::{LiveCluster, RunConfig, RunError, check_finished};
 use tokio::runtime::Runtime;
 
 use crate::error::Result;
@@ -94,13 +92,13 @@ async fn follow_plan(
     stops_early: bool,
 ) -> Result<Following> {
     let cluster = Arc::new(LiveCluster::create(config).await?);
-    let _proxy = Proxy::start(&ordeal_planner::internal::stack(resolved).published, None)?;
+    let _proxy = Proxy::start(&ordeal_planner::stack(resolved).published, None)?;
     let faults = resolved.on_request.take();
     let following = Following::start(cluster.config(), stops_early);
     let _server =
         endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
     let RunConfig { plan, dir, .. } = cluster.config();
-    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(typed_plan(&cluster))).await {
+    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(cluster.typed_plan())).await {
         // The verdict names the cause and its remedy.
         Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => {
             return Ok(following);

@@ -46,7 +46,7 @@ pub fn save(dir: &RunDir, run: &RunJudged, events: &Events) -> bool {
             saved::replace(&dir.path().join("report.html"), page.as_bytes())
         })
         .and_then(|()| {
-            let mut scripts = ordeal_report::internal::scripts(&run.judgement);
+            let mut scripts = ordeal_report::scripts(&run.judgement);
             scripts.try_for_each(|(_, name, text)| saved::replace(&dir.path().join(name), text.as_bytes()))
         });
     written.map_err(|error| events.send(Event::VerdictNotSaved(error))).is_ok()

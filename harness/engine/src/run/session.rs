@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_control::{Endpoint, Owner, Server, SessionEnd, Terminal};
 use ordeal_core::{Judgement, Verdict};
-use ordeal_judge::internal::is_undecided;
+use ordeal_judge::is_undecided;
 use ordeal_planner::Resolved;
 use ordeal_proxy::relay::Proxy;
 use ordeal_report::Judged;
@@ -64,7 +64,7 @@ fn inside(
             resolved.config(recording.dir.clone(), Arc::clone(&progress), owner.or_gone(interrupt))?;
         let cluster =
             Arc::new(LiveCluster::create(RunConfig { capture: options.files.pcap.clone(), ..config }).await?);
-        let proxy = Proxy::start(&ordeal_planner::internal::stack(&resolved).published, None)?;
+        let proxy = Proxy::start(&ordeal_planner::stack(&resolved).published, None)?;
         if !options.serve {
             events.send(Event::ClusterStarting(progress));
         }

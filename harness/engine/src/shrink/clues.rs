@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::internal::Clues;
+use ordeal_campaign::Clues;
 use ordeal_core::{Anomaly, Effect, Injection, Plan, Timeline};
 use ordeal_runner::RunDir;
 

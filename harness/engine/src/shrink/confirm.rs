@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::Share;
-use ordeal_campaign::internal::{Confirmation, Recurrence, Symptom, Threshold};
+use ordeal_campaign::{Confirmation, Recurrence, Share, Symptom, Threshold};
 use ordeal_core::Plan;
 use ordeal_judge::SkipFinalReads;
 

@@ -3,8 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::path::Path;
 
-use ordeal_campaign::internal::Symptom;
-use ordeal_campaign::{Candidate, Moment, Outcome};
+use ordeal_campaign::{Candidate, Moment, Outcome, Symptom};
 use ordeal_core::Plan;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -3,12 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::internal::{Recurrence, Threshold};
-use ordeal_campaign::{Share, Shrinker};
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Limits, Plan, Timeline};
+use ordeal_campaign::{Recurrence, Share, Shrinker, Threshold};
+use ordeal_core::{Limits, NodeNames, Plan, Timeline};
 use ordeal_planner::workload_of_run;
-use ordeal_report::internal::{faults_of_last_failure, plan_size};
+use ordeal_report::{faults_of_last_failure, plan_size};
 use ordeal_runner::RunDir;
 
 use super::outcomes::SHRINK_FOLDER;

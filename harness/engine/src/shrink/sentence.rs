@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::{Hit, Marks, name_and_hit};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Effect, FaultStep, FaultWindow, Plan};
-use ordeal_nemesis::internal::Registry;
+use ordeal_core::{Effect, FaultStep, FaultWindow, Hit, Marks, Plan, name_and_hit};
+use ordeal_nemesis::Registry;
 
 /// More faults than this are only counted.
 const LISTED_MAX: usize = 3;

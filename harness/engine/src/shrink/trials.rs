@@ -4,12 +4,10 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::internal::{Symptom, hurry};
-use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Trial};
+use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Symptom, Trial, hurry};
 use ordeal_judge::SkipFinalReads;
 
-use super::outcomes::SHRINK_FOLDER;
-use super::outcomes::{Entry, Origin, Recalled};
+use super::outcomes::{Entry, Origin, Recalled, SHRINK_FOLDER};
 use super::result::MEASURING_RUNS;
 use crate::campaign::Campaign;
 use crate::campaign::groups::Groups;

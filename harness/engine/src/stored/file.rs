@@ -75,7 +75,7 @@ fn open_copying(path: &Path, options: &ReadOptions, copy: PipeCopy) -> Result<(R
     let bytes = Box::new(Counting { bytes, read: Arc::clone(&reading.read), copy });
     let mut reader = or_usage(path, Reader::open(bytes, options))?;
     if let Some(file) = file {
-        reader = ordeal_formats::internal::with_file(reader, file, Arc::clone(&reading.read));
+        reader = ordeal_formats::with_file(reader, file, Arc::clone(&reading.read));
     }
     Ok((reader, reading))
 }

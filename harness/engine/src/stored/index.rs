@@ -10,8 +10,7 @@ use std::time::UNIX_EPOCH;
 
 use ordeal_core::sorting::sort_by;
 use ordeal_os::beneath;
-use ordeal_report::INDEX_MARK;
-use ordeal_report::internal::{INDEX_FILE, IndexRow, RESULTS, index_above, index_of};
+use ordeal_report::{INDEX_FILE, INDEX_MARK, IndexRow, RESULTS, index_above, index_of};
 use ordeal_runner::RunDir;
 
 use self::cache::Cache;
@@ -181,5 +180,5 @@ pub fn began(run: &Path, plan: &Path) -> Option<String> {
         return Some(stamp.to_owned());
     }
     let since = fs::metadata(plan).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
-    Some(ordeal_formats::internal::compact_utc(since.as_secs()))
+    Some(ordeal_formats::compact_utc(since.as_secs()))
 }

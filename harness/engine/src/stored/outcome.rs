@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::Moment;
-use ordeal_campaign::internal::{Symptom, general_line};
-use ordeal_core::internal::KNOWN_AS;
-use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
+use ordeal_campaign::{Moment, Symptom, general_line};
+use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, KNOWN_AS, Phase, RunEvent, Verdict};
 use ordeal_os::text::without_colours;
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;

@@ -1,8 +1,7 @@
 //! A stored campaign may be somebody else's, so a step that is read from it must not decide which program is started.
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Effect, FaultStep, Plan};
-use ordeal_nemesis::internal::Registry;
+use ordeal_core::{Effect, FaultStep, Marks, Plan};
+use ordeal_nemesis::Registry;
 use serde_json::Value;
 
 /// The arguments of a restart that differ between runs.

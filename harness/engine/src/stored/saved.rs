@@ -95,7 +95,7 @@ pub fn history_of_verdict(dir: &RunDir, plan: &Plan, judgement: &mut Judgement) 
     if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
         ordeal_report::note_faults(judgement, &history);
     }
-    ordeal_judge::internal::note_rules_of_run(judgement, &history, plan);
+    ordeal_judge::note_rules_of_run(judgement, &history, plan);
     history
 }
 

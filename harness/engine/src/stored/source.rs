@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_core::Plan;
-use ordeal_judge::internal::is_about_time;
+use ordeal_judge::is_about_time;
 use ordeal_planner::RunRequest;
 use ordeal_runner::RunDir;
 

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_formats::internal::compact_utc;
+use ordeal_formats::compact_utc;
 
 /// The present time in UTC, like `20261218T164547Z`.
 pub fn now() -> String {

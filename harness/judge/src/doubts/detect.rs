@@ -1,8 +1,7 @@
 //! Finds the doubts that the history, the files and the findings of a run give rise to.
 
-use ordeal_core::internal::rules::{CheckerRules, RuleOutcome};
-use ordeal_core::internal::{Caveat, TypedPlan};
-use ordeal_core::{Event, HarnessEvent, History, Phase, RunEvent, Verdict, names};
+use ordeal_core::rules::{CheckerRules, RuleOutcome};
+use ordeal_core::{Caveat, Event, HarnessEvent, History, Phase, RunEvent, TypedPlan, Verdict, names};
 use ordeal_runner::RunDir;
 
 use super::{Doubt, Unfinished, Unreadable, needs_claim};

@@ -1,6 +1,6 @@
 //! Tests each condition under which a doubt arises, matters and covers a finding.
 
-use ordeal_checkers::internal::keyless_anomaly;
+use ordeal_checkers::keyless_anomaly;
 use ordeal_core::{Event, HarnessEvent, Phase};
 use serde_json::{Value, json};
 

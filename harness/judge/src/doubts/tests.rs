@@ -1,9 +1,8 @@
 use std::collections::BTreeSet;
 
-use ordeal_checkers::internal::keyless_anomaly;
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule, RuleOutcome};
-use ordeal_core::{Event, HarnessEvent, Judgement, Phase, Plan, RunEvent};
+use ordeal_checkers::keyless_anomaly;
+use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome};
+use ordeal_core::{Event, HarnessEvent, Judgement, Phase, Plan, RunEvent, TimeBound};
 use serde_json::{Value, json};
 
 use super::*;
@@ -145,9 +144,7 @@ fn a_fault_that_is_not_claimed_excuses_only_a_late_recovery() {
         let mut plan = Plan::nothing("lock", "mine");
         plan.promise.insert("unclaimed".to_owned(), unclaimed.to_owned());
         let mut findings = vec![(Answers, invalid("checker", &[anomaly]))];
-        if let Some(doubt) =
-            detect::excused(&ordeal_core::internal::TypedPlan::of(&plan), &history, &findings)
-        {
+        if let Some(doubt) = detect::excused(&ordeal_core::TypedPlan::of(&plan), &history, &findings) {
             doubt.apply(&mut findings, &history);
         }
         assert_eq!(judgement(findings).verdict, expected, "{unclaimed} {anomaly}");

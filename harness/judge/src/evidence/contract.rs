@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Event, EventKind, History, Judgement, Operation};
-use ordeal_report::internal::{Terms, Wording, abridged};
+use ordeal_report::{Terms, Wording, abridged};
 use serde_json::Value;
 
 use super::divergence;

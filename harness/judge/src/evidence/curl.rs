@@ -9,12 +9,10 @@ mod tests;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use ordeal_core::internal::NodeNames;
-use ordeal_core::{Event, History, Judgement, RunEvent, Topology, names};
+use ordeal_core::{Event, History, Judgement, NodeNames, RunEvent, Topology, names};
 use ordeal_os::secrets;
-use ordeal_report::internal::note_commands;
-use ordeal_report::{plain_json, shell_word};
-use ordeal_workloads::internal::{HttpExchange, http_request, probe_requests};
+use ordeal_report::{note_commands, plain_json, shell_word};
+use ordeal_workloads::{HttpExchange, http_request, probe_requests};
 use serde_json::Value;
 
 /// What a path and its query may have besides letters and digits.

@@ -1,9 +1,9 @@
 //! Restates that replicas differ, with the fields of their responses.
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Operation};
-use ordeal_report::internal::{Terms, abridged};
+use ordeal_report::{Terms, abridged};
 use serde_json::Value;
 
 use super::quotations::CHARS;

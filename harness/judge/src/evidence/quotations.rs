@@ -2,7 +2,7 @@
 
 use ordeal_checkers::format::Asked;
 use ordeal_core::Operation;
-use ordeal_report::internal::{Request, abridged};
+use ordeal_report::{Request, abridged};
 use serde_json::Value;
 
 /// The longest body in a message.

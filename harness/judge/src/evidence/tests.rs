@@ -2,8 +2,7 @@ use std::path::Path;
 
 use ordeal_checkers::{Convergence, Linearizable, Register};
 use ordeal_core::{Checker, Event, History, Judgement};
-use ordeal_report::internal::Request;
-use ordeal_report::{Judged, Operations, Style};
+use ordeal_report::{Judged, Operations, Request, Style};
 use serde_json::{Value, json};
 
 use super::contract::restate;
@@ -37,7 +36,7 @@ fn history(operations: &[(&str, Value)]) -> History {
 fn restated(checker: &dyn Checker, history: &History) -> Judgement {
     let mut judgement = Judgement::of(vec![checker.check(history)]);
     restate(&mut judgement, history, Path::new(""), &terms);
-    ordeal_report::internal::note_exchanges(&mut judgement, history, &terms);
+    ordeal_report::note_exchanges(&mut judgement, history, &terms);
     judgement
 }
 

@@ -1,8 +1,7 @@
 use std::ops::Range;
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::rules::RuleOutcome;
-use ordeal_core::{Condition, FaultReport, HarnessEvent, History, Plan, Role, RunEvent};
+use ordeal_core::rules::RuleOutcome;
+use ordeal_core::{Condition, FaultReport, HarnessEvent, History, Plan, Role, RunEvent, Settings};
 use serde_json::Value;
 
 use super::*;

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::seconds;
-use ordeal_core::internal::Reach;
-use ordeal_core::{Event, FaultReport, FaultStep, HarnessEvent, InjectionId, Plan, names};
+use ordeal_core::{Event, FaultReport, FaultStep, HarnessEvent, InjectionId, Plan, Reach, names};
 use serde_json::Value;
 
 /// An injection or a skipped step.

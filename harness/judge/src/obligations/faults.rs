@@ -3,9 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::{Reach, TypedPlan};
-use ordeal_core::{Event, FaultReport, Plan, RunEvent};
-use ordeal_nemesis::internal::{Feature, Registry};
+use ordeal_core::{Event, FaultReport, Plan, Reach, RunEvent, TypedPlan};
+use ordeal_nemesis::{Feature, Registry};
 
 use super::clauses::{self, Clause};
 use super::tally::Tally;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use ordeal_checkers::format::{count, cut};
 use ordeal_core::{Effect, Event, EventKind, Key, Operation, Phases, Timeline};
-use ordeal_workloads::internal::{FinalRead, ReadBack};
+use ordeal_workloads::{FinalRead, ReadBack};
 
 use super::tally::Tally;
 use super::unmet::Unmet;
@@ -126,8 +126,7 @@ impl FinalReads {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::TypedPlan;
-    use ordeal_core::{HarnessEvent, Phase, Plan};
+    use ordeal_core::{HarnessEvent, Phase, Plan, TypedPlan};
     use serde_json::json;
 
     use super::*;
@@ -135,7 +134,7 @@ mod tests {
     fn reason(error: &str) -> String {
         let workload = (ordeal_workloads::find("register").unwrap().build)();
         let plan = TypedPlan::of(&Plan::nothing("register", "x"));
-        let mut reads = FinalReads::new(ordeal_workloads::internal::read_back(&*workload, &plan), false);
+        let mut reads = FinalReads::new(ordeal_workloads::read_back(&*workload, &plan), false);
         reads.mark(&Event { index: 2, ..HarnessEvent::Phase(Phase::FinalReads).at(2) });
         for (call, f, kind) in [(0, "write", EventKind::Ok), (3, "read", EventKind::Fail)] {
             let invoke = json!({ "index": call, "time": call, "process": 0, "type": "invoke", "f": f, "key": 0, "value": 1 });

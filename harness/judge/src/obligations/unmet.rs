@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 use ordeal_checkers::format::{count, cut, listed, quoted};
 use ordeal_core::{Event, Key};
-use ordeal_runner::internal::is_lasting;
+use ordeal_runner::is_lasting;
 
 pub(crate) const REMEDY: &str = "Check the run directory as it was recorded, or repeat the run";
 /// The most keys that a sentence names, and the most characters of each.

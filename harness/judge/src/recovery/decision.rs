@@ -1,9 +1,7 @@
 //! Decides whether a symptom is a violation, or why it is in doubt. `words` says the result.
 
-use ordeal_core::internal::{Damage, TypedPlan};
-use ordeal_core::{Effect, Event, HarnessEvent, RunEvent, Timeline, Topology, names};
-use ordeal_runner::internal::is_lasting;
-use ordeal_runner::{LogTimes, RunDir};
+use ordeal_core::{Damage, Effect, Event, HarnessEvent, RunEvent, Timeline, Topology, TypedPlan, names};
+use ordeal_runner::{LogTimes, RunDir, is_lasting};
 
 use super::symptoms::{Seen, Symptom};
 use crate::node_logs::Life;

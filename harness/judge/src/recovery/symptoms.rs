@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::cut;
-use ordeal_core::internal::TypedPlan;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, RunEvent};
-use ordeal_runner::internal::is_timeout;
-use ordeal_workloads::internal::find_pattern;
+use ordeal_core::{
+    CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, RunEvent, TypedPlan,
+};
+use ordeal_runner::is_timeout;
+use ordeal_workloads::find_pattern;
 
 use crate::node_logs::Life;
 

@@ -1,6 +1,5 @@
-use ordeal_core::internal::Settings;
 use ordeal_core::{
-    Effect, Effects, EventKind, FaultReport, History, InjectionId, NodeExit, Plan, Restart, Role,
+    Effect, Effects, EventKind, FaultReport, History, InjectionId, NodeExit, Plan, Restart, Role, Settings,
 };
 use serde_json::json;
 

@@ -3,9 +3,8 @@
 use std::fmt;
 
 use ordeal_checkers::format::{cut, quoted};
-use ordeal_checkers::internal::{keyless_anomaly, last_change_of_files};
-use ordeal_core::Anomaly;
-use ordeal_core::internal::{Alternatives, Settings, TimeBound};
+use ordeal_checkers::{keyless_anomaly, last_change_of_files};
+use ordeal_core::{Alternatives, Anomaly, Settings, TimeBound};
 use ordeal_os::text::without_colours;
 use serde_json::json;
 

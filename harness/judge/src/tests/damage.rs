@@ -3,10 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_checkers::internal::keyless_anomaly;
+use ordeal_checkers::keyless_anomaly;
 use ordeal_core::assertions::Demand;
-use ordeal_core::internal::Obligation;
-use ordeal_core::{Check, CheckTime, Finding, HarnessEvent, Phase, Rng, Verdict};
+use ordeal_core::{Check, CheckTime, Finding, HarnessEvent, Obligation, Phase, Rng, Verdict};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 

@@ -2,8 +2,7 @@
 //!
 //! Each is brief, and then lasts for as long as the system does not serve. The long trial is the split.
 
-use ordeal_core::internal::Disruption;
-use ordeal_core::{Condition, names};
+use ordeal_core::{Condition, Disruption, names};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};

@@ -1,7 +1,6 @@
 //! A burst of clients in the warm-up. It is no fault, so it has no steps.
 
-use ordeal_core::internal::{BURST_STAGE, Marks, Settings};
-use ordeal_core::{FaultStep, Plan};
+use ordeal_core::{BURST_STAGE, FaultStep, Marks, Plan, Settings};
 
 use super::stage::{Facts, LeftOut, Stage, Steps, WITHOUT_LIMITS};
 

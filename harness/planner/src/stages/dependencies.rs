@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{Rng, Role, names};
+use ordeal_core::{Marks, Rng, Role, names};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut};

@@ -7,8 +7,7 @@
 //! - The store fails when a restarted server has just begun to use it.
 
 use ordeal_core::arguments::log_between;
-use ordeal_core::internal::{FirstUse, Marks};
-use ordeal_core::{Condition, Trigger, names};
+use ordeal_core::{Condition, FirstUse, Marks, Trigger, names};
 
 use super::dependencies::{Dependencies, Dependency};
 use super::script::Script;

@@ -1,7 +1,6 @@
 //! A failover by each kind of fault. Random faults are too short to replace most primaries.
 
-use ordeal_core::Condition;
-use ordeal_core::internal::FAILOVER_STAGE;
+use ordeal_core::{Condition, FAILOVER_STAGE};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};

@@ -2,9 +2,8 @@
 //!
 //! Stages are taken in the order of their priority until the next does not fit, so a longer run never loses one.
 
-use ordeal_core::internal::{BURST_STAGE, Marks, RANDOM_STAGE};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Condition, FaultStep};
+use ordeal_core::{BURST_STAGE, Condition, FaultStep, Marks, RANDOM_STAGE};
 
 use super::script::RECOVERY_MS;
 use super::stage::{Facts, LeftOut, Stage, Steps};

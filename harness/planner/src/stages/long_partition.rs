@@ -3,8 +3,7 @@
 //! Such a system needs no failover, so no other fault lasts until its nodes give up on each other, and repair what they
 //! have missed. Meanwhile, the other nodes go on deleting, and run their actions, such as a compaction.
 
-use ordeal_core::internal::Reads;
-use ordeal_core::{Condition, names};
+use ordeal_core::{Condition, Reads, names};
 
 use super::script::{RECOVERY_MS, Script, mark_as_long};
 use super::stage::{Facts, LeftOut, Stage, Steps};

@@ -1,7 +1,6 @@
 //! A power loss of all nodes. A kill leaves the kernel's cache, so only this shows whether a write was synced.
 
-use ordeal_core::Condition;
-use ordeal_core::internal::POWER_LOSS_STAGE;
+use ordeal_core::{Condition, POWER_LOSS_STAGE};
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, MissingFault, Stage, Steps};

@@ -1,6 +1,6 @@
 //! The random faults, which fill the time that the other stages leave. The nemesis draws them once that time is known.
 
-use ordeal_core::internal::RANDOM_STAGE;
+use ordeal_core::RANDOM_STAGE;
 
 use super::stage::{Facts, LeftOut, Stage, Steps};
 

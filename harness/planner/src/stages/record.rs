@@ -1,8 +1,7 @@
 //! Records in a plan which stages it has, and says for each other one what brings it back.
 
-use ordeal_core::Plan;
-use ordeal_core::internal::{Marks, RANDOM_STAGE, Settings};
 use ordeal_core::names::meant;
+use ordeal_core::{Marks, Plan, RANDOM_STAGE, Settings};
 
 use super::layout::Layout;
 use super::stage::{LeftOut, MissingFault};

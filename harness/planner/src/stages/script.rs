@@ -1,8 +1,7 @@
 //! Collects the steps of a stage, as far as their faults are allowed and available.
 
-use ordeal_core::internal::Marks;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Condition, FaultStep, Rng};
+use ordeal_core::{Condition, FaultStep, Marks, Rng};
 use ordeal_nemesis::{Asked, arguments};
 
 use super::stage::{Facts, LeftOut, MissingFault, Steps};
@@ -69,7 +68,7 @@ impl<'a> Script<'a> {
         let Facts { setting, topology, actions, allowed, build, .. } = self.facts;
         let not_allowed = || MissingFault::NotAllowed(name.to_owned());
         let unavailable = |why| MissingFault::Unavailable { fault: name.to_owned(), why };
-        let wanted = ordeal_nemesis::internal::steady_clause(name, words, actions).map_err(unavailable)?;
+        let wanted = ordeal_nemesis::steady_clause(name, words, actions).map_err(unavailable)?;
         let clause = match allowed {
             Some(allowed) => allowed.fit(&wanted).ok_or_else(not_allowed)?,
             None => wanted.clone(),

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::internal::{Disruption, Properties};
-use ordeal_core::{Condition, Fault, FaultStep, Rng, Topology};
+use ordeal_core::{Condition, Disruption, Fault, FaultStep, Properties, Rng, Topology};
 use ordeal_nemesis::{Kind, Setting};
 
 use crate::allowed::AllowedFaults;

@@ -1,7 +1,6 @@
 //! Keeps standbys away for longer than a failover took, so that their sessions and leases end while the primary stays.
 
-use ordeal_core::Condition;
-use ordeal_core::internal::Marks;
+use ordeal_core::{Condition, Marks};
 
 use super::failover;
 use super::script::Script;

@@ -1,8 +1,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_core::internal::{FirstUse, Marks, Settings, Step};
-use ordeal_core::{Condition, FaultStep, Plan, Trigger};
+use ordeal_core::{Condition, FaultStep, FirstUse, Marks, Plan, Settings, Step, Trigger};
 use serde_json::json;
 
 use super::table::STAGES;

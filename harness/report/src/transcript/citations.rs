@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use ordeal_core::Anomaly;
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 
 use crate::blamed::{blamed, is_proof};
 

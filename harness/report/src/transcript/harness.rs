@@ -2,9 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::suite::{Repetition, SuiteEvent};
-use ordeal_core::internal::{NodeNames, PROBE_EVENT, TestEvent, TestOutcome};
-use ordeal_core::{Event, FaultWindow, HarnessEvent, History, Phase, RunEvent, Timeline};
+use ordeal_core::suite::{Repetition, SuiteEvent};
+use ordeal_core::{
+    Event, FaultWindow, HarnessEvent, History, NodeNames, PROBE_EVENT, Phase, RunEvent, TestEvent,
+    TestOutcome, Timeline,
+};
 
 use super::row::{Content, Row};
 use crate::during::Faults;

@@ -1,4 +1,4 @@
-use ordeal_core::internal::rules::Marked;
+use ordeal_core::rules::Marked;
 use ordeal_core::{FaultReport, HarnessEvent, Key, NodeExit, Phase, RunEvent};
 use serde_json::{Value, json};
 

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::Container;
-use ordeal_core::internal::{Caveat, CaveatKind};
 use ordeal_core::speed::in_real_time;
+use ordeal_core::{Caveat, CaveatKind, Container};
 use ordeal_os::threads;
 use serde_json::json;
 use tokio::time::{sleep, timeout};

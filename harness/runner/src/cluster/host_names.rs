@@ -3,8 +3,7 @@
 use std::fmt::Write;
 use std::net::Ipv4Addr;
 
-use ordeal_core::internal::ComposeService;
-use ordeal_core::{ClusterSpec, Container, NodeSpec, Topology};
+use ordeal_core::{ClusterSpec, ComposeService, Container, NodeSpec, Topology};
 use tokio::task::JoinSet;
 
 use crate::sandbox::Replaced;

@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use ordeal_core::Container;
-use ordeal_core::internal::TimeLimit;
 use ordeal_core::speed::in_real_time;
+use ordeal_core::{Container, TimeLimit};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

@@ -1,7 +1,6 @@
 //! What to change in a Compose file if one of its services does not start, or fails where it would not under Docker.
 
-use ordeal_core::Container;
-use ordeal_core::internal::Lack;
+use ordeal_core::{Container, Lack};
 
 use super::container::Unready;
 use crate::sandbox::are_ulimits_granted;
@@ -125,7 +124,7 @@ pub(super) fn for_unready(container: &Container, unready: Option<&Unready>) -> S
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::ComposeService;
+    use ordeal_core::ComposeService;
 
     use super::*;
 

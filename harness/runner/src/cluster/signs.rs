@@ -209,7 +209,7 @@ impl Signs {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::ComposeService;
+    use ordeal_core::ComposeService;
 
     use super::*;
 

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::Expectation;
-use ordeal_core::{Cluster, Condition, InjectionId, RunEvent};
+use ordeal_core::{Cluster, Condition, Expectation, InjectionId, RunEvent};
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::{ConnectionRule, FirstUse, Mishap};
-use ordeal_core::{Cluster, End};
+use ordeal_core::{Cluster, ConnectionRule, End, FirstUse, Mishap};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 

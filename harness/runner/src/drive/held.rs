@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{Arming, Nemesis, Step, TrialPart};
-use ordeal_core::{RunEvent, names};
+use ordeal_core::{Arming, Nemesis, RunEvent, Step, TrialPart, names};
 use tokio::sync::{mpsc, watch};
 
 use super::injections::{Attempt, Injections, Permit};

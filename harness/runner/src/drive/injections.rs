@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::internal::{Aimed, Arming, Nemesis, Step};
 use ordeal_core::{
-    Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Probe, fault_in_words, names,
+    Aimed, Arming, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Nemesis, Probe, Step,
+    fault_in_words, names,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;

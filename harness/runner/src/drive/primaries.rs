@@ -2,8 +2,7 @@
 
 use std::sync::MutexGuard;
 
-use ordeal_core::Cluster;
-use ordeal_core::internal::Step;
+use ordeal_core::{Cluster, Step};
 
 use super::{Driver, Primaries};
 

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::Arming;
+use ordeal_core::{Arming, FaultStep};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
@@ -18,31 +17,6 @@ type Outcome = Result<Option<Injected>, CallError>;
 pub struct Armed {
     arming: Arc<Arming>,
     task: JoinHandle<Outcome>,
-}
-
-/// Like [`LiveCluster::inject`], but returns as soon as the fault waits for its point: a call on a disk, or a line in a
-/// log. Any other fault fires at once.
-///
-/// # Errors
-/// Why it cannot be armed now.
-pub async fn arm(cluster: &Arc<LiveCluster>, step: FaultStep) -> Result<Armed, CallError> {
-    let arming = Arc::new(Arming::default());
-    let injection = inject(Arc::clone(cluster), step, Arc::clone(&arming), cluster.is_ending.subscribe());
-    let (running, ended) = oneshot::channel::<()>();
-    let task = tokio::spawn(async move {
-        let _running = running;
-        injection.await
-    });
-    let mut armed = Armed { arming, task };
-    tokio::select! {
-        () = armed.arming.armed.wait() => {}
-        _ = ended => {}
-    }
-    if !armed.arming.armed.is_set() && !armed.has_fired() {
-        // Only an error ends the task so early.
-        armed.outcome().await?;
-    }
-    Ok(armed)
 }
 
 impl Armed {
@@ -93,5 +67,32 @@ async fn inject(
         Ok(injected) if has_missed => cluster.heal(Some(injected.id)).await.map(|_| None),
         Err(CallError::NotProved { .. }) if has_missed => Ok(None),
         injected => injected.inspect(|_| arming.fired.set()).map(Some),
+    }
+}
+
+impl LiveCluster {
+    /// Like [`LiveCluster::inject`], but returns as soon as the fault waits for its point: a call on a disk, or a line in a
+    /// log. Any other fault fires at once.
+    ///
+    /// # Errors
+    /// Why it cannot be armed now.
+    pub async fn arm(self: &Arc<Self>, step: FaultStep) -> Result<Armed, CallError> {
+        let arming = Arc::new(Arming::default());
+        let injection = inject(Arc::clone(self), step, Arc::clone(&arming), self.is_ending.subscribe());
+        let (running, ended) = oneshot::channel::<()>();
+        let task = tokio::spawn(async move {
+            let _running = running;
+            injection.await
+        });
+        let mut armed = Armed { arming, task };
+        tokio::select! {
+            () = armed.arming.armed.wait() => {}
+            _ = ended => {}
+        }
+        if !armed.arming.armed.is_set() && !armed.has_fired() {
+            // Only an error ends the task so early.
+            armed.outcome().await?;
+        }
+        Ok(armed)
     }
 }

@@ -8,8 +8,7 @@ pub(crate) mod writes;
 
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
-use ordeal_core::{Ask, BoxFuture, CheckTime, HarnessEvent, Next, Phase, RunEvent, names};
+use ordeal_core::{Ask, BoxFuture, CheckTime, HarnessEvent, Next, Phase, RunEvent, TimeLimit, names};
 use tokio::time::Instant;
 
 use self::catch_up::{CaughtUp, STALL_TIMEOUT, outstanding, read, read_until_settled};

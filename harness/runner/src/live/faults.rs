@@ -3,8 +3,7 @@
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::internal::{Arming, Step};
-use ordeal_core::{BoxFuture, FaultReport, FaultStep, InjectionId};
+use ordeal_core::{Arming, BoxFuture, FaultReport, FaultStep, InjectionId, Step};
 
 use super::LiveCluster;
 use super::requested::{Healed, Injected, OnRequest, Requested};

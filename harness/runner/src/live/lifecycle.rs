@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{Nemesis, SetupStage, TimeLimit, TypedPlan, nemesis_of};
-use ordeal_core::{Cluster, ClusterSpec, Fabric, LinkRule, Regions, Rng, Role};
+use ordeal_core::{
+    Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Regions, Rng, Role, SetupStage, TimeLimit, TypedPlan,
+    nemesis_of,
+};
 use tokio::task::JoinSet;
 
 use crate::advance::Awaited;

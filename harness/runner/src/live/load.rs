@@ -20,14 +20,6 @@ const LAST_RETRIES: Duration = Duration::from_secs(5);
 /// A client that stays connected after the load, with the operations that it sends after the healing.
 pub(super) type Staying = (Connection, Vec<Op>);
 
-/// Prepares the system for the workload's operations, as the first of them would.
-///
-/// # Errors
-/// Why that has failed.
-pub async fn open_workload(cluster: &LiveCluster) -> Result<(), RunError> {
-    cluster.open().await
-}
-
 impl LiveCluster {
     /// Starts the workload's load, unless it is running. After a stop it continues where it was.
     ///
@@ -183,7 +175,7 @@ impl LiveCluster {
     }
 
     /// Prepares the system for the workload's operations, once.
-    pub(super) async fn open(&self) -> Result<(), RunError> {
+    pub async fn open(&self) -> Result<(), RunError> {
         let opening = || async {
             let (workload, plan) = (&self.config.workload, &self.clients.plan);
             self.clients

@@ -8,8 +8,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use ordeal_core::internal::{TimeLimit, writes_fresh_key};
-use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, Outcome, Phase};
+use ordeal_core::{BoxFuture, CheckTime, Cluster, Event, Outcome, Phase, TimeLimit, writes_fresh_key};
 use tokio::time::Instant;
 
 use super::LiveCluster;
@@ -49,28 +48,6 @@ pub enum Start {
     Slow(String),
     /// A node has exited, or could not be started.
     Failed(String),
-}
-
-/// Like [`LiveCluster::start`]. Returns the time of the history at which the setup began, which `began_ns`
-/// also has if the start fails later.
-///
-/// # Errors
-/// Why the system did not come up.
-pub async fn start_timing_setup(cluster: &LiveCluster, began_ns: &OnceLock<u64>) -> Result<u64, RunError> {
-    let time = || *began_ns.get_or_init(|| cluster.journal.now());
-    let at_setup = || {
-        time();
-        Setup::Run
-    };
-    cluster.start_with(cluster.first_start_limit(), &at_setup).await.map(|()| time())
-}
-
-/// Runs the workload's opening operations.
-///
-/// # Errors
-/// If one does not succeed.
-pub async fn open(cluster: &LiveCluster) -> Result<(), RunError> {
-    cluster.open().await
 }
 
 /// A cluster after a crash of all its nodes.
@@ -122,7 +99,7 @@ impl Recovery {
             let began = Instant::now();
             let setup = if self.stage == Stage::SettingUp { Setup::Stop } else { Setup::Skip };
             let started = match self.stage {
-                Stage::Starting => start_timing_setup(cluster, &OnceLock::new()).await,
+                Stage::Starting => cluster.start_timing_setup(&OnceLock::new()).await,
                 _ => cluster
                     .start_with(cluster.recovery_limit, &|| setup)
                     .await
@@ -295,5 +272,21 @@ impl Recovery {
 
     fn is_complete(&self) -> bool {
         self.cluster.clients.end_state().is_none_or(|state| state.outstanding() == 0)
+    }
+}
+
+impl LiveCluster {
+    /// Like [`LiveCluster::start`]. Returns the time of the history at which the setup began, which `began_ns`
+    /// also has if the start fails later.
+    ///
+    /// # Errors
+    /// Why the system did not come up.
+    pub async fn start_timing_setup(&self, began_ns: &OnceLock<u64>) -> Result<u64, RunError> {
+        let time = || *began_ns.get_or_init(|| self.journal.now());
+        let at_setup = || {
+            time();
+            Setup::Run
+        };
+        self.start_with(self.first_start_limit(), &at_setup).await.map(|()| time())
     }
 }

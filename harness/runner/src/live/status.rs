@@ -6,10 +6,9 @@ use std::time::Duration;
 use ordeal_core::Cluster;
 
 use super::LiveCluster;
-use crate::CallError;
 use crate::advance::Deadline;
 use crate::cluster::OnExit;
-use crate::log_tail;
+use crate::{CallError, log_tail};
 
 /// A node at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,21 +66,21 @@ impl LiveCluster {
         }
         cluster.explain_unready(&unready).await.map_or(Ok(()), |why| Err(CallError::NotReady(why)))
     }
-}
 
-/// How a node has ended that stays down, unless it is a job that is done.
-pub fn exit_status(cluster: &LiveCluster, node: usize) -> Option<String> {
-    let nodes = &cluster.driver.as_ref()?.cluster.0;
-    if nodes.stays_idle(node) { None } else { nodes.exit_status(node) }
-}
+    /// How a node has ended that stays down, unless it is a job that is done.
+    pub fn exit_status(&self, node: usize) -> Option<String> {
+        let nodes = &self.driver.as_ref()?.cluster.0;
+        if nodes.stays_idle(node) { None } else { nodes.exit_status(node) }
+    }
 
-/// How often a node has ended by itself, and how it ended the last time, also if it runs again.
-pub fn exits(cluster: &LiveCluster, node: usize) -> (u64, String) {
-    cluster.driver.as_ref().map(|driver| driver.cluster.0.exits(node)).unwrap_or_default()
-}
+    /// How often a node has ended by itself, and how it ended the last time, also if it runs again.
+    pub fn exits(&self, node: usize) -> (u64, String) {
+        self.driver.as_ref().map(|driver| driver.cluster.0.exits(node)).unwrap_or_default()
+    }
 
-/// The lines of a node's logs that best explain a failure.
-pub fn telling_lines(cluster: &LiveCluster, node: usize) -> Vec<String> {
-    let logs = cluster.node_status(node).map(|status| status.logs).unwrap_or_default();
-    log_tail::telling_lines(logs.into_iter())
+    /// The lines of a node's logs that best explain a failure.
+    pub fn telling_lines(&self, node: usize) -> Vec<String> {
+        let logs = self.node_status(node).map(|status| status.logs).unwrap_or_default();
+        log_tail::telling_lines(logs.into_iter())
+    }
 }

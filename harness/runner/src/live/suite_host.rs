@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
-use ordeal_core::internal::suite::{IDLE, STACKS, STACKS_FILE, SUITE_FOLDER};
+use ordeal_core::suite::{IDLE, STACKS, STACKS_FILE, SUITE_FOLDER};
 use ordeal_core::{Cluster, Container};
 use ordeal_os::mutex::lock;
 use ordeal_os::tcp;

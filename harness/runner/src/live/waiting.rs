@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
-use ordeal_core::{HarnessEvent, RunEvent, names};
+use ordeal_core::{HarnessEvent, RunEvent, TimeLimit, names};
 
 use super::LiveCluster;
 use crate::advance::{Awaited, Deadline, Sign};
@@ -18,7 +17,7 @@ const IDLE_WATCH: Duration = Duration::from_secs(4);
 impl LiveCluster {
     /// Begins a wait for the healed system, of the plan's length.
     pub(super) fn deadline(&self) -> Deadline {
-        deadline(self, self.recovery_limit)
+        self.deadline_within(self.recovery_limit)
     }
 
     /// A round of reads in which all nodes get retries until the deadline.
@@ -81,6 +80,29 @@ impl LiveCluster {
         }
         Ok(())
     }
+
+    /// Begins a wait during which the nodes are watched for progress.
+    pub fn deadline_within(&self, limit: TimeLimit) -> Deadline {
+        match &self.driver {
+            Some(driver) => driver.cluster.0.deadline(limit),
+            None => Deadline::fixed(limit.timeout()),
+        }
+    }
+
+    /// Waits until all members are ready, or one has exited.
+    pub async fn until_ready(&self, limit: TimeLimit) -> Readiness {
+        let Some(driver) = &self.driver else { return Readiness::Ready };
+        let nodes = &driver.cluster.0;
+        let deadline = nodes.deadline(limit);
+        let unready = self.unready_at(&deadline, nodes.members(), OnExit::GiveUp).await;
+        if let Some(node) = nodes.exited().into_iter().find(|&node| !nodes.stays_idle(node)) {
+            return Readiness::Exited(node);
+        }
+        match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
+            Some((node, sign)) => Readiness::Late(node, Some(sign)),
+            None => unready.first().map_or(Readiness::Ready, |&node| Readiness::Late(node, None)),
+        }
+    }
 }
 
 /// How a wait for all members has ended.
@@ -92,27 +114,4 @@ pub enum Readiness {
     Exited(usize),
     /// This one is not ready, with its latest sign of progress if it is making any.
     Late(usize, Option<Sign>),
-}
-
-/// Begins a wait during which the nodes are watched for progress.
-pub fn deadline(cluster: &LiveCluster, limit: TimeLimit) -> Deadline {
-    match &cluster.driver {
-        Some(driver) => driver.cluster.0.deadline(limit),
-        None => Deadline::fixed(limit.timeout()),
-    }
-}
-
-/// Waits until all members are ready, or one has exited.
-pub async fn until_ready(cluster: &LiveCluster, limit: TimeLimit) -> Readiness {
-    let Some(driver) = &cluster.driver else { return Readiness::Ready };
-    let nodes = &driver.cluster.0;
-    let deadline = nodes.deadline(limit);
-    let unready = cluster.unready_at(&deadline, nodes.members(), OnExit::GiveUp).await;
-    if let Some(node) = nodes.exited().into_iter().find(|&node| !nodes.stays_idle(node)) {
-        return Readiness::Exited(node);
-    }
-    match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
-        Some((node, sign)) => Readiness::Late(node, Some(sign)),
-        None => unready.first().map_or(Readiness::Ready, |&node| Readiness::Late(node, None)),
-    }
 }

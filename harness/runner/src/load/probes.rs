@@ -1,7 +1,8 @@
 //! Lends the nodes and the history to the probes of a workload.
 
-use ordeal_core::internal::{PROBE_EVENT, ProbeHost};
-use ordeal_core::{BoxFuture, Client, Event, EventKind, Op, Outcome, Process, Workload};
+use ordeal_core::{
+    BoxFuture, Client, Event, EventKind, Op, Outcome, PROBE_EVENT, ProbeHost, Process, Workload,
+};
 use serde_json::Value;
 
 use super::{Clients, answer};

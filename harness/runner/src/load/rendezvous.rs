@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::Race;
-use ordeal_core::{Ask, Op};
+use ordeal_core::{Ask, Op, Race};
 use ordeal_os::mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;

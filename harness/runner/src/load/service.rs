@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use ordeal_core::internal::AvailabilityRequirement;
-use ordeal_core::{Event, EventKind};
+use ordeal_core::{AvailabilityRequirement, Event, EventKind};
 use ordeal_os::mutex::lock;
 use tokio::time::{Instant, sleep};
 
@@ -78,8 +77,7 @@ impl Service {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::Disruption;
-    use ordeal_core::{HarnessEvent, Phase};
+    use ordeal_core::{Disruption, HarnessEvent, Phase};
 
     use super::*;
 

@@ -4,8 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::internal::{Focus, RACE_PROBABILITY, Race, Turn};
-use ordeal_core::{Ask, Event, Generator, Next, Op, Rng, Sequence};
+use ordeal_core::{Ask, Event, Focus, Generator, Next, Op, RACE_PROBABILITY, Race, Rng, Sequence, Turn};
 use tokio::time::Instant;
 
 use super::rendezvous::Rendezvous;

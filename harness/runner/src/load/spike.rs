@@ -6,8 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::{BURST_STAGE, Settings};
-use ordeal_core::{EventKind, RunEvent, names};
+use ordeal_core::{BURST_STAGE, EventKind, RunEvent, Settings, names};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};

@@ -2,8 +2,7 @@
 
 use std::collections::VecDeque;
 
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::{CLIENT_ERROR, Op};
+use ordeal_core::{CLIENT_ERROR, HttpStatus, Op};
 
 /// The most writes that are kept. Those of a key that is stuck recur, so they are among the latest.
 const KEPT_MAX: usize = 32;

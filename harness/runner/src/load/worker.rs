@@ -4,8 +4,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::{CLOSED, HttpStatus, Race, Turn, upset_nodes};
-use ordeal_core::{Ask, CLIENT_ERROR, Event, EventKind, Next, Op, Outcome, Process};
+use ordeal_core::{
+    Ask, CLIENT_ERROR, CLOSED, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, Turn,
+    upset_nodes,
+};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};

@@ -12,20 +12,18 @@ mod root;
 mod service;
 
 use std::ffi::OsStr;
-use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, io};
 
 use nix::libc::AT_RECURSIVE;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid, pivot_root};
-use ordeal_core::internal::LAYER_CHANGES;
 use ordeal_core::sorting::sort_by;
-use ordeal_core::{Container, Mount};
+use ordeal_core::{Container, LAYER_CHANGES, Mount};
 use ordeal_os::beneath;
 use ordeal_os::files::cannot;
 

@@ -167,7 +167,7 @@ fn init(report: OwnedFd, id: &OsStr, program: &OsStr, args: &[OsString]) -> i32 
 
 /// Whether the node only holds tests, and so starts no program.
 fn is_idle(program: &OsStr, args: &[OsString]) -> bool {
-    args.last().map_or(program, OsString::as_os_str) == ordeal_core::internal::suite::IDLE
+    args.last().map_or(program, OsString::as_os_str) == ordeal_core::suite::IDLE
 }
 
 /// Gives the node its view of the files. If its program runs once, returns the file that says that it has.

@@ -38,6 +38,5 @@ pub use init::{HOME, INIT_COMMAND, THIS_PROGRAM, init_main, wrap};
 pub use net::{HARNESS_IP, Network, Wiring, node_ip};
 pub(crate) use places::{HOSTS, OWN_TMP, RESOLV_CONF, Replaced, replace_file};
 pub(crate) use read_only::WRITABLE;
-#[doc(hidden)]
 pub use shell::start_shell;
 pub(crate) use volumes::VOLUMES;

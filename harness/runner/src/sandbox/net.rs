@@ -21,8 +21,7 @@ use std::sync::Arc;
 use nix::errno::Errno;
 use nix::net::if_::if_nametoindex;
 use nix::sched::{CloneFlags, setns, unshare};
-use ordeal_core::internal::SwitchControl;
-use ordeal_core::{End, Fabric, LinkCounters, LinkRule, names};
+use ordeal_core::{End, Fabric, LinkCounters, LinkRule, SwitchControl, names};
 use ordeal_os::threads;
 
 use super::SandboxError;

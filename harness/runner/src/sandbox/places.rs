@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use nix::libc::O_PATH;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use ordeal_core::internal::DATA_MOUNT;
+use ordeal_core::DATA_MOUNT;
 
 use super::SandboxError;
 

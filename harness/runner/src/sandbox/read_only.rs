@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::{NixPath, libc};
-use ordeal_core::internal::DATA_MOUNT;
+use ordeal_core::DATA_MOUNT;
 
 use super::places::{SHARED_MEMORY, TMP, bind};
 

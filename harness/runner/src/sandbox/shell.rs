@@ -8,8 +8,7 @@ use std::process::Stdio;
 
 use nix::net::if_::if_nametoindex;
 use nix::unistd::Pid;
-use ordeal_core::PROXY_VARIABLES;
-use ordeal_core::internal::DATA_MOUNT;
+use ordeal_core::{DATA_MOUNT, PROXY_VARIABLES};
 use ordeal_os::pids::EARLIER_STARTS;
 use ordeal_os::signals::restore_defaults;
 use tokio::net::unix::pipe;
@@ -27,7 +26,6 @@ use super::places::MIRRORED;
 ///
 /// # Errors
 /// If the kernel refuses a part of that.
-#[doc(hidden)]
 pub async fn start_shell(
     script: &str,
     home: &Path,

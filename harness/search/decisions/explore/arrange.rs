@@ -1,9 +1,8 @@
 //! Makes the plan of a proposal from the one that the planner has drawn for it.
 
-use ordeal_core::internal::{DiskModel, Settings};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Effect, FaultStep, Plan, Rng};
-use ordeal_nemesis::internal::{Change, Need, Registry, confine_minorities};
+use ordeal_core::{DiskModel, Effect, FaultStep, Plan, Rng, Settings};
+use ordeal_nemesis::{Change, Need, Registry, confine_minorities};
 
 use super::layout::{Layout, On};
 use super::proposal::Proposal;

@@ -1,7 +1,7 @@
 //! The kinds of fault of a search, what each is good for, and how often it is drawn.
 
 use ordeal_core::{Effect, Effects, FaultStep, Rng};
-use ordeal_nemesis::internal::{Feature, Registry, Spec, Targets};
+use ordeal_nemesis::{Feature, Registry, Spec, Targets};
 use serde_json::Value;
 
 /// How often the kinds with each effect are drawn, all together. A kind belongs to the first effect that it has. Crashes
@@ -41,7 +41,6 @@ pub struct FaultKind {
     /// Whether it matters little in this system.
     pub is_minor: bool,
     /// If it runs an operator's action, which one.
-    #[doc(hidden)]
     pub action: Option<String>,
     spec: Spec,
 }

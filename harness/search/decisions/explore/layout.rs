@@ -1,9 +1,8 @@
 //! Writes down faults and waits, one after another, as the scenarios of an ordinary plan. The steps that the
 //! planner has drawn supply the arguments.
 
-use ordeal_core::internal::{Marks, ScenarioMark};
-use ordeal_core::{Condition, FaultStep, Rng, Trigger};
-use ordeal_nemesis::internal::{Change, Need, Registry, Selection};
+use ordeal_core::{Condition, FaultStep, Marks, Rng, ScenarioMark, Trigger};
+use ordeal_nemesis::{Change, Need, Registry, Selection};
 
 use super::kinds::FaultKind;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_nemesis::internal::disk::CallClass;
+use ordeal_nemesis::disk::CallClass;
 use serde::{Deserialize, Serialize};
 
 use super::events::Sighting;

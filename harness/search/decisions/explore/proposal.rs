@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::Registry;
 
 use super::events::Sighting;
 use super::kinds::FaultKind;

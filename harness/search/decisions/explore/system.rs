@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_nemesis::internal::Feature;
+use ordeal_nemesis::Feature;
 
 use super::kinds::FaultKind;
 
@@ -32,25 +32,18 @@ pub struct Space {
     /// Settings of the load.
     pub load: Choices,
     /// The smallest value of each option that is a threshold.
-    #[doc(hidden)]
     pub thresholds: BTreeMap<String, String>,
     /// The settings of the load that only add operations.
-    #[doc(hidden)]
     pub widening: &'static [&'static str],
     /// Whether it varies the rules of the disks.
-    #[doc(hidden)]
     pub varies_disk: bool,
     /// Whether a node that is killed at a call keeps what it has not synced.
-    #[doc(hidden)]
     pub keeps_power: bool,
     /// For how long each run waits after its load, whatever happens.
-    #[doc(hidden)]
     pub settle_ms: u64,
     /// The roles of the initial nodes; none if all have the same job.
-    #[doc(hidden)]
     pub roles: Vec<Role>,
     /// Whether a run with its faults has failovers or long outages.
-    #[doc(hidden)]
     pub has_long_faults: bool,
 }
 

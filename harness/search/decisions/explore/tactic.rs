@@ -26,12 +26,9 @@ pub enum Tactic {
     /// Only in stored searches: short scenarios of random steps.
     Scenarios,
     /// Trials that lead a node through a rare phase, and inject a fault at one of its points.
-    #[doc(hidden)]
     Sweep,
     /// A long sequence over a few moves.
-    #[doc(hidden)]
     Walk,
     /// The first run, which is planned like a default run: it has its failovers and long outages.
-    #[doc(hidden)]
     Opening,
 }

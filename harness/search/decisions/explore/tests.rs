@@ -3,8 +3,7 @@ mod sweep;
 
 use std::collections::BTreeSet;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::{Marks, Settings};
+use ordeal_core::{FaultStep, Marks, Settings};
 use serde_json::json;
 
 use self::simulated::{

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_campaign::explore::Space;
-use ordeal_campaign::internal::{PhaseProgress, SweepProgress};
+use ordeal_campaign::{PhaseProgress, SweepProgress};
 use ordeal_planner::Resolved;
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};

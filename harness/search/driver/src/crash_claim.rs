@@ -1,10 +1,9 @@
 //! Which crashes of all its nodes a system claims to survive, judging by the faults of its search.
 
-use ordeal_core::internal::{DiskModel, Settings};
+use ordeal_core::{DiskModel, Settings};
 use ordeal_crash_test::CrashKind;
 use ordeal_nemesis::{Clause, When};
-use ordeal_planner::Resolved;
-use ordeal_planner::internal::named_disk;
+use ordeal_planner::{Resolved, named_disk};
 
 /// The kinds of fault that may lead a node through a phase while its disk is recorded. None changes files by itself.
 const PHASE_KINDS: [&str; 3] = ["kill", "partition", "action"];

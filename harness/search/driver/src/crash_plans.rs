@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use ordeal_campaign::explore::Tactic;
-use ordeal_core::Plan;
-use ordeal_core::internal::Marks;
+use ordeal_core::{Marks, Plan};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_planner::RunRequest;
@@ -81,7 +80,7 @@ fn without_long_lingering(mut plan: Plan) -> Plan {
 mod tests {
     use std::collections::BTreeSet;
 
-    use ordeal_core::internal::TrialPart;
+    use ordeal_core::TrialPart;
 
     use super::*;
 

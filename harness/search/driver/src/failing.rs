@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_campaign::Example;
-use ordeal_campaign::internal::{Impact, Symptom, Variant};
-use ordeal_core::internal::{Settings, finding_names};
+use ordeal_campaign::{Example, Impact, Symptom, Variant};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
+use ordeal_core::{Anomaly, Finding, Judgement, Plan, Settings, Verdict, finding_names};
 use ordeal_engine::stored::outcome::{Detection, RunOutcome, fatal_line};
 
 use crate::observed::Observed;

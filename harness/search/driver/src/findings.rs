@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::internal::{Cause, Variant};
-use ordeal_core::internal::DiskModel;
+use ordeal_campaign::{Cause, Variant};
+use ordeal_core::DiskModel;
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_engine::campaign::report::{Finding, link};
 use ordeal_engine::quote::argument;
-use ordeal_report::internal::campaign::Section;
-use ordeal_report::{count, shell_word};
+use ordeal_report::{Section, count, shell_word};
 
 use crate::results::{Exploration, NormalSpeedResult, ShrinkResult, UndecidedRuns, of_cause, signature};
 

@@ -5,9 +5,8 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::internal::Variant;
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_campaign::Variant;
+use ordeal_core::{Plan, Settings};
 use ordeal_engine::campaign::Options;
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::pool::run_backend::RunCommand;

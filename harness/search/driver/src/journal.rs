@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use ordeal_campaign::explore::Lesson;
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Judgement, Verdict};
 use ordeal_engine::campaign::report::link;
-use ordeal_judge::internal::rules_of;
-use ordeal_report::internal::campaign::RunRow;
+use ordeal_judge::rules_of;
+use ordeal_report::RunRow;
 use serde::{Deserialize, Serialize};
 
 /// A line lists at most so many anomalies of one name.

@@ -3,7 +3,7 @@
 //! [`ordeal_campaign::explore`] chooses the runs. The results are saved after every run, together with the repetitions
 //! that are due, so the same command continues a search that was interrupted, killed or aborted.
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 pub mod bench;
 mod breadth;

@@ -6,11 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::log_template;
-use ordeal_campaign::internal::{Impact, NewFailure, RunFeedback, Trace, TrialOutcome};
-use ordeal_core::internal::{CallSequence, Marks, Reach, TrialPart};
-use ordeal_core::{EventKind, HarnessEvent, Injection, InjectionId, Phase, RunEvent, Timeline};
+use ordeal_campaign::{Impact, NewFailure, RunFeedback, Trace, TrialOutcome};
+use ordeal_core::{
+    CallSequence, EventKind, HarnessEvent, Injection, InjectionId, Marks, Phase, Reach, RunEvent, Timeline,
+    TrialPart,
+};
 use ordeal_engine::stored::saved;
-use ordeal_nemesis::internal::disk::CallClass;
+use ordeal_nemesis::disk::CallClass;
 use ordeal_runner::{RunDir, log_lines};
 use serde::Deserialize;
 use serde_json::Value;

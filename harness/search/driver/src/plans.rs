@@ -5,10 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::{Choices, Explorer, Lesson, Proposal, Tactic};
-use ordeal_campaign::internal::RunFeedback;
-use ordeal_campaign::{Shard, end_load_at};
-use ordeal_core::Plan;
-use ordeal_core::internal::{Settings, Step};
+use ordeal_campaign::{RunFeedback, Shard, end_load_at};
+use ordeal_core::{Plan, Settings, Step};
 use ordeal_engine::campaign::tested::{Compare, Subject};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::event::Events;
@@ -16,7 +14,7 @@ use ordeal_engine::run::resolve;
 use ordeal_engine::stored::programs::starts_only_programs_of;
 use ordeal_nemesis::When;
 use ordeal_planner::{RATE_MIN, RunRequest};
-use ordeal_targets::internal::Selection;
+use ordeal_targets::Selection;
 use serde::{Deserialize, Serialize};
 
 use crate::coverage::ManifestGaps;
@@ -245,9 +243,9 @@ fn fit(plan: &mut Plan, room_ms: u64) {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_campaign::TrialOutcome;
     use ordeal_campaign::explore::Event;
-    use ordeal_campaign::internal::TrialOutcome;
-    use ordeal_core::internal::{Marks, TrialPart};
+    use ordeal_core::{Marks, TrialPart};
 
     use super::*;
 

@@ -8,13 +8,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::Tactic;
-use ordeal_campaign::internal::{MISSES_MAX, Variant};
+use ordeal_campaign::{MISSES_MAX, Variant};
 use ordeal_core::{Judgement, Plan, Verdict};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::outcome::{RunOutcome, discard, why_not_run};
-use ordeal_judge::internal::left_out;
-use ordeal_report::internal::rule_results_of;
+use ordeal_judge::left_out;
+use ordeal_report::rule_results_of;
 
 use crate::failing;
 use crate::journal::{self, JournalEntry};

@@ -3,7 +3,7 @@
 //! They are saved with the results. Each stays in the list until its [`Confirmation`] is decided, so an attempt that is
 //! cut short is made again by the next command.
 
-use ordeal_campaign::internal::{Confirmation, Recurrence, Threshold};
+use ordeal_campaign::{Confirmation, Recurrence, Threshold};
 use ordeal_core::Plan;
 use serde::{Deserialize, Serialize};
 

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::internal::{Cause, KEPT_RUNS, KnownCause, SweepProgress, Variant, Variants};
-use ordeal_campaign::{Failures, Shard, Violations};
-use ordeal_core::internal::DiskModel;
+use ordeal_campaign::{
+    Cause, Failures, KEPT_RUNS, KnownCause, Shard, SweepProgress, Variant, Variants, Violations,
+};
+use ordeal_core::DiskModel;
 use ordeal_crash_test::CrashResults;
 use ordeal_engine::campaign::report::Signature;
 use ordeal_engine::campaign::rules::RuleTally;

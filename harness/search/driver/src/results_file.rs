@@ -10,7 +10,7 @@ use ordeal_engine::campaign::{journal, shard, tested};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::stored::{folder, saved};
 use ordeal_runner::RunDir;
-use ordeal_workloads::internal::has_pattern;
+use ordeal_workloads::has_pattern;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
 

@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::explore::Tactic;
-use ordeal_campaign::internal::{KEPT_RUNS, Order};
+use ordeal_campaign::{KEPT_RUNS, Order};
 use ordeal_core::Verdict;
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::run_backend::Run;

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_campaign::Role;
 use ordeal_campaign::explore::{Choices, FaultKind, Space};
-use ordeal_campaign::internal::Role;
 use ordeal_core::{Effect, Plan};
 use ordeal_nemesis::{Clause, Excludes};
-use ordeal_planner::internal::{has_named_keys, named_disk};
-use ordeal_planner::{Resolved, RunRequest};
-use ordeal_workloads::internal::{RESTING_KEYS, WIDENING};
+use ordeal_planner::{Resolved, RunRequest, has_named_keys, named_disk};
+use ordeal_workloads::{RESTING_KEYS, WIDENING};
 
 /// With fewer nodes, one of them is no minority.
 const REPLICAS_MIN: usize = 3;

@@ -16,7 +16,7 @@ use ordeal_engine::exit::Conclusion;
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
 use ordeal_engine::stored::folder;
-use ordeal_judge::internal::skipped_faults;
+use ordeal_judge::skipped_faults;
 use ordeal_planner::Scratch;
 
 use crate::journal::JournalEntry;

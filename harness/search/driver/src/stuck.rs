@@ -1,9 +1,8 @@
 //! When a stuck member is a violation: it must be stuck again in a repetition of the plan on a fresh cluster.
 
-use ordeal_campaign::internal::Threshold;
-use ordeal_core::internal::Settings;
-use ordeal_core::{Finding, Judgement, Plan, Verdict};
-use ordeal_judge::internal::{RECOVERY, STUCK};
+use ordeal_campaign::Threshold;
+use ordeal_core::{Finding, Judgement, Plan, Settings, Verdict};
+use ordeal_judge::{RECOVERY, STUCK};
 
 /// There are few repetitions, because each waits as long as a node may take to become ready.
 pub(crate) const THRESHOLD: Threshold = Threshold { failures: 1, attempts: 2 };

@@ -4,8 +4,7 @@ mod continuation;
 mod fixture;
 mod short;
 
-use ordeal_campaign::Shard;
-use ordeal_campaign::internal::Order;
+use ordeal_campaign::{Order, Shard};
 use ordeal_engine::campaign::merge::merge;
 use ordeal_engine::{Events, Exit};
 

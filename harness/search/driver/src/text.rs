@@ -187,8 +187,8 @@ impl Exploration {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_campaign::internal::PhaseProgress;
-    use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
+    use ordeal_campaign::PhaseProgress;
+    use ordeal_core::rules::{RuleOutcome, RuleResult};
     use ordeal_crash_test::CrashResults;
     use ordeal_engine::exit::Conclusion;
 

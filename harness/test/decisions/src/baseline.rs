@@ -22,7 +22,7 @@ mod unusual;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ordeal_core::internal::suite::{Call, Difference};
+use ordeal_core::suite::{Call, Difference};
 
 use self::call_names::CallNamer;
 use self::pattern::Pattern;

@@ -13,7 +13,7 @@
 //! at which faults can be injected, and calls are named so that another run finds them again. Here the services are not
 //! instrumented, so their calls are read from the network, and the tests need not allow for faults.
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 mod baseline;
 mod counter;

@@ -10,7 +10,7 @@ pub(crate) mod test_span;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use self::connection::Connection;
 use self::request::Request;

@@ -25,7 +25,7 @@ mod unreported;
 mod waits;
 mod widen;
 
-use ordeal_campaign::internal::FaultShare;
+use ordeal_campaign::FaultShare;
 use ordeal_core::{FaultStep, Plan};
 
 use self::findings::Outlook;

@@ -1,7 +1,7 @@
 //! Builds observations for tests from a short notation.
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Call, CallFault, Placement, TURN};
+use ordeal_core::suite::{Call, CallFault, Placement, TURN};
 
 use crate::observation::Observation;
 use crate::observation::connection::Connection;

@@ -1,6 +1,6 @@
 //! Builds scripts for the tests of several modules, and what their repetitions show.
 
-use ordeal_core::internal::suite::{CallFault, Placement, Point, Purpose};
+use ordeal_core::suite::{CallFault, Placement, Point, Purpose};
 
 use crate::observation::{Aftermath, Injection, Observation, ProbeResult};
 use crate::testing::{first, kill_during, ran};

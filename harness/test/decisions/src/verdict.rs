@@ -16,9 +16,8 @@ mod undecided;
 mod unusable;
 mod wording;
 
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::suite::{NOT_COUNTED, NOTES};
-use ordeal_core::{Event, Finding, Plan, Verdict};
+use ordeal_core::suite::{NOT_COUNTED, NOTES};
+use ordeal_core::{Event, Finding, LEFT_OUT, Plan, Verdict};
 use serde_json::json;
 
 use self::decision::Decision;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use ordeal_core::internal::suite::{CallFault, Placement};
+use ordeal_core::suite::{CallFault, Placement};
 use ordeal_core::{BoxFuture, FaultStep};
 use ordeal_os::mutex::lock;
 use ordeal_test_decisions::{Injection, PlacedFault};

@@ -1,8 +1,6 @@
 //! The driver of `ordeal test`: runs stacks and their suite, as [`ordeal_test_decisions`] says.
-//!
-//! Only Ordeal's own crates use this one. It may change in any release.
 
-#![doc(hidden)]
+#![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]
 
 mod injector;
 mod observer;

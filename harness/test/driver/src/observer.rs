@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::BoxFuture;
-use ordeal_core::internal::suite::Placement;
+use ordeal_core::suite::Placement;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
 use ordeal_test_decisions::{Baseline, Observation, Script, ServiceCall, is_read_method};

@@ -8,7 +8,7 @@ mod postgres;
 mod redis;
 mod sql;
 
-use ordeal_core::internal::suite::TURN;
+use ordeal_core::suite::TURN;
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use self::parser::{Input, Parser, list_names};

@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::internal::Marks;
+use ordeal_core::Marks;
 use serde_json::json;
 
 use super::disks_of;

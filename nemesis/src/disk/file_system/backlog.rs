@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::durability::{FileCall, FileId, Overwritten, Pending};
 use super::failed_sync::FailedSyncs;

@@ -30,7 +30,7 @@ use nix::sys::stat::{FchmodatFlags, FileStat, Mode, UtimensatFlags, fchmodat, fs
 use nix::sys::statvfs::{Statvfs, fstatvfs};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{Gid, Uid, fchownat};
-use ordeal_core::internal::{DATA_MOUNT, DiskModel};
+use ordeal_core::{DATA_MOUNT, DiskModel};
 
 pub(crate) use crash::{Lost, Unsynced};
 pub(super) use handles::Writer;

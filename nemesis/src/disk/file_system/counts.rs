@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::FileCalls;
+use ordeal_core::FileCalls;
 
 use super::pattern::{Call, masked};
 

@@ -18,8 +18,7 @@ mod names;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
-use ordeal_core::Rng;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::{DiskModel, Rng};
 
 pub(super) use call::PAGE;
 pub use call::{EntryEdit, FileCall, FileId, Names, Verb};

@@ -8,8 +8,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use nix::sys::stat::{Mode, SFlag, mknod};
-use ordeal_core::Cluster;
-use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
+use ordeal_core::{Cluster, LAYER_CHANGES, LAYER_WORK};
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 
 /// Marks a directory that hides the image's.

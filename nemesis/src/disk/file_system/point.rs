@@ -3,7 +3,7 @@
 //! Source: the tests of I/O errors in SQLite (How SQLite Is Tested, section 3.2).
 
 use nix::sys::signal::Signal;
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 use serde::{Deserialize, Serialize};
 
 use super::pattern::{Call, masked};

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
-use ordeal_core::internal::{CallSequence, DiskModel, FileCalls};
+use ordeal_core::{CallSequence, DiskModel, FileCalls};
 use ordeal_os::mutex::lock;
 
 use super::countdown::Countdown;

@@ -18,7 +18,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 use ordeal_testing::BOUND;
 
 use super::core::Setup;

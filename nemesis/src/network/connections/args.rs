@@ -1,8 +1,7 @@
 //! The kinds of faults on connections, and their arguments.
 
 use ordeal_core::arguments::{log_between, share, time_us};
-use ordeal_core::internal::{ConnectionRule, Mishap};
-use ordeal_core::{Trigger, Words, names};
+use ordeal_core::{ConnectionRule, Mishap, Trigger, Words, names};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 

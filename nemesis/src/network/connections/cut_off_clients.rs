@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::{ConnectionRule, Mishap, Openers};
-use ordeal_core::{Effect, End, Words};
+use ordeal_core::{ConnectionRule, Effect, End, Mishap, Openers, Words};
 use ordeal_os::tcp;
 use serde::Deserialize;
 use serde_json::{Value, json};

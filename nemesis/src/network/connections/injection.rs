@@ -3,8 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::{ConnectionRule, Mishap, Reach, RuleId, SwitchControl};
-use ordeal_core::{BoxFuture, Cluster, Probe, Trigger};
+use ordeal_core::{BoxFuture, Cluster, ConnectionRule, Mishap, Probe, Reach, RuleId, SwitchControl, Trigger};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 

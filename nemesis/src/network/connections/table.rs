@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::SockProtocol;
-use ordeal_core::internal::{HitSocket, Mishap};
+use ordeal_core::{HitSocket, Mishap};
 use ordeal_os::netlink::{Message, Socket};
 
 use crate::network::sockets::Sockets;

@@ -7,8 +7,8 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use nix::poll::PollFlags;
-use ordeal_core::internal::{ConnectionRule, Mishap};
 use ordeal_core::speed::in_real_time;
+use ordeal_core::{ConnectionRule, Mishap};
 
 use super::table;
 use crate::fault::in_force::{InForce, add, delay_us_max, only_delays};

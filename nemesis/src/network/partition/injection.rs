@@ -4,8 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::Reach;
-use ordeal_core::{End, LinkRule, Probe};
+use ordeal_core::{End, LinkRule, Probe, Reach};
 use serde_json::{Value, json};
 
 use super::groups::{self, Traffic};

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::libc::{AF_INET, AF_INET6, IPPROTO_TCP};
 use nix::net::if_::if_nametoindex;
 use nix::sys::socket::SockProtocol;
-use ordeal_core::internal::PROBE_PORTS;
+use ordeal_core::PROBE_PORTS;
 use ordeal_core::speed::in_real_time;
 use ordeal_os::netlink::{self, Message};
 use ordeal_os::tcp::{self, Socket};

@@ -14,7 +14,7 @@ use nix::libc::{
     RTM_NEWRULE,
 };
 use nix::sys::socket::SockProtocol;
-use ordeal_core::internal::PROBE_PORTS;
+use ordeal_core::PROBE_PORTS;
 use ordeal_os::netlink::{Message, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, Socket};
 
 const FRA_PRIORITY: u16 = 6;

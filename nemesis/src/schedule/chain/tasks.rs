@@ -2,9 +2,8 @@
 
 use std::collections::VecDeque;
 
-use ordeal_core::Condition;
-use ordeal_core::internal::{Step, TrialPart};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::{Condition, Step, TrialPart};
 
 /// One thing to do for a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

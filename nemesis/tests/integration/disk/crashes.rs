@@ -1,7 +1,6 @@
 //! Faults that stop a node: damage to its files, rollbacks and crash points.
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::{Arming, Step};
+use ordeal_core::{Arming, FaultStep, Step};
 
 use super::*;
 

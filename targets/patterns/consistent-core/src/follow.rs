@@ -4,8 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::PeerError;
-use ordeal_kit::internal::post_json;
+use ordeal_kit::{PeerError, post_json};
 use tokio::time::sleep;
 
 use crate::data_node::DataNode;

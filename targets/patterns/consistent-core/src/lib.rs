@@ -35,9 +35,7 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::task::JoinSet;
 
 use adjusting::Adjuster;
-#[doc(hidden)]
-pub use bugs::EXTRA_BUGS;
-pub use bugs::{BUGS, Bug};
+pub use bugs::{BUGS, Bug, EXTRA_BUGS};
 use claim::Rule;
 use core_node::CoreNode;
 use data_node::{DataNode, View};

@@ -3,7 +3,7 @@
 //! Writes and reads need a majority of the homes. Two majorities overlap, so acknowledged documents are found while one
 //! of three homes is down.
 
-use ordeal_kit::internal::fnv1a;
+use ordeal_kit::fnv1a;
 
 /// Copies of a document; fewer if there are fewer data nodes.
 const COPIES: usize = 3;

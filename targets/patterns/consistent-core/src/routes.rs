@@ -6,8 +6,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
-use ordeal_kit::internal::JsonResult;
-use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, Path, Query, strict};
+use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, JsonResult, Path, Query, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

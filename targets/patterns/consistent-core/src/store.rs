@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use ordeal_kit::internal::tables::{put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use ordeal_kit::tables::{put_json, range_json, read_table};
 use ordeal_kit::{ApiError, Id};
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 
@@ -167,7 +167,7 @@ impl<'t> Tables<'t> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_kit::internal::testing::id;
+    use ordeal_kit::testing::id;
 
     use super::*;
 

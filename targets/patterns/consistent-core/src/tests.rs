@@ -1,7 +1,6 @@
 //! Tests of the contract on a cluster of three core and three data nodes.
 
-use ordeal_kit::internal::testing::{assert_definite, assert_ok};
-use ordeal_kit::testing::Nodes;
+use ordeal_kit::testing::{Nodes, assert_definite, assert_ok};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! The mapping from accounts to partitions, which never changes, and the assignment of partitions to nodes, which moves
 //! as few partitions as balance requires. Without I/O.
 
-use ordeal_kit::internal::fnv1a;
+use ordeal_kit::fnv1a;
 
 /// The partition of an account.
 pub(crate) fn partition_of(account: &str, partitions: usize) -> usize {

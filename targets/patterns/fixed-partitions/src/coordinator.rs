@@ -4,9 +4,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::ApiError;
-use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
+use ordeal_kit::{ApiError, post_json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::ledger::{self, Begun, Location, Order, Receipt, Refusal};

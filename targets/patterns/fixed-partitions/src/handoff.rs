@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::ApiError;
-use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
+use ordeal_kit::{ApiError, post_json};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;

@@ -36,9 +36,7 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-#[doc(hidden)]
-pub use bugs::EXTRA_BUGS;
-pub use bugs::{BUGS, Bug};
+pub use bugs::{BUGS, Bug, EXTRA_BUGS};
 use map::Map;
 use map_cache::MapCache;
 use node::Node;

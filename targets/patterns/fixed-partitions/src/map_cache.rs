@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::internal::post_json;
-use ordeal_kit::{ApiError, PeerClient, PeerError};
+use ordeal_kit::{ApiError, PeerClient, PeerError, post_json};
 use ordeal_raft::Consensus;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};

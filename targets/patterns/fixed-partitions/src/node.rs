@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::internal::post_json;
-use ordeal_kit::{ApiError, Id, PeerClient, PeerError, RequestIds};
+use ordeal_kit::{ApiError, Id, PeerClient, PeerError, RequestIds, post_json};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::ApiError;
-use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
+use ordeal_kit::{ApiError, post_json};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};

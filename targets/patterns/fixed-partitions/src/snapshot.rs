@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::internal::post_json;
-use ordeal_kit::{ApiError, Id};
+use ordeal_kit::{ApiError, Id, post_json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use ordeal_kit::internal::tables::read_table;
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use ordeal_kit::tables::read_table;
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 
 use crate::rows::{ReadRows, Row, Rows};

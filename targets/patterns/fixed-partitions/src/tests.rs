@@ -1,7 +1,6 @@
 //! Tests of the contract on a cluster of three initial members and two nodes that join.
 
-use ordeal_kit::internal::testing::{assert_definite, assert_maybe_done};
-use ordeal_kit::testing::{Nodes, PATIENCE};
+use ordeal_kit::testing::{Nodes, PATIENCE, assert_definite, assert_maybe_done};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

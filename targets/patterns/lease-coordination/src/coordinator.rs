@@ -6,9 +6,8 @@ use axum::extract::{DefaultBodyLimit, RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::{any, get, post};
 use axum::{Json as Answered, Router};
-use ordeal_kit::internal::JsonResult;
 use ordeal_kit::lease::{Clock, Terms};
-use ordeal_kit::{ApiError, Id, InFlight, Json, Path, RequestIds};
+use ordeal_kit::{ApiError, Id, InFlight, Json, JsonResult, Path, RequestIds};
 use ordeal_raft::{COMMAND_BYTES_MAX, Consensus, Refused};
 
 use crate::bugs::Bug;

@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ordeal_kit::internal::post_json;
-use ordeal_kit::{ApiError, Id, Peer, PeerClient, PeerError, PeerOptions, RequestIds};
+use ordeal_kit::{ApiError, Id, Peer, PeerClient, PeerError, PeerOptions, RequestIds, post_json};
 use serde::{Deserialize, Serialize};
 
 use crate::leases::{Answer, Command, Leases};

@@ -117,7 +117,7 @@ impl Leases {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_kit::internal::testing::id;
+    use ordeal_kit::testing::id;
 
     use super::*;
 

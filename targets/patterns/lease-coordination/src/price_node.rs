@@ -10,9 +10,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use ordeal_kit::internal::locked;
 use ordeal_kit::lease::{Clock, Terms};
-use ordeal_kit::{ApiError, Id};
+use ordeal_kit::{ApiError, Id, locked};
 use serde::Serialize;
 
 use crate::bugs::Bug;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post, put};
 use axum::{Json as Answer, Router};
-use ordeal_kit::internal::JsonResult;
-use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query};
+use ordeal_kit::{ApiError, Id, InFlight, Json, JsonResult, PageQuery, Path, Query};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use ordeal_kit::internal::locked;
-use ordeal_kit::internal::tables::{put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
-use ordeal_kit::{ApiError, Id};
+use ordeal_kit::tables::{put_json, range_json, read_table};
+use ordeal_kit::{ApiError, Id, locked};
 use redb::{ReadableTable, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
@@ -193,7 +192,7 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_kit::internal::testing::id;
+    use ordeal_kit::testing::id;
 
     use super::*;
     use crate::prices::Version;

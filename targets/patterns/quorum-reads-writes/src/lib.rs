@@ -59,7 +59,6 @@ pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
 
 /// The whole command line of a node. Programs may list the fields of [`Args`] and the variants of [`Bug`] in full, so
 /// those cannot grow.
-#[doc(hidden)]
 #[derive(Debug, clap::Args)]
 pub struct AllArgs {
     #[command(flatten)]

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use axum::body::Bytes;
-use ordeal_kit::internal::fnv1a;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{Id, PeerClient, PeerError, encode};
+use ordeal_kit::{Id, PeerClient, PeerError, encode, fnv1a};
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Entries, Register, Update};

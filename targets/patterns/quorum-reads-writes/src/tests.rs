@@ -1,7 +1,8 @@
 //! Tests with several nodes: the contract, node failures, and planted bugs.
 
-use ordeal_kit::internal::testing::{assert_definite, assert_ok, id};
-use ordeal_kit::testing::{Nodes, PATIENCE, answer, assert_contract, assert_refused};
+use ordeal_kit::testing::{
+    Nodes, PATIENCE, answer, assert_contract, assert_definite, assert_ok, assert_refused, id,
+};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 

@@ -21,9 +21,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, Server};
 
-#[doc(hidden)]
-pub use bugs::EXTRA_BUGS;
-pub use bugs::{BUGS, Bug};
+pub use bugs::{BUGS, Bug, EXTRA_BUGS};
 use cluster::Cluster;
 use coordinator::Coordinator;
 use store::Store;

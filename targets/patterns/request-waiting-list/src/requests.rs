@@ -4,8 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Bytes;
-use ordeal_kit::internal::locked;
-use ordeal_kit::{ApiError, Id};
+use ordeal_kit::{ApiError, Id, locked};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

@@ -6,8 +6,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json as Answered, Router};
-use ordeal_kit::internal::JsonResult;
-use ordeal_kit::{ApiError, Id, InFlight, Json, PageQuery, Path, Query, strict};
+use ordeal_kit::{ApiError, Id, InFlight, Json, JsonResult, PageQuery, Path, Query, strict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

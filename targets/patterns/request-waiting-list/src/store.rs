@@ -9,8 +9,8 @@ use std::ops::Bound;
 use std::path::Path;
 
 use ordeal_kit::Id;
-use ordeal_kit::internal::tables::{get_json, next_position, put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use ordeal_kit::tables::{get_json, next_position, put_json, range_json, read_table};
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 

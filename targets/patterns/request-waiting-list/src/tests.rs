@@ -1,7 +1,6 @@
 //! Tests with several nodes: the contract, failed and restarted nodes, and planted bugs.
 
-use ordeal_kit::internal::testing::{assert_definite, assert_ok};
-use ordeal_kit::testing::{Nodes, PATIENCE, assert_contract, assert_refused};
+use ordeal_kit::testing::{Nodes, PATIENCE, assert_contract, assert_definite, assert_ok, assert_refused};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;

@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_kit::internal::{locked, post_json};
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, PeerClient};
+use ordeal_kit::{ApiError, PeerClient, locked, post_json};
 use tokio::task::JoinHandle;
 
 use crate::bugs::Bug;

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard};
 
-use ordeal_kit::internal::{locked, post_json};
-use ordeal_kit::{ApiError, Failure, Id, PeerClient, RequestIds};
+use ordeal_kit::{ApiError, Failure, Id, PeerClient, RequestIds, locked, post_json};
 use ordeal_raft::Consensus;
 use serde_json::{Value, json};
 use tokio::sync::Notify;

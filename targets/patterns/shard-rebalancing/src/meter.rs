@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use ordeal_kit::internal::locked;
+use ordeal_kit::locked;
 
 use crate::key::Key;
 

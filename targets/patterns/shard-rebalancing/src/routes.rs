@@ -7,8 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
-use ordeal_kit::internal::JsonResult;
-use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, Path, Query, strict};
+use ordeal_kit::{ApiError, Failure, Id, InFlight, Json, JsonResult, Path, Query, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,7 +1,8 @@
 //! Tests of the contract on a cluster of three metadata nodes and three data nodes, the last of which joins later.
 
-use ordeal_kit::internal::testing::{assert_definite, assert_maybe_done};
-use ordeal_kit::testing::{Nodes, PATIENCE, assert_contract, assert_refused};
+use ordeal_kit::testing::{
+    Nodes, PATIENCE, assert_contract, assert_definite, assert_maybe_done, assert_refused,
+};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -20,9 +20,7 @@ use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, Server, strict};
 use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::Semaphore;
 
-#[doc(hidden)]
-pub use bugs::EXTRA_BUGS;
-pub use bugs::{BUGS, Bug};
+pub use bugs::{BUGS, Bug, EXTRA_BUGS};
 use gate::Gate;
 use shared::Shared;
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State as Node};
 use axum::routing::{get, post};
 use axum::{Json as Answer, Router};
-use ordeal_kit::internal::{JsonResult, post_json};
-use ordeal_kit::{ApiError, Id, InFlight, Json, Path, Query};
+use ordeal_kit::{ApiError, Id, InFlight, Json, JsonResult, Path, Query, post_json};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -1,7 +1,6 @@
 //! Tests of the contract with a single node on the loopback interface.
 
-use ordeal_kit::internal::testing::assert_ok;
-use ordeal_kit::testing::{Nodes, PATIENCE};
+use ordeal_kit::testing::{Nodes, PATIENCE, assert_ok};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_kit::internal::post_json;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{Id, PeerClient, PeerError};
+use ordeal_kit::{Id, PeerClient, PeerError, post_json};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use ordeal_kit::Id;
-use ordeal_kit::internal::tables::{get_json, next_position, put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use ordeal_kit::tables::{get_json, next_position, put_json, range_json, read_table};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 

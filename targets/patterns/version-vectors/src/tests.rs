@@ -1,7 +1,6 @@
 //! Tests with several nodes: the contract, isolated and restarted nodes, and planted bugs.
 
-use ordeal_kit::internal::testing::assert_ok;
-use ordeal_kit::testing::{Nodes, PATIENCE, answer, assert_contract, assert_refused};
+use ordeal_kit::testing::{Nodes, PATIENCE, answer, assert_contract, assert_ok, assert_refused};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 

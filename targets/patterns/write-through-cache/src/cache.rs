@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_kit::internal::{locked, post_json};
 use ordeal_kit::lease::{Clock, Terms};
-use ordeal_kit::{ApiError, Id, PeerClient, PeerError};
+use ordeal_kit::{ApiError, Id, PeerClient, PeerError, locked, post_json};
 
 use crate::bugs::Bug;
 use crate::copies::Copies;

@@ -10,10 +10,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::body::Bytes;
-use ordeal_kit::internal::locked;
 use ordeal_kit::lease::Clock;
 use ordeal_kit::store::StoreError;
-use ordeal_kit::{ApiError, Id, PeerClient, encode};
+use ordeal_kit::{ApiError, Id, PeerClient, encode, locked};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use ordeal_kit::Id;
-use ordeal_kit::internal::tables::{get_json, put_json, range_json, read_table};
 use ordeal_kit::store::{Storage, StoreError, StoreFile, database_error};
+use ordeal_kit::tables::{get_json, put_json, range_json, read_table};
 use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 
 use crate::bugs::Bug;

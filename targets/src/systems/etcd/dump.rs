@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use ordeal_core::{BoxFuture, Client, Op, Outcome};
+use ordeal_workloads::DUMP;
 use ordeal_workloads::http::{Effect, Failure, HttpClient};
-use ordeal_workloads::internal::DUMP;
 use serde_json::{Map, Value, json};
 
 use super::api::{base64, bytes, number, post, revision};

@@ -30,9 +30,8 @@ use ordeal_core::{
     Versions,
 };
 use ordeal_workloads::http::{HttpClient, Method};
-use ordeal_workloads::internal::DUMP;
 use ordeal_workloads::objects::{self as standard, append, lock, set};
-use ordeal_workloads::register;
+use ordeal_workloads::{DUMP, register};
 
 use self::client::{EtcdClient, Settings};
 use self::dump::WithDump;
@@ -328,7 +327,6 @@ fn text(path: &Path) -> String {
 }
 
 /// What etcd promises for a workload, if it is the target.
-#[doc(hidden)]
 pub fn promised_by(target: &str, workload: &str) -> BTreeMap<String, String> {
     let has_dump = target == NAME && OF_NUMBERS.contains(&workload);
     has_dump.then(|| (DUMP.to_owned(), "true".to_owned())).into_iter().collect()

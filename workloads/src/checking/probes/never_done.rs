@@ -5,10 +5,9 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::rules::Marked;
-use ordeal_core::internal::{Alternatives, HttpStatus};
+use ordeal_core::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Event, HarnessEvent, Operation};
+use ordeal_core::{Alternatives, Anomaly, Event, HarnessEvent, HttpStatus, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{anomaly, answered};
@@ -105,7 +104,7 @@ mod tests {
             Vec::from_iter((1..=errors).map(|nth| line(10 * nth, "send", "delta").refused(status)));
         lines.extend(succeeding.iter().map(|(f, field)| line(1_000, f, field)));
         let planned = json!({ "demand": "valid", "result": "planned" });
-        events.push(event(0, "info", ordeal_core::internal::PROBE_EVENT, &planned));
+        events.push(event(0, "info", ordeal_core::PROBE_EVENT, &planned));
         ProbeResults.check(&history(&lines, events)).anomalies.len()
     }
 

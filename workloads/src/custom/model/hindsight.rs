@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use ordeal_checkers::internal::Hindsight;
+use ordeal_checkers::Hindsight;
 
 use super::calls::{Asking, Call};
 use super::oracle::Oracle;
@@ -32,7 +32,7 @@ impl Hindsight<Asking> for OfProgram {
 #[cfg(test)]
 mod tests {
     use ordeal_checkers::{Budget, Options};
-    use ordeal_core::internal::rules::Marked;
+    use ordeal_core::rules::Marked;
     use ordeal_core::{Finding, Verdict};
     use serde_json::{Value, json};
 

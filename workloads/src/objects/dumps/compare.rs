@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, names};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{
+    Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, LEFT_OUT, Operation, names,
+};
 use serde_json::{Value, json};
 
 use super::dump::{Dump, FUNCTION};

@@ -1,5 +1,4 @@
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::{Verdict, Workload};
+use ordeal_core::{LEFT_OUT, Verdict, Workload};
 use serde_json::{Value, json};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use ordeal_checkers::internal::Expectations;
+use ordeal_checkers::Expectations;
 use ordeal_core::{EndState, Event, EventKind, Generator, Key, Op};
 use serde_json::Value;
 

@@ -8,7 +8,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::internal::{Eventual, Shape};
+use ordeal_checkers::{Eventual, Shape};
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde_json::Value;
 

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use ordeal_core::internal::Consumer;
-use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op};
+use ordeal_core::{Ask, Consumer, EndState, Event, EventKind, Generator, Key, Next, Op};
 use serde_json::Value;
 
 use crate::objects::consumers::Deliveries;

@@ -1,4 +1,4 @@
-use ordeal_core::internal::rules::STANDSTILLS;
+use ordeal_core::rules::STANDSTILLS;
 use ordeal_core::{Event, Finding, History, Verdict};
 use serde_json::{Value, json};
 

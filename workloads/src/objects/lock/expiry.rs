@@ -7,11 +7,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::internal::{NOT_SENT, TimeBound};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, Operation, Phases,
-    RunEvent, Timeline,
+    Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, NOT_SENT, Operation,
+    Phases, RunEvent, TimeBound, Timeline,
 };
 
 use super::of_load::is_after_healing;

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_checkers::internal::LongHolds;
+use ordeal_checkers::LongHolds;
 use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
 use serde_json::Value;
 

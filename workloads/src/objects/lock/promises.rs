@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::internal::LongHolds;
+use ordeal_checkers::LongHolds;
 use ordeal_core::{Plan, Promise};
 
 use crate::promises::{one_of, promised};

@@ -5,10 +5,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_checkers::internal::SetReads;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_checkers::{Phases, SetReads};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
 use serde_json::Value;
 

@@ -1,7 +1,8 @@
 //! When `jobs` and `queue` may deliver something again.
 
-use ordeal_core::internal::Obligation;
-use ordeal_core::{Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Plan, RunEvent};
+use ordeal_core::{
+    Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Obligation, Plan, RunEvent,
+};
 use serde_json::{Value, json};
 
 use crate::checking::by_hand::{Line, history, phase};

@@ -6,13 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_checkers::internal::at_time;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
-    RunEvent, Verdict,
+    Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, LEFT_OUT, Op, Operation,
+    Phases, RunEvent, Verdict,
 };
 use serde_json::{Value, json};
 

@@ -102,7 +102,8 @@ pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs:
     let continues_session = |part: &Part| {
         let Part::Answer(token) = part else { return false };
         let source = file.find(&token.request).map(|at| &file.requests[at]);
-        differs(part) && source.is_some_and(|it| it.is_keyed && it.method == write.method && it.url == write.url)
+        differs(part)
+            && source.is_some_and(|it| it.is_keyed && it.method == write.method && it.url == write.url)
     };
     if parts.iter().any(is_created) || write.parts().any(continues_session) {
         return Address::Keyed;

@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
-use ordeal_core::internal::suite::NOTES;
-use ordeal_core::internal::{
-    Alternatives, EXPLANATION, KNOWN_AS, LEFT_OUT, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE,
-    TimeBound,
-};
+use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
+use ordeal_core::suite::NOTES;
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, RunEvent, Timeline,
-    Verdict,
+    Alternatives, Anomaly, Checker, EXPLANATION, EarlyAnomaly, Event, FaultWindow, Finding, Intake, KNOWN_AS,
+    Key, LEFT_OUT, Operation, RunEvent, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE, TimeBound,
+    Timeline, Verdict,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};

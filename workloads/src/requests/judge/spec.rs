@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::HttpStatus;
+use ordeal_core::HttpStatus;
 
 use super::masks::{Mask, differences, leaves};
 use super::resets::{self, Field};

@@ -6,8 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::{Race, Turn, URL_TARGET};
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, URL_TARGET};
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
 

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::{HttpStatus, URL_TARGET};
-use ordeal_core::{CLIENT_ERROR, Plan, Rng};
+use ordeal_core::{CLIENT_ERROR, HttpStatus, Plan, Rng, URL_TARGET};
 use ordeal_os::mutex::lock;
 
 use super::jobs::{Action, Batch, Job, Jobs, Supply, reads};

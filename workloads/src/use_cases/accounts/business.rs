@@ -10,7 +10,7 @@ mod tests;
 
 use std::net::SocketAddr;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Plan, Workload};
 use serde_json::Value;

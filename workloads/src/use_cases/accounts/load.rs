@@ -2,8 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng, Turn};
 
 use super::funds::Funds;
 use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};

@@ -23,8 +23,9 @@ pub use answers::{Opening, Transfer};
 pub use http::client;
 pub use op::{AccountOp, NAME};
 
-use ordeal_core::internal::{Disruption, Properties, RequestKind};
-use ordeal_core::{Checker, EndState, Event, EventKind, Generator, Op, Plan, Workload};
+use ordeal_core::{
+    Checker, Disruption, EndState, Event, EventKind, Generator, Op, Plan, Properties, RequestKind, Workload,
+};
 use serde_json::{Map, Value, json};
 
 use crate::checking::responses::with_shared_checkers;

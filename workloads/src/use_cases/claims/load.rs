@@ -4,8 +4,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use ordeal_checkers::models::claim::DEPARTMENTS;
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn};
 
 use super::op::{
     Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim, claim_name, policy_name,

@@ -21,8 +21,7 @@ pub use http::client;
 pub use op::{Adjustment, ClaimOp, Confirmation, Document, NAME, NewClaim};
 
 use ordeal_checkers::{Claim, Linearizable, SetDurability};
-use ordeal_core::internal::Properties;
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Properties, Workload};
 use serde_json::Value;
 
 use crate::checking::responses::with_shared_checkers;

@@ -1,8 +1,7 @@
 //! What is served without any one node.
 
-use ordeal_core::Plan;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
-use ordeal_core::internal::{AvailabilityRequirement, Disruption, RequestKind};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{AvailabilityRequirement, Disruption, Plan, RequestKind};
 
 use super::faults::lease_ms;
 use crate::use_cases::parts::serving::absences::{LEASE_EXPIRES, WITHOUT_A_MINORITY};

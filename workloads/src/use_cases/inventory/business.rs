@@ -12,7 +12,7 @@ mod totals;
 use std::net::SocketAddr;
 
 use ordeal_checkers::Convergence;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Operation, Outcome, Plan, Workload};
 use serde::Deserialize;
 

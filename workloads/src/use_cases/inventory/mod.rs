@@ -20,8 +20,7 @@ pub use http::client;
 pub use op::{InventoryOp, NAME, PRIORITY_PREFIX, PRIORITY_WAREHOUSE};
 
 use ordeal_checkers::Convergence;
-use ordeal_core::internal::Properties;
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Properties, Workload};
 use serde_json::Value;
 
 use crate::checking::responses::with_shared_checkers;

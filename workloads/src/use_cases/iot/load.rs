@@ -2,8 +2,7 @@
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::Threshold;
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng, Turn};
 use serde_json::Value;
 
 use super::op::{self, IotOp};

@@ -18,8 +18,7 @@ mod use_case;
 pub use http::client;
 pub use op::{IotOp, NAME};
 
-use ordeal_core::internal::{Disruption, Properties, RequestKind};
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, Disruption, EndState, Generator, Op, Plan, Properties, RequestKind, Workload};
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, fresh_id};

@@ -14,7 +14,7 @@ mod tests;
 
 use std::net::SocketAddr;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
 use super::checkers::quiet_ms;

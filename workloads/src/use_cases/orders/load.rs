@@ -5,8 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use ordeal_core::internal::Focus;
-use ordeal_core::{Ask, Event as Happened, EventKind, Generator, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event as Happened, EventKind, Focus, Generator, Next, Op, Plan, Rng};
 
 use super::op::{OrderOp, sku_name, window_ms};
 use super::{Event, What};

@@ -6,15 +6,14 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, Key, Operation};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, HttpStatus, Key, Operation};
 
 use crate::checking::report::{Report, anomaly, which};
 use crate::checking::whole_history::Batch;
 use crate::use_cases::parts::refusals::{is_refused_with, request};
 
-const NAME: &str = ordeal_core::internal::finding_names::ABSENCES;
+const NAME: &str = ordeal_core::finding_names::ABSENCES;
 
 const FOUND: Rule = Rule {
     sentence: "A write gets 404 only if it refers to a missing record",

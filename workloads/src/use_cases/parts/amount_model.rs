@@ -1,7 +1,6 @@
 //! The model of an amount whose changes return the new amount, such as a premium or a stock level.
 
-use ordeal_checkers::Linearizable;
-use ordeal_checkers::internal::{Unanswered, WithHindsight};
+use ordeal_checkers::{Linearizable, Unanswered, WithHindsight};
 use ordeal_core::{Checker, Model, Operation};
 
 /// The model.

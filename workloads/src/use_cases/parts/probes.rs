@@ -16,8 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::{LaterProbes, ProbeHost, Probes};
-use ordeal_core::{BoxFuture, Plan};
+use ordeal_core::{BoxFuture, LaterProbes, Plan, ProbeHost, Probes};
 use ordeal_os::mutex::lock;
 use serde_json::json;
 use tokio::task::JoinSet;

@@ -6,15 +6,14 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, HttpStatus, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, which};
 use crate::http::by_contract::is_plain_conflict;
 
-pub(crate) const NAME: &str = ordeal_core::internal::finding_names::REFUSALS;
+pub(crate) const NAME: &str = ordeal_core::finding_names::REFUSALS;
 
 const FOUNDED: Rule = Rule {
     sentence: "A refusal with 409 has a reason that the contract gives",

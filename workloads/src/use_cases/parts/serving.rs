@@ -16,18 +16,18 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::internal::rules::{Marked, Rule};
-use ordeal_core::internal::{
-    Alternatives, AvailabilityRequirement, Disruption, HttpStatus, RequestKind, TimeBound,
+use ordeal_core::rules::{Marked, Rule};
+use ordeal_core::{
+    Alternatives, Anomaly, AvailabilityRequirement, Disruption, HttpStatus, Operation, Plan, Promise,
+    RequestKind, TimeBound, Workload,
 };
-use ordeal_core::{Anomaly, Operation, Plan, Promise, Workload};
 
 use crate::checking::report::{anomaly, ended_ns};
 use crate::promises::{positive, stated};
 use crate::use_cases::parts::refusals::request;
 
 /// The name of the checker.
-pub const SERVING: &str = ordeal_core::internal::finding_names::SERVING;
+pub const SERVING: &str = ordeal_core::finding_names::SERVING;
 
 pub(crate) const SERVE_MS: Promise = Promise {
     name: AvailabilityRequirement::PROMISE,

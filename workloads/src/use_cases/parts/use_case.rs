@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Op, Plan, Topology, Workload};
 use serde_json::Value;
 

@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{COPIES_QUIET_MS, CopyComparison, CopyDifference, TimeBound};
-use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, RunEvent};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{
+    Anomaly, COPIES_QUIET_MS, Checker, CopyComparison, CopyDifference, EarlyAnomaly, Event, Finding, Intake,
+    Operation, RunEvent, TimeBound,
+};
 
 use crate::checking::report::{Report, anomaly_of};
 

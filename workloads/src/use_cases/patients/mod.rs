@@ -17,8 +17,9 @@ mod versions;
 pub use http::client;
 
 use ordeal_checkers::{Convergence, SetDurability};
-use ordeal_core::internal::{Disruption, Properties, RequestKind};
-use ordeal_core::{Checker, EndState, Generator, Key, Op, Plan, Rng, Workload};
+use ordeal_core::{
+    Checker, Disruption, EndState, Generator, Key, Op, Plan, Properties, RequestKind, Rng, Workload,
+};
 use serde_json::Value;
 
 use crate::checking::responses::with_shared_checkers;

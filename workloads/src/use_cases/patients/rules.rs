@@ -1,6 +1,6 @@
 //! The rules of the general checkers in the terms of `patients`.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::copies;
 use crate::checking::responses;
@@ -60,7 +60,7 @@ pub(super) const CORE_RULES: &[CheckerRules] =
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::rules::{RuleOutcome, rule_results};
+    use ordeal_core::rules::{RuleOutcome, rule_results};
     use ordeal_core::{Plan, Workload};
     use serde_json::{Value, json};
 

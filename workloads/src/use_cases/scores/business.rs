@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register};
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, Client, EndState, Event, EventKind, Generator, Op, Outcome, Plan, Workload};
 use serde::Deserialize;
 use serde_json::{Value, json};

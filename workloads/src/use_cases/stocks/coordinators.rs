@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::{Event, EventKind, Plan, Promise, Role, Topology, names};
+use ordeal_core::{Event, EventKind, HttpStatus, Plan, Promise, Role, Topology, names};
 
 use super::op::COORDINATORS;
 use crate::promises::{promised, stated};

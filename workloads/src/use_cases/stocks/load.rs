@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_core::internal::{HttpStatus, Turn};
-use ordeal_core::{Ask, EndState, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, EndState, Event, EventKind, Generator, HttpStatus, Key, Next, Op, Plan, Rng, Turn};
 
 use super::coordinators::{Undeclared, declared};
 use super::op::{StockOp, nth_price, symbol_name, two_numbers};

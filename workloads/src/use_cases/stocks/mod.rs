@@ -27,8 +27,7 @@ pub use op::{
 };
 
 use ordeal_checkers::{Linearizable, Register};
-use ordeal_core::internal::Properties;
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Properties, Workload};
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW, Setting, fresh_id};

@@ -1,6 +1,6 @@
 //! Tests of what `stocks` takes from a plan, and of its terms.
 
-use ordeal_core::internal::rules::{CheckerRules, RuleOutcome, rule_results};
+use ordeal_core::rules::{CheckerRules, RuleOutcome, rule_results};
 use ordeal_core::{Ask, Event, EventKind, Next, Role, Topology};
 use serde_json::{Value, json};
 

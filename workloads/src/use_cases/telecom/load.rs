@@ -3,8 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use ordeal_core::internal::Focus;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Next, Op, Plan, Rng};
 
 use super::customers::Customers;
 use super::limits::{MOVE_MS, balance_ms, limit};

@@ -25,8 +25,7 @@ pub use http::client;
 pub use limits::balance_ms;
 pub use op::{NAME, TelecomOp};
 
-use ordeal_core::internal::{Disruption, Properties, RequestKind};
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, Disruption, EndState, Generator, Op, Plan, Properties, RequestKind, Workload};
 
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::fresh_id;

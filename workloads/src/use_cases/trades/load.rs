@@ -2,8 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn};
 use serde::Deserialize;
 
 use super::Details;

@@ -25,8 +25,7 @@ pub use answers::Details;
 pub use http::client;
 pub use op::{NAME, TradeOp};
 
-use ordeal_core::internal::Properties;
-use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
+use ordeal_core::{Checker, EndState, Generator, Op, Plan, Properties, Workload};
 use serde_json::Value;
 
 use crate::checking::responses::with_shared_checkers;

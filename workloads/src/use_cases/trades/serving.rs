@@ -2,9 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
-use ordeal_core::internal::{AvailabilityRequirement, Disruption};
-use ordeal_core::{Operation, Plan};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{AvailabilityRequirement, Disruption, Operation, Plan};
 use serde::Deserialize;
 
 use super::answers::Status;

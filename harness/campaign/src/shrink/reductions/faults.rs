@@ -1,9 +1,8 @@
 //! Changes to the fault schedule of a plan.
 
-use ordeal_core::internal::Settings;
 use ordeal_core::sorting::{sort_by_key, sort_by_number};
-use ordeal_core::{Effect, FaultStep, Plan};
-use ordeal_nemesis::internal::Registry;
+use ordeal_core::{Effect, FaultStep, Plan, Settings};
+use ordeal_nemesis::Registry;
 
 /// A fault in a few words, such as `kill at 1.2 s`.
 pub(super) fn in_words(fault: &FaultStep) -> String {

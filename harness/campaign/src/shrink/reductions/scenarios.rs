@@ -1,7 +1,6 @@
 //! Changes to the scenarios of a plan.
 
-use ordeal_core::internal::Marks;
-use ordeal_core::{FaultStep, Plan};
+use ordeal_core::{FaultStep, Marks, Plan};
 
 use super::faults;
 

@@ -2,7 +2,7 @@
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, FaultStep, Plan};
-use ordeal_nemesis::internal::Registry;
+use ordeal_nemesis::Registry;
 
 /// A fault that has ended this shortly before an operation may still have affected it.
 const AFTERMATH_MS: u64 = 500;

@@ -16,7 +16,7 @@ use ordeal_engine::run::{signals, speed};
 use ordeal_planner::this_program;
 use ordeal_runner::RunDir;
 use ordeal_runner::sandbox::{self, Entered, THIS_PROGRAM};
-use ordeal_trial::internal::{MECHANISMS, Mechanism};
+use ordeal_trial::{MECHANISMS, Mechanism};
 use tokio::sync::Semaphore;
 
 use crate::events::events;
@@ -89,13 +89,6 @@ async fn try_one(
         false if lines.is_empty() => no(&format!("the trial ended with {}", output.status)),
         false => no(&lines.join(" ")),
     })
-}
-
-/// One trial in a temporary directory, for the hidden commands of earlier releases.
-pub(crate) fn probe(name: &str) -> anyhow::Result<Exit> {
-    let folder = tempfile::tempdir().context("cannot create a directory")?;
-    let status = trial_command(name, &folder.path().join(name)).into_std().status()?;
-    Ok(status.code().map_or(Exit::Harness, Exit::from_code))
 }
 
 fn trial_command(name: &str, dir: &Path) -> tokio::process::Command {

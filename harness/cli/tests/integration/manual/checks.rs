@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::Plan;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
-use ordeal_judge::internal::rules_of;
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_judge::rules_of;
 use ordeal_testing::assert_generated;
-use ordeal_workloads::internal::{PATTERNS, Pattern};
+use ordeal_workloads::{PATTERNS, Pattern};
 
 use super::{code_list, reference};
 use crate::common::repository;
@@ -62,7 +62,7 @@ impl Row {
 
 /// Wraps a text as an item of a Markdown list.
 fn item_lines(text: &str, columns: usize) -> Vec<String> {
-    let lines = ordeal_report::internal::wrap(text, columns - 2);
+    let lines = ordeal_report::wrap(text, columns - 2);
     let bullets = std::iter::once("- ").chain(std::iter::repeat("  "));
     bullets.zip(lines).map(|(bullet, line)| format!("{bullet}{line}")).collect()
 }
@@ -148,9 +148,9 @@ fn the_page_of_checks_has_every_rule() {
     let sections: String = PATTERNS.iter().map(|pattern| section(pattern, &shared)).collect();
     assert_generated(&page, "use cases", &(sections + "\n"));
     for (name, table) in [
-        ("checkers", ordeal_checkers::internal::RULES),
-        ("workloads", ordeal_workloads::internal::RULES),
-        ("runs", ordeal_judge::internal::RULES),
+        ("checkers", ordeal_checkers::RULES),
+        ("workloads", ordeal_workloads::RULES),
+        ("runs", ordeal_judge::RULES),
         ("crash tests", ordeal_crash_test::RULES),
     ] {
         let mut rules = rows(table.iter().flat_map(CheckerRules::all));

@@ -1,6 +1,6 @@
 //! Runs every use case on its reference nodes. `.ci/audits` has longer runs, with faults.
 
-use ordeal_workloads::internal::PATTERNS;
+use ordeal_workloads::PATTERNS;
 
 use super::assert_tested;
 use crate::common::{Folder, need_sandbox};

@@ -1,6 +1,6 @@
 //! Tests the way to a use case, and the plans that it gets for targets unlike its reference.
 
-use ordeal_workloads::internal::PATTERNS;
+use ordeal_workloads::PATTERNS;
 use serde_json::Value;
 
 use crate::applications::need_postgresql_and;

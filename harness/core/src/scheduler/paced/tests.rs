@@ -88,7 +88,7 @@ fn serve(in_service: Option<f64>, recovery_ms: u64, is_sparse: bool) -> (usize, 
     while now_ms < plan.load_limit_ms() {
         let is_out = now_ms < back_ms || is_sparse && now_ms % 1_500 != 0;
         if is_out != outage.is_some() {
-            let seen = Outage { from_ms: outage.unwrap_or(now_ms), to_ms: outage.map(|_| now_ms) };
+            let seen = WriteOutage { from_ms: outage.unwrap_or(now_ms), to_ms: outage.map(|_| now_ms) };
             scheduler.observe(Observation::Event(&seen.event()));
             outage = is_out.then_some(now_ms);
         }

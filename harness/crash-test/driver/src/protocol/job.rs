@@ -4,14 +4,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::internal::Symptom;
+use ordeal_campaign::Symptom;
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::backend::{Backend, Failure, JobResult};
 use ordeal_engine::pool::clock::Clock;
 use ordeal_engine::pool::stage::{Completion, Directive, Ended, Job, Stage};
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::disk::Files;
 
 use super::order::WorkerOrder;
 use super::reply::Reply;

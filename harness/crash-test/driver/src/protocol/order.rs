@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::Tear;
-use ordeal_nemesis::internal::disk::CallFault;
+use ordeal_nemesis::disk::CallFault;
 use serde::{Deserialize, Serialize};
 
 use super::recording::Paths;

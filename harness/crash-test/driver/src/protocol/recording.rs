@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_nemesis::internal::disk::{Point, Recording};
+use ordeal_nemesis::disk::{Point, Recording};
 use serde::{Deserialize, Serialize};
 
 /// The largest recording of commands, counting the files at its start and all that is written.

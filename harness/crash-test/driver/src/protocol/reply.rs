@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::internal::rules::RuleResult;
+use ordeal_core::rules::RuleResult;
 use ordeal_crash_test_decisions::{CatchUp, TrialResult};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::stored::outcome::why_not_run;
-use ordeal_nemesis::internal::disk::Hit;
+use ordeal_nemesis::disk::Hit;
 use serde::{Deserialize, Serialize};
 
 use super::recording::Paths;

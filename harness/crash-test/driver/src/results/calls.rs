@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use ordeal_core::internal::words;
+use ordeal_core::words;
 use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
-use ordeal_nemesis::internal::disk::{CallFault, Point, masked};
+use ordeal_nemesis::disk::{CallFault, Point, masked};
 use serde::{Deserialize, Serialize};
 
 use super::status::{InjectionKind, TRIALS_PER_UNDECIDED_MIN, TrialStatus};
@@ -256,7 +256,7 @@ impl CallResults {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_nemesis::internal::disk::{CallFailure, CallKind};
+    use ordeal_nemesis::disk::{CallFailure, CallKind};
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! What a kept trial shows.
 
-use ordeal_nemesis::internal::disk::{CallFailure, CallFault};
+use ordeal_nemesis::disk::{CallFailure, CallFault};
 use serde::{Deserialize, Serialize};
 
 /// For a valid result, at most one of this many trials may be undecided.

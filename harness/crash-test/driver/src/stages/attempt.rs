@@ -5,7 +5,7 @@ use std::time::Duration;
 use ordeal_crash_test_decisions::{
     Cause, Company, CrashState, LoneStart, StateConfirmation, StateId, Timeouts,
 };
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::disk::Files;
 
 /// The controls measure the baseline of a start, so their timeout cannot depend on it.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(120);

@@ -13,7 +13,7 @@ use ordeal_crash_test_decisions::{
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::discard;
-use ordeal_nemesis::internal::disk::{CallFault, Files};
+use ordeal_nemesis::disk::{CallFault, Files};
 
 use super::context::StageContext;
 use crate::layout;

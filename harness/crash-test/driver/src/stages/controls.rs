@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::internal::general_line;
-use ordeal_core::internal::DiskModel;
+use ordeal_campaign::general_line;
+use ordeal_core::DiskModel;
 use ordeal_crash_test_decisions::{Company, Crash, CrashState, Loss, Moment, TrialResult};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::disk::Files;
 
 use super::context::StageContext;
 use super::states::StateTrials;

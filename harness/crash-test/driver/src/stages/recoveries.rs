@@ -7,7 +7,7 @@ use std::time::Duration;
 use ordeal_crash_test_decisions::{Crash, Explorer};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::stored::folder;
-use ordeal_nemesis::internal::disk::Recording;
+use ordeal_nemesis::disk::Recording;
 
 use crate::layout;
 use crate::protocol::recording::RECORDING_BYTES_MAX;

@@ -9,7 +9,7 @@ use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::simulation::{SimulatedBackend, SimulatedJob};
 use ordeal_engine::pool::stage::Directive;
-use ordeal_nemesis::internal::disk::{
+use ordeal_nemesis::disk::{
     CallFailure, CallKind, EntryEdit, FileCall, FileId, Files, Hit, Names, Point, Recorded, Recording, Verb,
 };
 use ordeal_os::mutex::lock;

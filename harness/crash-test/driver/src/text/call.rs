@@ -1,7 +1,7 @@
 //! A failing call in words: what has failed, and what the program did next.
 
 use ordeal_core::names;
-use ordeal_nemesis::internal::disk::{CallFailure, CallFault, Point, abridged};
+use ordeal_nemesis::disk::{CallFailure, CallFault, Point, abridged};
 use ordeal_report::{count, thousands};
 
 use super::phrases::{by_process, listed};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 use ordeal_crash_test_decisions::{Cause, CitedCall, Exposure, Loss, SpanEnd, Tear};
 
 use super::phrases::{by_process, listed};

@@ -2,16 +2,13 @@
 
 use std::path::Path;
 
-use ordeal_campaign::internal::{Impact, Symptom, general_line};
-use ordeal_core::internal::Fate;
-use ordeal_core::{Effect, names};
+use ordeal_campaign::{Impact, Symptom, general_line};
+use ordeal_core::{Effect, Fate, names};
 use ordeal_crash_test_decisions::{Cause, CrashKind, DrawingRow, Exposure};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_engine::campaign::report::{Finding, Signature, link};
 use ordeal_engine::quote::argument;
-use ordeal_report::count;
-use ordeal_report::internal::ListedRule;
-use ordeal_report::internal::campaign::{Line, Section};
+use ordeal_report::{Line, ListedRule, Section, count};
 
 use super::call;
 use super::cause::{needed_crash, sentence, span};

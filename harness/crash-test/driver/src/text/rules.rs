@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::rules::{CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult};
+use ordeal_campaign::Symptom;
+use ordeal_core::rules::{CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult};
 use ordeal_crash_test_decisions::{HANG, SubjectKind};
 use ordeal_engine::campaign::kept::broken_rule;
-use ordeal_report::count;
-use ordeal_report::internal::ListedRule;
+use ordeal_report::{ListedRule, count};
 
 use crate::layout;
 use crate::results::CrashResults;
@@ -201,7 +200,7 @@ fn broken(count: u64, cause: &str) -> RuleOutcome {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_nemesis::internal::disk::{CallFailure, CallFault, CallKind, Point};
+    use ordeal_nemesis::disk::{CallFailure, CallFault, CallKind, Point};
 
     use super::*;
     use crate::results::UnexplainedTrial;

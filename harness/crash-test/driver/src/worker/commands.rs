@@ -18,12 +18,12 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::internal::general_line;
-use ordeal_core::internal::TimeLimit;
+use ordeal_campaign::general_line;
+use ordeal_core::TimeLimit;
 use ordeal_crash_test_decisions::{TrialResult, recovery_class};
 use ordeal_engine::error::{Context, Error, Result, unusable, usage};
 use ordeal_engine::event::Events;
-use ordeal_nemesis::internal::disk::{Files, Observers, Probe, Recorder};
+use ordeal_nemesis::disk::{Files, Observers, Probe, Recorder};
 
 pub(crate) use self::shell::misplaced_file_hint;
 use self::shell::{Shell, ShellStep, Streams, copy_of, data_dir, in_sandbox};

@@ -8,7 +8,7 @@ use ordeal_core::names;
 use ordeal_crash_test_decisions::{CatchUp, TrialResult};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Events;
-use ordeal_nemesis::internal::disk::{Files, Probe, Recording};
+use ordeal_nemesis::disk::{Files, Probe, Recording};
 
 use crate::protocol::order::{FailingCall, TrialOrder};
 use crate::protocol::recording::{LEFT_OUT, RecordedLoad};

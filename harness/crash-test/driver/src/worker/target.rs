@@ -12,8 +12,7 @@ mod verdict;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::Plan;
-use ordeal_core::internal::{Settings, TimeLimit};
+use ordeal_core::{Plan, Settings, TimeLimit};
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Events;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::{Settings, folder_in_image};
+use ordeal_core::{Settings, folder_in_image};
 use ordeal_planner::{Resolved, RunRequest, Scratch, first_launch};
-use ordeal_targets::internal::{Inputs, Selection, URL_ENTRY};
+use ordeal_targets::{Inputs, Selection, URL_ENTRY};
 
 use super::digests::{Digests, of_text};
 use super::files::Files;

@@ -11,9 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use nix::mount::{MntFlags, umount2};
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
-use ordeal_core::{Container, DISK_FILES};
+use ordeal_core::{Container, DISK_FILES, LAYER_CHANGES, LAYER_WORK, Settings};
 use ordeal_os::files::cannot;
 use ordeal_os::{beneath, secrets};
 use ordeal_planner::Resolved;

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use ordeal_os::beneath;
-use ordeal_report::internal::IndexRow;
+use ordeal_report::IndexRow;
 use ordeal_runner::RunDir;
 
 use crate::error::Result;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::RunEvent;
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::{RunEvent, TimeLimit};
 use tokio::time::Instant;
 
 use crate::final_reads::Round;

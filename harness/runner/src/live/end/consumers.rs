@@ -7,8 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_core::internal::{Consumer, ConsumerTrial};
-use ordeal_core::{Client, Key, Op, Outcome, RunEvent, names};
+use ordeal_core::{Client, Consumer, ConsumerTrial, Key, Op, Outcome, RunEvent, names};
 use tokio::time::Instant;
 
 use crate::drive::Driver;

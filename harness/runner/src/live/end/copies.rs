@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ordeal_core::internal::{COPIES_QUIET_MS, CopyComparison, CopyDifference, TimeLimit};
-use ordeal_core::{Op, RunEvent, names};
+use ordeal_core::{COPIES_QUIET_MS, CopyComparison, CopyDifference, Op, RunEvent, TimeLimit, names};
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::OperatorStatus;
-use ordeal_core::{Cluster, RunEvent, names};
+use ordeal_core::{Cluster, OperatorStatus, RunEvent, names};
 use tokio::time::Instant;
 
 use crate::advance::{Awaited, Deadline};

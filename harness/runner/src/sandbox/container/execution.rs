@@ -4,17 +4,15 @@
 //! sees what `--setup` has left in the node, but nothing of the command before it. Volumes and `/dev/shm` stay shared.
 //! Source: mount_namespaces(7), pivot_root(2), and the kernel's overlayfs.rst.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, pivot_root};
-use ordeal_core::internal::LAYER_CHANGES;
-use ordeal_core::{Container, Mount};
+use ordeal_core::{Container, LAYER_CHANGES, Mount};
 use ordeal_os::beneath;
 
 use super::below;

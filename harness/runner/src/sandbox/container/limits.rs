@@ -4,8 +4,7 @@ use std::io;
 
 use caps::{CapSet, Capability};
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
-use ordeal_core::Container;
-use ordeal_core::internal::{ComposeService, Lack};
+use ordeal_core::{ComposeService, Container, Lack};
 
 /// `nproc` is missing, because it would count all processes of the user.
 const RESOURCES: [(&str, Resource); 14] = [

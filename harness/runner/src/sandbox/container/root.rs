@@ -6,8 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
-use ordeal_core::Container;
-use ordeal_core::internal::{LAYER_CHANGES, LAYER_WORK};
+use ordeal_core::{Container, LAYER_CHANGES, LAYER_WORK};
 use ordeal_os::files::cannot;
 
 use super::copy::copy_once;

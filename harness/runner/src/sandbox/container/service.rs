@@ -5,8 +5,7 @@ use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-use ordeal_core::Mount;
-use ordeal_core::internal::ComposeService;
+use ordeal_core::{ComposeService, Mount};
 use ordeal_os::files::cannot;
 
 use crate::sandbox::read_only::set_read_only;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::End;
-use ordeal_core::internal::{ConnectionRule, HitSocket, PROBE_PORTS, RuleId};
+use ordeal_core::{ConnectionRule, End, HitSocket, PROBE_PORTS, RuleId};
 
 use super::frame::{Endpoint, Tcp, reset};
 use super::tapped::Tapped;

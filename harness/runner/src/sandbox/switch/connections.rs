@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::internal::{ConnectionRule, Handling, Hits, Mishap, PROBE_PORTS, Party, RuleId, Wiretap};
-use ordeal_core::{End, Rng};
+use ordeal_core::{ConnectionRule, End, Handling, Hits, Mishap, PROBE_PORTS, Party, Rng, RuleId, Wiretap};
 
 use super::connection::{ACCEPTOR, Connection, OPENER, Outgoing, State};
 use super::frame::Tcp;

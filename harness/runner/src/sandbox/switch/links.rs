@@ -10,8 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use ordeal_core::internal::{ConnectionRule, Hits, RuleId, SwitchControl, Wiretap};
-use ordeal_core::{End, LinkCounters, LinkRule};
+use ordeal_core::{ConnectionRule, End, Hits, LinkCounters, LinkRule, RuleId, SwitchControl, Wiretap};
 use ordeal_os::mutex::lock;
 
 use super::connections::{Connections, WIRETAP};

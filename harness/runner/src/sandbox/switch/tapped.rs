@@ -1,6 +1,6 @@
 //! Turns the segments of a connection into the two streams that a wiretap reads.
 
-use ordeal_core::internal::{Handling, Party, StreamTap};
+use ordeal_core::{Handling, Party, StreamTap};
 
 #[derive(Debug)]
 pub(super) struct Tapped {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{FaultStep, Rng};
-use ordeal_runner::internal::arm;
 use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError, Summary};
 use ordeal_testing::BOUND;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -39,27 +38,27 @@ pub(super) async fn play(mut config: RunConfig) -> Result<Summary, RunError> {
     cluster.start().await?;
     cluster.begin_faults().await?;
 
-    let pause = arm(&cluster, steps.pop().unwrap()).await?;
+    let pause = cluster.arm(steps.pop().unwrap()).await?;
     assert!(pause.has_fired() && pause.disarm().await?.is_some(), "it waits for no point");
     cluster.heal(None).await?;
     for step in &steps {
         timeout(BOUND, miss_and_hit(&cluster, step)).await.unwrap()?;
     }
-    let forgotten = arm(&cluster, steps.remove(0)).await?;
+    let forgotten = cluster.arm(steps.remove(0)).await?;
     timeout(BOUND, cluster.finish()).await.unwrap()?;
     assert_eq!(forgotten.disarm().await?, None);
     cluster.stop(Ok(())).await
 }
 
 async fn miss_and_hit(cluster: &Arc<LiveCluster>, step: &FaultStep) -> Result<(), CallError> {
-    let armed = arm(cluster, step.clone()).await?;
-    assert!(matches!(arm(cluster, step.clone()).await, Err(CallError::Conflict { .. })));
+    let armed = cluster.arm(step.clone()).await?;
+    assert!(matches!(cluster.arm(step.clone()).await, Err(CallError::Conflict { .. })));
     store(cluster, "other").await;
     assert_eq!(armed.disarm().await?, None);
     cluster.wait_ready(vec![0], BOUND).await?;
 
     for delay_ms in [0, 5 * FOR_MS] {
-        let armed = arm(cluster, step.clone()).await?;
+        let armed = cluster.arm(step.clone()).await?;
         sleep(Duration::from_millis(delay_ms)).await;
         assert!(!armed.has_fired(), "{step:?}");
         store(cluster, "point").await;

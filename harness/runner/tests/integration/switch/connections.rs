@@ -4,8 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV6, TcpListener, TcpStream, UdpSocket};
 use std::sync::Arc;
 
-use ordeal_core::internal::{ConnectionRule, Mishap, SwitchControl};
-use ordeal_core::{End, Fabric, LinkRule};
+use ordeal_core::{ConnectionRule, End, Fabric, LinkRule, Mishap, SwitchControl};
 use ordeal_runner::sandbox::node_ip;
 use ordeal_testing::BOUND;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_nemesis::internal::Feature;
-use ordeal_nemesis::internal::disk::{NewClass, WantedClass};
+use ordeal_nemesis::Feature;
+use ordeal_nemesis::disk::{NewClass, WantedClass};
 
 use super::large_data::LargeData;
 use super::phase::{Absence, Recipe, Subject, joining_kind};

@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::Rng;
 use ordeal_core::sorting::{sort_by, sort_by_key};
-use ordeal_nemesis::internal::Feature;
-use ordeal_nemesis::internal::disk::{CallKind, CallPoint};
+use ordeal_nemesis::Feature;
+use ordeal_nemesis::disk::{CallKind, CallPoint};
 use serde::Serialize;
 
 use super::batch::{Batch, fill_run};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_nemesis::internal::disk::{CallKind, CallPoint};
+use ordeal_nemesis::disk::{CallKind, CallPoint};
 
 use super::phase::{Absence, Meanwhile, Phase, Recipe};
 use super::point::Point;

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use ordeal_core::Effect;
-use ordeal_nemesis::internal::Feature;
-use ordeal_nemesis::internal::disk::ClassScope;
+use ordeal_nemesis::Feature;
+use ordeal_nemesis::disk::ClassScope;
 use serde::{Deserialize, Serialize};
 
 use super::large_data::{self, LargeData};

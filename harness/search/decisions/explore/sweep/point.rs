@@ -1,6 +1,6 @@
 //! The moments within a phase at which the sweep injects a fault.
 
-use ordeal_nemesis::internal::disk::{CallClass, CallKind, CallPoint};
+use ordeal_nemesis::disk::{CallClass, CallKind, CallPoint};
 use serde::{Deserialize, Serialize};
 
 use crate::explore::events::Event;

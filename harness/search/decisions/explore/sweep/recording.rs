@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::CallSequence;
-use ordeal_nemesis::internal::disk::{CallClass, CallKind, Classifier};
+use ordeal_core::CallSequence;
+use ordeal_nemesis::disk::{CallClass, CallKind, Classifier};
 use serde::{Deserialize, Serialize};
 
 use super::point::DEPTH_MAX;

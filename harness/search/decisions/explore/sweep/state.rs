@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_nemesis::internal::disk::{CallClass, CallKind, ClassFilter};
+use ordeal_nemesis::disk::{CallClass, CallKind, ClassFilter};
 
 use super::phase::Phase;
 use super::point::Point;

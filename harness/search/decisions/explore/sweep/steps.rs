@@ -6,11 +6,10 @@
 mod failovers;
 mod overlap;
 
-use ordeal_core::internal::TrialPart;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Condition, Trigger};
-use ordeal_nemesis::internal::disk::WantedClass;
-use ordeal_nemesis::internal::{Change, Feature};
+use ordeal_core::{Condition, TrialPart, Trigger};
+use ordeal_nemesis::disk::WantedClass;
+use ordeal_nemesis::{Change, Feature};
 
 use super::phase::{Absence, Meanwhile, Recipe, joining_kind};
 use super::point::Point;

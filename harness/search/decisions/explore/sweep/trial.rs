@@ -1,7 +1,7 @@
 //! A trial of the sweep, the kinds of fault that it needs, and what can become of it.
 
-use ordeal_nemesis::internal::Feature;
-use ordeal_nemesis::internal::disk::{CallClass, CallKind};
+use ordeal_nemesis::Feature;
+use ordeal_nemesis::disk::{CallClass, CallKind};
 use serde::{Deserialize, Serialize};
 
 use super::phase::{Absence, Meanwhile, Phase, Recipe, recording_kind};

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::{CallSequence, Marks, ScenarioMark, TrialPart};
-use ordeal_core::{FaultStep, Plan};
-use ordeal_nemesis::internal::disk::{CallClass, CallKind, Classifier, WantedClass};
+use ordeal_core::{CallSequence, FaultStep, Marks, Plan, ScenarioMark, TrialPart};
+use ordeal_nemesis::disk::{CallClass, CallKind, Classifier, WantedClass};
 use serde_json::json;
 
 use crate::explore::lesson::{NewFailure, RunFeedback};

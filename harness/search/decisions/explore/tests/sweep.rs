@@ -1,8 +1,7 @@
 use std::collections::BTreeSet;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::TrialPart;
-use ordeal_nemesis::internal::disk::{CallClass, CallKind};
+use ordeal_core::{FaultStep, TrialPart};
+use ordeal_nemesis::disk::{CallClass, CallKind};
 use serde_json::{Value, json};
 
 use super::simulated::{Run, explorer, label, mark, search, search_failing, search_one, space, step, steps};

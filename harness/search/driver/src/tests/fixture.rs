@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_campaign::internal::Order;
+use ordeal_campaign::Order;
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::simulation::{SimulatedBackend, SimulatedJob, Simulation};
 use ordeal_engine::pool::stage::Directive;
 use ordeal_engine::{Engine, Events, Options, RunCommand};
-use ordeal_judge::internal::{RECOVERY, STUCK};
+use ordeal_judge::{RECOVERY, STUCK};
 use serde_json::Value;
 use tempfile::TempDir;
 

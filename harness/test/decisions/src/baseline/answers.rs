@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use super::Baseline;
 use super::call_names::CallNamer;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::{Call, Point};
+use ordeal_core::suite::{Call, Point};
 
 use super::polls::Polls;
 use crate::counter::Counter;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::Point;
+use ordeal_core::suite::Point;
 
 use super::Baseline;
 use super::trace::{Trace, TracedCall};

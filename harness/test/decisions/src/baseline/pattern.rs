@@ -3,7 +3,7 @@
 
 use std::mem::discriminant;
 
-use ordeal_core::internal::suite::{Call, Difference, Quote};
+use ordeal_core::suite::{Call, Difference, Quote};
 use serde_json::{Map, Value};
 
 use crate::observation::request::{Form, Request};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use crate::observation::service_call::{Access, Origin, ServiceCall};
 use crate::observation::services::Services;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use super::template::{Template, words};
 use crate::observation::request::Request;
@@ -77,7 +77,7 @@ fn used_answers<'a>(origins: &BTreeMap<String, BTreeSet<&'a Call>>, request: &Re
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::suite::Call;
+    use ordeal_core::suite::Call;
 
     use crate::baseline::Baseline;
     use crate::observation::Observation;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{Point, SuiteEvent};
+use ordeal_core::suite::{Point, SuiteEvent};
 
 use super::Baseline;
 use super::test_index::TestIndex;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use crate::counter::Counter;
 use crate::observation::request::Request;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use crate::observation::request::{NodeTraffic, Request};
 

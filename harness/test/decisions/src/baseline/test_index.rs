@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 
 use super::Baseline;
 use super::trace::{Trace, TracedCall};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{Call, Point, TURN};
+use ordeal_core::suite::{Call, Point, TURN};
 
 use super::Baseline;
 use crate::counter::Counter;

@@ -8,7 +8,7 @@
 //!
 //! A failure with such an answer is put to the user as a question, and is never a violation.
 
-use ordeal_core::internal::suite::{Call, Quote, UnusualAnswer};
+use ordeal_core::suite::{Call, Quote, UnusualAnswer};
 use serde_json::Value;
 
 use super::Baseline;

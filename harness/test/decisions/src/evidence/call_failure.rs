@@ -1,6 +1,6 @@
 //! What a failed repetition with a fault at a call says against the stack, or why it says nothing.
 
-use ordeal_core::internal::suite::{Call, CallFault, InconclusiveReason, OnError};
+use ordeal_core::suite::{Call, CallFault, InconclusiveReason, OnError};
 
 use super::difference::{Cause, Suspicion, follows_undecoded_answer};
 use super::not_judged::NotJudged;

@@ -4,7 +4,7 @@
 //! content, or the suite left out a request). What comes after the first may follow from it, so it decides nothing. It can
 //! only keep a suspicion from being proved. Traffic that behaves as it does without faults is no difference.
 
-use ordeal_core::internal::suite::{Call, Difference, InconclusiveReason};
+use ordeal_core::suite::{Call, Difference, InconclusiveReason};
 
 use crate::baseline::Baseline;
 use crate::baseline::series::Series;

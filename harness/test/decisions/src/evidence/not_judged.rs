@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ordeal_core::internal::suite::{Call, InconclusiveReason};
+use ordeal_core::suite::{Call, InconclusiveReason};
 
 /// The strings are routes.
 #[derive(Clone, Debug, PartialEq, Eq)]

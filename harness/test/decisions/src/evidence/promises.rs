@@ -1,8 +1,8 @@
 //! Which confirmed failures are violations. A limit of time only counts if the user has promised it, and an answer only
 //! if it cannot be an honest refusal.
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Examination, Repetition};
+use ordeal_core::Settings;
+use ordeal_core::suite::{Examination, Repetition};
 
 use super::reconnect::breaks_promise;
 

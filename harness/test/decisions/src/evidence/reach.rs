@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::{Call, Placement};
+use ordeal_core::suite::{Call, Placement};
 
 use crate::baseline::{Baseline, Site};
 use crate::observation::request::{NodeTraffic, Request};

@@ -4,8 +4,8 @@
 //! connections say whether it has reconnected, and the plugin in its runner says which tests have failed, and when they
 //! began. The output of the suite is not read.
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{InconclusiveReason, Reconnection};
+use ordeal_core::Settings;
+use ordeal_core::suite::{InconclusiveReason, Reconnection};
 
 use crate::baseline::Baseline;
 use crate::observation::Observation;

@@ -1,8 +1,6 @@
 //! The result of one repetition: what was observed, and how that compares with the baseline.
 
-use ordeal_core::internal::suite::{
-    Difference, InconclusiveReason, InjectedFault, Purpose, Reconnection, Repetition,
-};
+use ordeal_core::suite::{Difference, InconclusiveReason, InjectedFault, Purpose, Reconnection, Repetition};
 
 use super::difference::{Cause, first_difference, unanswered};
 use super::{reach, reconnect, sequence};

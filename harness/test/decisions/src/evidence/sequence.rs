@@ -1,6 +1,6 @@
 //! Chooses the calls for the diagram of a failure.
 
-use ordeal_core::internal::suite::{Arrow, Sequence};
+use ordeal_core::suite::{Arrow, Sequence};
 
 use crate::baseline::recording::Recording;
 use crate::baseline::trace::{Task, Trace, TracedCall};

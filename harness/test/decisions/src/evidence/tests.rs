@@ -3,7 +3,7 @@ mod reach;
 mod repetition;
 mod sequence;
 
-use ordeal_core::internal::suite::{CallFault, InconclusiveReason, Purpose};
+use ordeal_core::suite::{CallFault, InconclusiveReason, Purpose};
 
 use super::repetition::RepetitionResult;
 use crate::baseline::recording::Recording;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::TURNS;
+use ordeal_core::suite::TURNS;
 use serde::Serialize;
 
 use super::request::Moment;

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 
-use ordeal_core::internal::suite::CallFault;
+use ordeal_core::suite::CallFault;
 
 /// What a call does to the callee's data, the weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

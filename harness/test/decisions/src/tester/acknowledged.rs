@@ -10,8 +10,8 @@
 //!
 //! `NeverCompleted` is a violation only with `--completes-within`. Without it, the run is undecided.
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::Examination;
+use ordeal_core::Settings;
+use ordeal_core::suite::Examination;
 
 use super::attempts::{Attempt, Attempts, Reproduction};
 use super::recovery::WRONG_FOR_MS;

@@ -11,8 +11,8 @@
 //! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict. A
 //! confirmed failure with an [unusual answer](crate::baseline::Baseline::unusual_answer) is a question, and no violation.
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Call, CallFault, CallResult, Examination};
+use ordeal_core::Settings;
+use ordeal_core::suite::{Call, CallFault, CallResult, Examination};
 
 use super::stack::Stack;
 use super::state::Tester;

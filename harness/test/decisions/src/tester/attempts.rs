@@ -3,9 +3,8 @@
 //! The rule is that of every campaign, a [`Threshold`]. Only that may rise on the way, because a suite can turn
 //! out to be flaky.
 
-use ordeal_campaign::Share;
-use ordeal_campaign::internal::{Recurrence, Threshold};
-use ordeal_core::internal::suite::Examination;
+use ordeal_campaign::{Recurrence, Share, Threshold};
+use ordeal_core::suite::Examination;
 
 /// How often a failure must recur.
 pub(super) const RECURRENCES_MIN: u32 = 3;

@@ -7,9 +7,8 @@
 //! | recur often enough | pass those tests | `Stuck`; `WrongAnswer` if most recurrences prove it, or else `Unproven` |
 //! | stay away too often | pass those tests | `NotRecurring`; `Unproven` if it has recurred, and may be a race |
 
-use ordeal_core::Rng;
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose};
+use ordeal_core::suite::{Examination, InconclusiveReason, Purpose};
+use ordeal_core::{Rng, Settings};
 
 use super::attempts::{Attempt, Attempts, RECURRENCES_MAX, RECURRENCES_MIN, Reproduction};
 use super::recovery::RECOVERY_PAUSE_MS;

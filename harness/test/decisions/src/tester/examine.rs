@@ -25,7 +25,7 @@
 //!
 //! Bold results are confirmed failures. `Stuck` is a violation only if the user has promised a recovery.
 
-use ordeal_core::internal::suite::{Call, Examination, InconclusiveReason, Placement, Purpose};
+use ordeal_core::suite::{Call, Examination, InconclusiveReason, Placement, Purpose};
 
 use super::findings::Outlook;
 use super::health::Condition;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Call, Examination};
+use ordeal_core::suite::{Call, Examination};
 
 use crate::evidence::repetition::RepetitionResult;
 use crate::trials::script::{PlacedFault, plan_steps};

@@ -24,7 +24,7 @@
 //! refused. If the tests need a value of the real answer, the calls between services stand in for the hypothesis
 //! *answered*: they can clear the stack, but not convict it.
 
-use ordeal_core::internal::suite::{Call, Examination, OnError};
+use ordeal_core::suite::{Call, Examination, OnError};
 
 use super::stack::Stack;
 use super::state::Tester;

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::Step;
-use ordeal_core::internal::suite::{CallFault, Point, Purpose, SuiteEvent};
-use ordeal_core::{FaultStep, Plan};
+use ordeal_campaign::FaultShare;
+use ordeal_core::suite::{CallFault, Point, Purpose, SuiteEvent};
+use ordeal_core::{FaultStep, Plan, Step};
 
 use super::stack::Stack;
 use super::state::Tester;

@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::suite::{Point, Purpose};
+use ordeal_core::suite::{Point, Purpose};
 
 use super::selections::{RecordedSelection, Scope};
 use super::stack::Stack;

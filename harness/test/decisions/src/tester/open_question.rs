@@ -1,6 +1,6 @@
 //! Finds out whether a failure at a call that cannot be judged recurs. If it does, the run is undecided.
 
-use ordeal_core::internal::suite::{CallResult, TURN};
+use ordeal_core::suite::{CallResult, TURN};
 
 use super::stack::Stack;
 use super::state::Tester;

@@ -13,8 +13,8 @@
 //! | the same | does not, that recurs, and nothing shows that work is missing | **`WrongAnswer`** |
 //! | the same | cannot tell when the answer is right, and the failure recurs | `Unproven` |
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Call, Examination, Purpose};
+use ordeal_core::Settings;
+use ordeal_core::suite::{Call, Examination, Purpose};
 
 use super::recovery::Recovery;
 use super::stack::Stack;

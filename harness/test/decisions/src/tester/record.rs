@@ -1,7 +1,7 @@
 //! Records what the suite and the stack do without faults. The suite must pass twice on the same stack.
 
 use ordeal_core::Plan;
-use ordeal_core::internal::suite::{Purpose, SuiteEvent};
+use ordeal_core::suite::{Purpose, SuiteEvent};
 
 use super::repeat::{needs_setup, run_suite};
 use super::stack::Stack;

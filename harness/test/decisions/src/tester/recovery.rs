@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::suite::{InconclusiveReason, Placement, Purpose, Repetition};
-use ordeal_core::internal::{Settings, TimeLimit};
+use ordeal_core::suite::{InconclusiveReason, Placement, Purpose, Repetition};
+use ordeal_core::{Settings, TimeLimit};
 
 use super::repeat::RECOVERY_REPETITIONS_MIN;
 use super::stack::Stack;

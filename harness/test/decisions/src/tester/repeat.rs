@@ -1,7 +1,6 @@
 //! Runs the suite once, within the limits of the plan.
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_core::{Plan, Settings};
 
 use super::stack::Stack;
 use crate::baseline::Baseline;

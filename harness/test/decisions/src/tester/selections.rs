@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{Placement, Point, Purpose};
+use ordeal_core::suite::{Placement, Point, Purpose};
 
 use crate::baseline::recording::Recording;
 use crate::evidence::repetition::RepetitionResult;

@@ -1,7 +1,7 @@
 //! What the tester needs of a stack. The driver implements it with a live cluster, and tests with a simulation.
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Point, SuiteEvent};
+use ordeal_core::suite::{Point, SuiteEvent};
 
 use crate::baseline::Baseline;
 use crate::observation::Observation;

@@ -1,8 +1,7 @@
 //! The state of a test once its baseline is recorded, and the steps of which all examinations consist.
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{CallResult, Examination, Purpose, SuiteEvent};
+use ordeal_core::suite::{CallResult, Examination, Purpose, SuiteEvent};
+use ordeal_core::{Plan, Settings};
 
 use super::attempts::RecurrencesNeeded;
 use super::findings::{ConfirmedFailure, Findings};

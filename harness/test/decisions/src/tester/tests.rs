@@ -16,11 +16,8 @@ mod simulated;
 mod unusable;
 mod waits;
 
-use ordeal_core::internal::suite::{
-    CallResult, Examination, Placement, Point, Purpose, Repetition, SuiteEvent,
-};
-use ordeal_core::internal::{LEFT_OUT, Settings};
-use ordeal_core::{Event, Finding, Rng, Verdict};
+use ordeal_core::suite::{CallResult, Examination, Placement, Point, Purpose, Repetition, SuiteEvent};
+use ordeal_core::{Event, Finding, LEFT_OUT, Rng, Settings, Verdict};
 use serde_json::json;
 
 use self::simulated::{Simulated, StackHistory, finish, recorded, recorded_on};

@@ -4,7 +4,7 @@
 //! other moments, the run is undecided.
 
 use ordeal_core::Rng;
-use ordeal_core::internal::suite::{Examination, Purpose};
+use ordeal_core::suite::{Examination, Purpose};
 
 use super::attempts::{Attempt, Attempts, RECURRENCES_MIN, Reproduction};
 use super::stack::Stack;

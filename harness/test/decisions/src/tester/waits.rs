@@ -2,8 +2,8 @@
 //!
 //! Each `expect_…` function returns only if the suspicion stands. Otherwise it ends the examination with an [`EarlyEnd`].
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::Examination;
+use ordeal_core::Settings;
+use ordeal_core::suite::Examination;
 
 use super::attempts::{Attempt, Attempts, MISSES_MAX, Reproduction};
 use super::health::Resilience;

@@ -8,8 +8,8 @@
 //! | keeps failing | one of the faults since its last pass breaks a fresh stack too | **`NoRecovery`** |
 //! | keeps failing | | `Unexplained` |
 
-use ordeal_core::internal::suite::{Examination, Purpose, Repetition};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{Examination, Purpose, Repetition};
 
 use super::examine::Blame;
 use super::health::Condition;

@@ -6,9 +6,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{CallClasses, CallFault, Placement, Point, SuiteEvent};
+use ordeal_campaign::FaultShare;
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{CallClasses, CallFault, Placement, Point, SuiteEvent};
 use ordeal_core::{FaultStep, Rng};
 
 use super::script::PlacedFault;

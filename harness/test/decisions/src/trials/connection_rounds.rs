@@ -5,8 +5,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{Call, Placement, Purpose};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{Call, Placement, Purpose};
 use ordeal_core::{FaultStep, Rng};
 
 use super::candidates::{Candidate, Impact};

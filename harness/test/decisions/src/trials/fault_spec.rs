@@ -3,7 +3,7 @@
 use std::fmt;
 
 use ordeal_core::Words;
-use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::suite::SuiteEvent;
 
 /// A kind of fault, and what it acts on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::suite::{CallFault, Point};
 use ordeal_core::names;
+use ordeal_core::suite::{CallFault, Point};
 
 use super::candidates::{Candidate, Impact};
 use super::fault_spec::{FaultSpec, FaultTarget};

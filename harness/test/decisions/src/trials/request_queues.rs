@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{Placement, Purpose};
+use ordeal_campaign::FaultShare;
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{Placement, Purpose};
 use ordeal_core::{FaultStep, Rng};
 
 use super::candidates::{Candidate, Impact, Timing};

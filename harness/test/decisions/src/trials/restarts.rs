@@ -4,7 +4,7 @@
 //! request, as when the tests publish to a broker themselves, it is restarted between two repetitions.
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Placement, Purpose, SuiteEvent};
+use ordeal_core::suite::{Placement, Purpose, SuiteEvent};
 
 use super::script::{PlacedFault, Script};
 use crate::observation::Observation;

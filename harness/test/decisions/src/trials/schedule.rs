@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Point, Purpose, SuiteEvent};
+use ordeal_core::suite::{Point, Purpose, SuiteEvent};
 
 use super::call_queue::CallQueue;
 use super::connection_rounds::ConnectionRounds;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::Marks;
-use ordeal_core::internal::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
+use ordeal_core::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
+use ordeal_core::{FaultStep, Marks};
 
 use crate::observation::request::Request;
 use crate::observation::test_span::Selection;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use ordeal_core::internal::suite::{CallResult, Repetition};
+use ordeal_core::suite::{CallResult, Repetition};
 use serde::Serialize;
 
 use super::history::SuiteHistory;

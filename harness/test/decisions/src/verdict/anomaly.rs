@@ -1,8 +1,7 @@
 //! Puts a violation into words.
 
-use ordeal_core::Anomaly;
-use ordeal_core::internal::KNOWN_AS;
-use ordeal_core::internal::suite::{Examination, InconclusiveReason, Reconnection, Repetition, Sequence};
+use ordeal_core::suite::{Examination, InconclusiveReason, Reconnection, Repetition, Sequence};
+use ordeal_core::{Anomaly, KNOWN_AS};
 use serde_json::json;
 
 use super::decision::Violation;

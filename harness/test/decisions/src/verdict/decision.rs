@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Reconnection, Repetition};
+use ordeal_core::suite::{CallResult, Examination, Purpose, Reconnection, Repetition};
 
 use super::account::{Account, Standing};
 use super::doubt::{Doubt, PartialWrite, Scope};

@@ -1,6 +1,6 @@
 //! The table of every reason to doubt a violation or a pass. The README has the same rows.
 
-use ordeal_core::internal::suite::{Reconnection, Repetition, UnusualAnswer};
+use ordeal_core::suite::{Reconnection, Repetition, UnusualAnswer};
 
 /// A reason why a failure is no violation, or why a run is no pass.
 #[derive(Debug)]

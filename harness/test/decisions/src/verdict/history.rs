@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
-use ordeal_core::{Event, HarnessEvent, Plan};
+use ordeal_core::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::{Event, HarnessEvent, Plan, Settings};
 
 use super::tally::CallTally;
 use crate::baseline::recording::Visibility;

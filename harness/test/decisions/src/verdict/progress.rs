@@ -1,7 +1,7 @@
 //! Says what share of the calls was tried, and how long the rest would take at the pace so far.
 
 use ordeal_core::Event;
-use ordeal_core::internal::suite::{CallClasses, SuiteEvent};
+use ordeal_core::suite::{CallClasses, SuiteEvent};
 
 use super::tally::CallTally;
 
@@ -97,7 +97,7 @@ fn rough_time(ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::suite::CallResult;
+    use ordeal_core::suite::CallResult;
 
     use super::*;
 

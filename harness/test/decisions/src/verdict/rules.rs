@@ -1,8 +1,8 @@
 //! The rules that a suite tests, and the evidence for them.
 
 use ordeal_core::Finding;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::suite::{CallFault, InjectedFault, Repetition, WORKLOAD};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::suite::{CallFault, InjectedFault, Repetition, WORKLOAD};
 
 use super::account::Account;
 use super::history::SuiteHistory;

@@ -1,7 +1,7 @@
 //! Says what a run has tried, what it has left out, and which failures do not count.
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::suite::{CallResult, Examination, Reconnection, Repetition};
+use ordeal_core::suite::{CallResult, Examination, Reconnection, Repetition};
 
 use super::account::Account;
 use super::history::SuiteHistory;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::internal::suite::{CAVEATS, CallResult, SuiteEvent};
+use ordeal_core::suite::{CAVEATS, CallResult, SuiteEvent};
 use ordeal_core::{Finding, Verdict};
 
 /// A valid run that has tried fewer than one in so many calls says that it has tested little.

@@ -1,8 +1,8 @@
 mod account;
 
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::rules::{RuleOutcome, rule_results};
-use ordeal_core::internal::suite::{
+use ordeal_core::Settings;
+use ordeal_core::rules::{RuleOutcome, rule_results};
+use ordeal_core::suite::{
     Call, CallFault, CallResult, Difference, Examination, InconclusiveReason, InjectedFault, OnError,
     Placement, Point, Purpose, Quote, Reconnection, Repetition, SuiteEvent, UnusualAnswer,
 };

@@ -1,6 +1,6 @@
 //! Puts a doubt into words.
 
-use ordeal_core::internal::suite::{Repetition, UnusualAnswer};
+use ordeal_core::suite::{Repetition, UnusualAnswer};
 
 use super::doubt::Doubt;
 use super::history::SuiteHistory;

@@ -1,6 +1,6 @@
 //! Says why a suite cannot be used, and what to change. It must pass twice without faults, and send requests.
 
-use ordeal_core::internal::suite::{Purpose, Repetition};
+use ordeal_core::suite::{Purpose, Repetition};
 
 use super::history::SuiteHistory;
 use super::wording::headline;

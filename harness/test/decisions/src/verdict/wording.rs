@@ -1,6 +1,6 @@
 //! Phrases that several messages of the verdict share.
 
-use ordeal_core::internal::suite::Repetition;
+use ordeal_core::suite::Repetition;
 
 use super::doubt::PartialWrite;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::suite::CallFault;
+use ordeal_core::suite::CallFault;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::call_log::CallHit;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::BoxFuture;
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 use ordeal_proxy::relay::{Caller, Route, Side, Tap};
 use ordeal_test_decisions::{Connection, Moment, PlacedFault, turns_at};
 

@@ -10,7 +10,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::suite::{Call, Placement};
+use ordeal_core::suite::{Call, Placement};
 use ordeal_proxy::relay::{Answer, Ending, Exchange, NoAnswer};
 use ordeal_test_decisions::{Form, PlacedFault, Request, SideEffect, is_idempotency_key};
 use tokio::time::{Instant, sleep, sleep_until, timeout};

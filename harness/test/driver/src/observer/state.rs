@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use ordeal_core::internal::suite::Call;
+use ordeal_core::suite::Call;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::{Caller, Message};
 use ordeal_test_decisions::{

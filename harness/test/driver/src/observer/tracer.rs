@@ -7,8 +7,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use ordeal_core::internal::suite::CallFault;
-use ordeal_core::internal::{Handling, Party, StreamTap, Wiretap};
+use ordeal_core::suite::CallFault;
+use ordeal_core::{Handling, Party, StreamTap, Wiretap};
 use ordeal_os::mutex::lock;
 use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall, is_read_method};
 use tokio::time::Instant;

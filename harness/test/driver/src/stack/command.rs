@@ -6,12 +6,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use ordeal_core::Plan;
-use ordeal_core::internal::suite::{OUTPUT, SUITE_FOLDER, TRAFFIC, repetition_file};
+use ordeal_core::suite::{OUTPUT, SUITE_FOLDER, TRAFFIC, repetition_file};
 use ordeal_os::program::{command, exit_code, spawn_async};
 use ordeal_os::tail::Tail;
 use ordeal_os::{beneath, secrets, threads};
-use ordeal_runner::internal::{Group, SuiteHost};
-use ordeal_runner::{RunConfig, RunDir, RunError, checks};
+use ordeal_runner::{Group, RunConfig, RunDir, RunError, SuiteHost, checks};
 use ordeal_test_decisions::{Observation, Script};
 use tokio::process::{Child, Command};
 

@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
 
-use ordeal_core::FaultStep;
-use ordeal_core::internal::Marks;
-use ordeal_core::internal::suite::SUITE_FOLDER;
+use ordeal_core::suite::SUITE_FOLDER;
+use ordeal_core::{FaultStep, Marks};
 use ordeal_engine::stored::folder::STATE_BYTES_MAX;
 use ordeal_os::beneath;
 use ordeal_test_decisions::PlacedFault;

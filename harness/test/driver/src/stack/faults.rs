@@ -3,11 +3,12 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::internal::{NodeNames, SwitchControl};
-use ordeal_core::{BoxFuture, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, names};
+use ordeal_core::{
+    BoxFuture, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, NodeNames, SwitchControl,
+    names,
+};
 use ordeal_os::mutex::lock;
-use ordeal_runner::LiveCluster;
-use ordeal_runner::internal::{lend_injection_id, revive, until_quiet};
+use ordeal_runner::{LiveCluster, until_quiet};
 use ordeal_test_decisions::Injection;
 
 use crate::injector::Injector;
@@ -68,7 +69,7 @@ impl Faults {
             return;
         }
         // A node that is not ready shows in the answers.
-        let _ = revive(&self.cluster, READY_TIMEOUT).await;
+        let _ = self.cluster.revive(READY_TIMEOUT).await;
         let pids = init_pids(&self.cluster);
         let earlier_pids = std::mem::replace(&mut *lock(&self.ready_pids), pids.clone());
         if !self.awaits_quiet {
@@ -117,7 +118,7 @@ impl Injector for Faults {
             let installed = serde_json::json!({ "links": [link] });
             let words = NodeNames::of(self.cluster.topology()).fault(&fault, &installed);
             let injection = SwitchInjection {
-                id: lend_injection_id(&self.cluster)?,
+                id: self.cluster.lend_injection_id()?,
                 fault: fault.clone(),
                 effects: Effects::new(&[Effect::LinkDegraded], &installed),
             };

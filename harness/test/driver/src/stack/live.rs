@@ -4,22 +4,16 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use ordeal_campaign::internal::FaultShare;
-use ordeal_core::internal::suite::{Point, Purpose, SUITE_FOLDER, SuiteEvent, plan_file};
-use ordeal_core::internal::{NodeNames, Settings};
-use ordeal_core::{Effect, FaultStep, HarnessEvent, Phase, Plan, names};
+use ordeal_campaign::FaultShare;
+use ordeal_core::suite::{Point, Purpose, SUITE_FOLDER, SuiteEvent, plan_file};
+use ordeal_core::{Effect, FaultStep, HarnessEvent, NodeNames, Phase, Plan, Settings, names};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::{Event, Events};
-use ordeal_nemesis::internal::{Registry, Spec, Targets};
-use ordeal_os::beneath;
-use ordeal_os::threads;
-use ordeal_planner::internal::requested_step;
-use ordeal_planner::{FaultParser, Resolved};
+use ordeal_nemesis::{Registry, Spec, Targets};
+use ordeal_os::{beneath, threads};
+use ordeal_planner::{FaultParser, Resolved, requested_step};
 use ordeal_proxy::relay::{Handler, Proxy};
-use ordeal_runner::internal::{
-    SuiteHost, connections, crashes, enter, has_finished, is_progressing, renew, revive,
-};
-use ordeal_runner::{LiveCluster, RunConfig, RunError};
+use ordeal_runner::{LiveCluster, RunConfig, RunError, SuiteHost};
 use ordeal_test_decisions::{
     Baseline, CallTimes, FaultSpec, IDLE_MS, NodeTraffic, Observation, PlacedFault, Script, ServiceCall,
     Services, Stack, UnavailableFault, test_stack,
@@ -68,7 +62,7 @@ pub(crate) async fn drive(
         }
         started?;
         let mut stack = LiveStack::new(&cluster, tracer, resolved, events)?;
-        enter(&cluster, Phase::WarmUp).await?;
+        cluster.enter(Phase::WarmUp).await?;
         let steps = match test_stack(&mut stack, plan, share).await {
             Err(StackError::Failed(error)) => return Err(error),
             Err(StackError::Interrupted) => std::mem::take(&mut stack.confirmed),
@@ -155,7 +149,7 @@ impl<'a> LiveStack<'a> {
         resolved: &mut Resolved,
         events: &'a Events,
     ) -> Result<Self, RunError> {
-        let stack = ordeal_planner::internal::stack(resolved).clone();
+        let stack = ordeal_planner::stack(resolved).clone();
         let settings = Settings::of(&cluster.config().plan);
         let host = Arc::new(SuiteHost::new(cluster, stack.home)?);
         let refusals = settings.suite_refusals.iter().flatten().map(|form| Refusal::parse(form)).collect();
@@ -257,7 +251,7 @@ impl Stack for LiveStack<'_> {
         let without_wait = if is_time_known { self.timeout(&script) } else { BASELINE_TIMEOUT };
         let timeout = without_wait + Duration::from_millis(wait_ms);
         let home_pid = self.host.home_pid();
-        let earlier_crashes = crashes(cluster);
+        let earlier_crashes = cluster.crashes();
         let began_ns = cluster.journal().now();
         let faults = Faults::on(cluster, script.recovery_ms.is_some());
         let observed = self.observer.begin(script.clone(), baseline, Arc::new(faults)).await;
@@ -276,7 +270,7 @@ impl Stack for LiveStack<'_> {
             observed.stop_waiting();
         }
         let traffic = self.observer.end(observed).await;
-        let has_crash = crashes(cluster) > earlier_crashes;
+        let has_crash = cluster.crashes() > earlier_crashes;
         let tests = plugins.map(|plugins| plugins.tests(began)).unwrap_or_default();
         let unsaved = Observation { began_ns, tests, has_lost_service, has_crash, ..traffic };
         let observation = command::save(&cluster.config().dir, number, &script, ended, unsaved)?;
@@ -286,13 +280,13 @@ impl Stack for LiveStack<'_> {
             self.call_times.add(began_ns, observation.took_ms, &observation.calls);
             self.baseline_time = self.baseline_time.max(Duration::from_millis(observation.took_ms));
         } else if observation.exit_code != Some(0) {
-            revive(cluster, READY_TIMEOUT).await?;
+            cluster.revive(READY_TIMEOUT).await?;
         }
         Ok(observation)
     }
 
     async fn renew(&mut self) -> Result<(), StackError> {
-        let renewed = renew(&self.cluster).await;
+        let renewed = self.cluster.renew().await;
         self.check_interrupt()?;
         Ok(renewed?)
     }
@@ -325,16 +319,16 @@ impl Stack for LiveStack<'_> {
     }
 
     async fn is_progressing(&mut self) -> bool {
-        is_progressing(&self.cluster).await
+        self.cluster.is_progressing().await
     }
 
     async fn begin_faults(&mut self) -> Result<Services, StackError> {
         let (idle_traffic, idle_calls) = self.watch_idle().await;
         // The kernel takes a while to list sockets.
         let cluster = Arc::clone(&self.cluster);
-        let connections = threads::blocking(move || connections(&cluster)).await;
+        let connections = threads::blocking(move || cluster.connections()).await;
         self.cluster.begin_faults().await?;
-        let running = self.nodes.iter().filter(|(node, _)| !has_finished(&self.cluster, *node));
+        let running = self.nodes.iter().filter(|(node, _)| !self.cluster.has_finished(*node));
         Ok(Services {
             home: self.host.home(),
             idle_traffic,

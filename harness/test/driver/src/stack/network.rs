@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ordeal_os::threads;
 use ordeal_proxy::relay::{Caller, OpenSocket, Proxy, Route};
-use ordeal_runner::internal::{Entrance, SuiteHost};
+use ordeal_runner::{Entrance, SuiteHost};
 
 use crate::observer::{Reading, Sensors};
 

@@ -9,10 +9,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::internal::suite::{Purpose, SUITE_FOLDER};
+use ordeal_core::suite::{Purpose, SUITE_FOLDER};
 use ordeal_os::{beneath, secrets};
-use ordeal_runner::RunDir;
-use ordeal_runner::internal::{ListEntry, SuiteHost};
+use ordeal_runner::{ListEntry, RunDir, SuiteHost};
 use ordeal_test_decisions::{Script, Selection, TestSpan};
 use serde::Deserialize;
 

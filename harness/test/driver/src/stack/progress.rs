@@ -1,6 +1,6 @@
 //! The lines that tell a user how a suite is doing.
 
-use ordeal_core::internal::suite::{Examination, InconclusiveReason, Purpose, Repetition, SuiteEvent};
+use ordeal_core::suite::{Examination, InconclusiveReason, Purpose, Repetition, SuiteEvent};
 
 /// Returns `None` for an event that is not worth a line.
 pub(crate) fn line(event: &SuiteEvent) -> Option<String> {

@@ -4,13 +4,12 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use ordeal_core::Event;
-use ordeal_core::internal::suite::SuiteEvent;
+use ordeal_core::suite::SuiteEvent;
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::backend::{Backend, JobResult};
 use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::stored::saved;
-use ordeal_runner::RunDir;
-use ordeal_runner::internal::{FAILED_ON_FULL_DISK, names_full_disk};
+use ordeal_runner::{FAILED_ON_FULL_DISK, RunDir, names_full_disk};
 
 pub(super) struct StackJob(pub(super) Run);
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::STACKS;
+use ordeal_core::suite::STACKS;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::stored::folder::LOST_AND_FOUND;
 use ordeal_os::beneath;

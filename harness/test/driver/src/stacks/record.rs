@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::{CallClasses, CallResult, Examination, Purpose, Repetition, SuiteEvent};
+use ordeal_core::suite::{CallClasses, CallResult, Examination, Purpose, Repetition, SuiteEvent};
 use ordeal_core::{HarnessEvent, Phase};
 use ordeal_engine::stored::outcome::RunOutcome;
 use ordeal_engine::stored::saved;

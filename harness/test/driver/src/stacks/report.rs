@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::Verdict;
-use ordeal_core::internal::rules::{RuleOutcome, RuleResult};
-use ordeal_core::internal::suite::{NOTES, WORKLOAD};
+use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::suite::{NOTES, WORKLOAD};
 use ordeal_engine::campaign::kept::KeptRun;
 use ordeal_engine::campaign::report::{Finding, PAGE, Report, Signature};
 use ordeal_engine::campaign::results::Results;
@@ -18,9 +18,7 @@ use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::run_backend::failures;
 use ordeal_engine::quote::argument;
-use ordeal_report::count;
-use ordeal_report::internal::campaign::Section;
-use ordeal_report::internal::{ListedRule, left_out, own_plan, phrases};
+use ordeal_report::{ListedRule, Section, count, left_out, own_plan, phrases};
 use ordeal_test_decisions::verdict::UNDECIDED;
 
 use super::record::StackRecord;

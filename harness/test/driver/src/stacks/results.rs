@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::suite::{STACKS, STACKS_FILE, SuiteEvent};
+use ordeal_core::suite::{STACKS, STACKS_FILE, SuiteEvent};
 use ordeal_engine::campaign::journal;
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};

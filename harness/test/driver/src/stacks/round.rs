@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_campaign::Shard;
-use ordeal_campaign::internal::{FaultShare, Order};
+use ordeal_campaign::{FaultShare, Order, Shard};
 use ordeal_core::{FaultStep, Plan};
 use ordeal_engine::campaign::Campaign;
 use ordeal_engine::error::{Result, usage};

@@ -4,8 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::Plan;
-use ordeal_core::internal::Settings;
+use ordeal_core::{Plan, Settings};
 use ordeal_engine::campaign::results::portable;
 use ordeal_engine::error::Result;
 use serde_json::{Map, Value, json};

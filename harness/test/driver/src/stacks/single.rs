@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_campaign::internal::{FaultShare, Order};
+use ordeal_campaign::{FaultShare, Order};
 use ordeal_engine::campaign::journal::Journal;
 use ordeal_engine::campaign::results::Format;
 use ordeal_engine::campaign::tested::Watch;

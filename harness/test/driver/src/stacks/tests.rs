@@ -7,9 +7,8 @@ use std::fs;
 use std::time::Duration;
 
 use ordeal_campaign::Shard;
-use ordeal_core::internal::Marks;
-use ordeal_core::internal::suite::{Examination, Placement, Purpose};
-use ordeal_core::{Plan, Verdict};
+use ordeal_core::suite::{Examination, Placement, Purpose};
+use ordeal_core::{Marks, Plan, Verdict};
 use ordeal_engine::campaign::merge::merge;
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::exit::{Conclusion, Exit};

@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::FaultStep;
-use ordeal_core::internal::suite::{Purpose, Reconnection, Repetition, SuiteEvent};
+use ordeal_core::suite::{Purpose, Reconnection, Repetition, SuiteEvent};
 use serde::{Deserialize, Serialize};
 
 use super::record::{StackRecord, is_dismissed};

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::{OsStr, OsString};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::call::{FileId, Names, Verb};
 use super::change::{Change, Losses, Part};

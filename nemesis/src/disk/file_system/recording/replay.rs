@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::super::durability::{Changes, FileCall, FileId, Losses, Names, Overwritten, Part, Pending, Verb};
 use super::files::{Attributes, Files};

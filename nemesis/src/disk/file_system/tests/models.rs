@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use ordeal_core::internal::DiskModel::{self, Ext4, Strict};
+use ordeal_core::DiskModel::{self, Ext4, Strict};
 
 use super::syncs::fail_all_syncs;
 use super::{Home, need_python, sandboxed, shell};

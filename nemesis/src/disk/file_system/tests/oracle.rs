@@ -10,8 +10,8 @@ mod witness;
 
 use std::ops::Range;
 
+use ordeal_core::DiskModel::{self, Ext4, Strict};
 use ordeal_core::Rng;
-use ordeal_core::internal::DiskModel::{self, Ext4, Strict};
 
 use self::looped::{Looped, with_loop_devices};
 use self::probe::Step;
@@ -19,7 +19,7 @@ use self::promises::Promises;
 use self::witness::{Crash, tree};
 use super::model::{Tree, tree_of};
 use super::{Home, sandboxed, say};
-use crate::disk::file_system::internal::{FileCall, Recorded, Recorder, Recording};
+use crate::disk::file_system::{FileCall, Recorded, Recorder, Recording};
 
 /// A sequence after it has run on our disk.
 struct Probed {

@@ -3,12 +3,10 @@
 use std::fs;
 use std::io::Write;
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::{Home, need_python, sandboxed, shell};
-use crate::disk::file_system::internal::{
-    FileCall, Files, Losses, Recorder, Recording, RecordingError, Replay,
-};
+use crate::disk::file_system::{FileCall, Files, Losses, Recorder, Recording, RecordingError, Replay};
 
 #[test]
 fn the_calls_of_two_disks_have_one_order() {

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::{Home, sandboxed, say};
 

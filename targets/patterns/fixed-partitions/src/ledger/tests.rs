@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_kit::internal::testing::{TestRng, id};
+use ordeal_kit::testing::{TestRng, id};
 
 use super::*;
 use crate::map::{Map, Owner};

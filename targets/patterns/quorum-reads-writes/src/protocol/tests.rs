@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_kit::internal::testing::{TestRng, id};
+use ordeal_kit::testing::{TestRng, id};
 
 use super::*;
 

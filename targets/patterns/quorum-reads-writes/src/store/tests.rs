@@ -1,6 +1,6 @@
 //! Tests of the store: durability, versions, digests, and the bug `ack-before-sync`.
 
-use ordeal_kit::internal::testing::id;
+use ordeal_kit::testing::id;
 
 use super::*;
 use crate::protocol::Kind;

@@ -1,6 +1,6 @@
 //! Votes in chosen and in random order.
 
-use ordeal_kit::internal::testing::TestRng;
+use ordeal_kit::testing::TestRng;
 
 use super::*;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_kit::internal::testing::TestRng;
+use ordeal_kit::testing::TestRng;
 use ordeal_raft::{Machine, Position};
 
 use super::*;

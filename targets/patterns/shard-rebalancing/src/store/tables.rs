@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use ordeal_kit::internal::tables::{get_json, put_json};
 use ordeal_kit::store::{StoreError, database_error};
+use ordeal_kit::tables::{get_json, put_json};
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 

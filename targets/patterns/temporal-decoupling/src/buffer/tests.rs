@@ -1,4 +1,4 @@
-use ordeal_kit::internal::testing::TestRng;
+use ordeal_kit::testing::TestRng;
 
 use super::*;
 use crate::machine::tests::{RULES, event, moved, random_event};

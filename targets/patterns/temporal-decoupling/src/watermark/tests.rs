@@ -1,4 +1,4 @@
-use ordeal_kit::internal::testing::id;
+use ordeal_kit::testing::id;
 
 use super::*;
 
@@ -35,7 +35,7 @@ fn idle_time_is_added_to_the_agreed_time() {
 
 #[test]
 fn the_watermark_never_goes_back_and_two_sources_are_always_ahead_of_it() {
-    let mut draws = ordeal_kit::internal::testing::TestRng(7);
+    let mut draws = ordeal_kit::testing::TestRng(7);
     for _ in 0..100 {
         let mut watermark = Watermark::default();
         let mut seen: BTreeMap<u64, u64> = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! Chosen and random histories of warehouses, compared with a model that remembers every update.
 
-use ordeal_kit::internal::testing::TestRng;
+use ordeal_kit::testing::TestRng;
 
 use super::*;
 use crate::rule::{Priority, Rule, rule_of};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use ordeal_kit::Id;
-use ordeal_kit::internal::testing::TestRng;
 use ordeal_kit::lease::Terms;
+use ordeal_kit::testing::TestRng;
 
 use crate::bugs::Bug;
 use crate::copies::Copies;

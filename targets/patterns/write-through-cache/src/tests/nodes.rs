@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_kit::internal::testing::{assert_definite, assert_ok};
-use ordeal_kit::testing::{Nodes, PATIENCE};
+use ordeal_kit::testing::{Nodes, PATIENCE, assert_definite, assert_ok};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! Linearizability of each balance. Without versions, only a search can order the responses.
 
-use ordeal_checkers::Linearizable;
-use ordeal_checkers::internal::{Unanswered, WithHindsight};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_checkers::{Linearizable, Unanswered, WithHindsight};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Key, Model, Operation};
 use serde::Deserialize;
 use serde_json::Value;

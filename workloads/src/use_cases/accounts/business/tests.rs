@@ -2,8 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::internal::Turn;
-use ordeal_core::{Ask, EventKind, Next};
+use ordeal_core::{Ask, EventKind, Next, Turn};
 use serde_json::json;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! The table of rules, with those of the general checkers in the terms of `accounts`.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::{effects, order, partition_moves};
 use crate::checking::responses;

@@ -1,7 +1,7 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_checkers::Bank;
-use ordeal_core::internal::rules::rule_results;
+use ordeal_core::rules::rule_results;
 use ordeal_core::{Checker, Plan, Verdict};
 use serde_json::{Value, json};
 

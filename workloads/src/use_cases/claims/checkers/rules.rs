@@ -1,6 +1,6 @@
 //! The tables of rules, with those of the general checkers in the terms of `claims`.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::{decisions, documents, premiums, versions};
 use crate::checking::responses;

@@ -1,6 +1,6 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::internal::rules::{CheckerRules, Marked};
+use ordeal_core::rules::{CheckerRules, Marked};
 use ordeal_core::{Anomaly, Checker, Event, Verdict};
 use serde_json::{Value, json};
 

@@ -10,9 +10,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::internal::EXPLANATION;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Finding, History, Key, Operation};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Anomaly, EXPLANATION, Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::siblings::{SIBLING_KEPT, SIBLING_REPLACED, StockTakes, TRUE_SIBLING};

@@ -12,10 +12,9 @@ pub(super) use events::EVENT_STREAM;
 pub(super) use log::TRANSITION_LOG;
 pub(super) use replay::FAILED_REPLAYS;
 
-use ordeal_checkers::internal::{Unanswered, WithHindsight};
 use ordeal_checkers::models::machine::MachineCall;
-use ordeal_checkers::{Linearizable, Machine};
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_checkers::{Linearizable, Machine, Unanswered, WithHindsight};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Operation};
 use serde_json::{Value, json};
 

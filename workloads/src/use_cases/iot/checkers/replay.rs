@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::OperatorState;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, RunEvent};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, OperatorState, RunEvent};
 
 use crate::checking::report::{Report, anomaly, left_out};
 use crate::checking::whole_history::Batch;
@@ -58,7 +57,7 @@ fn check(history: &History, _: &[Operation<'_>]) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::internal::OperatorStatus;
+    use ordeal_core::OperatorStatus;
 
     use super::*;
     use crate::checking::by_hand::{checked, fault, history, outcomes, why_untested};

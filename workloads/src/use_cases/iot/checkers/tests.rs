@@ -1,4 +1,4 @@
-use ordeal_core::internal::rules::{CheckerRules, Marked};
+use ordeal_core::rules::{CheckerRules, Marked};
 use ordeal_core::{Anomaly, Checker, Verdict};
 use serde_json::{Value, json};
 

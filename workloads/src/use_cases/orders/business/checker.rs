@@ -3,10 +3,9 @@
 //! An order must have the best promotion that preceded it, or a better one that may have.
 
 use ordeal_checkers::Phases;
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Checker, EventKind, Finding, History, Operation};
+use ordeal_core::{Checker, EventKind, Finding, History, Operation, TimeBound};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

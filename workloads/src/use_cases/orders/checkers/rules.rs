@@ -1,6 +1,6 @@
 //! The table of rules, with those of the general checkers in the terms of `orders`.
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 
 use super::{delays, outcomes, promises, sequences};
 use crate::checking::responses;

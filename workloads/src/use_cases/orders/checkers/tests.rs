@@ -1,6 +1,6 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::internal::rules::{CheckerRules, rule_results};
+use ordeal_core::rules::{CheckerRules, rule_results};
 use ordeal_core::{Checker, History, Verdict};
 use serde_json::{Value, json};
 

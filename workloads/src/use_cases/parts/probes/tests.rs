@@ -6,10 +6,10 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use ordeal_core::internal::rules::{RuleOutcome, rule_results};
-use ordeal_core::internal::{PROBE_EVENT, ProbeHost, Probes};
+use ordeal_core::rules::{RuleOutcome, rule_results};
 use ordeal_core::{
-    BoxFuture, Checker, Client, Event, EventKind, Finding, History, Op, Outcome, Process, Verdict, Workload,
+    BoxFuture, Checker, Client, Event, EventKind, Finding, History, Op, Outcome, PROBE_EVENT, ProbeHost,
+    Probes, Process, Verdict, Workload,
 };
 use serde_json::{Value, json};
 

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_checkers::format::cut;
-use ordeal_core::internal::ProbeHost;
-use ordeal_core::{Checker, Client, Generator, Op, Outcome, Plan, Sequence, Workload};
+use ordeal_core::{Checker, Client, Generator, Op, Outcome, Plan, ProbeHost, Sequence, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 

@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{AvailabilityRequirement, Settings};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
-    Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline, Topology, Workload,
-    judge_operations, names,
+    AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Settings,
+    Timeline, Topology, Workload, judge_operations, names,
 };
 
 use super::{NS_PER_MS, Request, SERVING, Stream, requests};

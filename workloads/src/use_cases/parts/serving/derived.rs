@@ -1,9 +1,10 @@
 //! The availability that a standard object or own operations may promise: writes and reads are served without a
 //! minority. Operations that may wait for another client are left out.
 
-use ordeal_core::internal::rules::Evidence;
-use ordeal_core::internal::{AvailabilityRequirement, Disruption, Properties};
-use ordeal_core::{Checker, Finding, Plan, Promise, Verdict, Workload};
+use ordeal_core::rules::Evidence;
+use ordeal_core::{
+    AvailabilityRequirement, Checker, Disruption, Finding, Plan, Promise, Properties, Verdict, Workload,
+};
 
 use super::SERVING;
 use super::absences::{Absences, WITHOUT_A_MINORITY};

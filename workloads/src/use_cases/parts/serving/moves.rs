@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::AvailabilityRequirement;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Effect, Finding, History, Injection, Operation, Phase, Plan, Timeline, Workload};
+use ordeal_core::{
+    AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Phase, Plan, Timeline,
+    Workload,
+};
 
 use super::{NS_PER_MS, Request, SERVING, Stream, requests};
 use crate::checking::report::{Report, ended_ns};

@@ -1,7 +1,6 @@
 use std::ops::Range;
 
-use ordeal_core::internal::NO_ANSWER;
-use ordeal_core::{Checker, Event, Finding, History, Plan, Workload};
+use ordeal_core::{Checker, Event, Finding, History, NO_ANSWER, Plan, Workload};
 use serde_json::{Value, json};
 
 use super::absences::RULES;

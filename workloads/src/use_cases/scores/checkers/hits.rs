@@ -1,7 +1,7 @@
 //! The cache hits: how often caches answer reads on their own, and how much faster. Without any hit, the verdict is
 //! vacuous.
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Finding, History, Operation, Verdict};
 use serde_json::{Value, json};
 

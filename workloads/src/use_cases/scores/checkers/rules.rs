@@ -1,6 +1,6 @@
 //! The table of rules, with those of the general checkers in the terms of `scores`.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::{feeds, hits, viewers};
 use crate::checking::responses;

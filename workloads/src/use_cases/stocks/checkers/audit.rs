@@ -6,9 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, Operation, Timeline};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, LEFT_OUT, Operation, Timeline};
 use serde_json::Value;
 
 use crate::checking::report::{Report, anomaly, answered, node, which};

@@ -1,7 +1,7 @@
 //! Local reads return prices that were written, and none that is older than the system promises.
 
 use ordeal_checkers::Staleness;
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History};
 
 use super::{prices, register_names};

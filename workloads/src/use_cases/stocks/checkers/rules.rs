@@ -1,6 +1,6 @@
 //! The tables of rules, with those of the general checkers in the terms of `stocks`.
 
-use ordeal_core::internal::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::{audit, local_reads, takeover, tenure, tokens};
 use crate::checking::responses;

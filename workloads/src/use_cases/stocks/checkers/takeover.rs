@@ -11,12 +11,11 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::internal::{LEFT_OUT, TimeBound};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{
-    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline,
-    judge_operations,
+    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, LEFT_OUT, Operation, TimeBound,
+    Timeline, judge_operations,
 };
 
 use super::acts::{Act, act};

@@ -2,9 +2,8 @@
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register, Staleness};
-use ordeal_core::Verdict;
-use ordeal_core::internal::LEFT_OUT;
-use ordeal_core::internal::rules::{Marked, RuleOutcome, rule_results};
+use ordeal_core::rules::{Marked, RuleOutcome, rule_results};
+use ordeal_core::{LEFT_OUT, Verdict};
 use serde_json::{Value, json};
 
 use super::*;

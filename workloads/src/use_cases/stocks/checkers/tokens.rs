@@ -7,10 +7,9 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::internal::HttpStatus;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_numbers;
-use ordeal_core::{EventKind, Finding, History, Key, Operation, names};
+use ordeal_core::{EventKind, Finding, History, HttpStatus, Key, Operation, names};
 
 use crate::checking::real_time::{went_back, with_greatest_before};
 use crate::checking::report::{Report, anomaly, answered, node, which};

@@ -11,10 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::internal::TimeBound;
-use ordeal_core::internal::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Finding, History, Operation};
+use ordeal_core::{Checker, Finding, History, Operation, TimeBound};
 use serde_json::Value;
 
 use super::super::answers::{Routing, Visited, in_order};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{FaultWindow, Finding, History, Operation, Timeline, Verdict};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{History, Verdict};
 
 use super::*;

@@ -1,6 +1,6 @@
 //! The tables of rules of `trades`.
 
-use ordeal_core::internal::rules::CheckerRules;
+use ordeal_core::rules::CheckerRules;
 
 use super::{answers, copies, decisions, executions, ledgers, waiting_lists};
 use crate::checking::responses;

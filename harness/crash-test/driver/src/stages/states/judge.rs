@@ -8,7 +8,7 @@ use ordeal_crash_test_decisions::{
     CatchUp, Company, Crash, CrashKind, CrashState, Loss, StateResult, StateVerdict, TrialResult,
 };
 use ordeal_engine::error::Result;
-use ordeal_runner::internal::names_full_disk;
+use ordeal_runner::names_full_disk;
 
 use super::StateTrials;
 use crate::protocol::reply::Reply;

@@ -8,11 +8,11 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::TimeLimit;
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Error, Result, usage};
 use ordeal_engine::stored::outcome::discard;
-use ordeal_nemesis::internal::disk::{Observers, Probe, Recorder};
+use ordeal_nemesis::disk::{Observers, Probe, Recorder};
 use ordeal_os::mutex::lock;
 
 use super::output::{self, LoadOutput};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use ordeal_crash_test_decisions::TrialResult;
-use ordeal_runner::internal::{Awaited, Deadline, Sign, is_sleeping};
+use ordeal_runner::{Awaited, Deadline, Sign, is_sleeping};
 
 const COMMAND: Awaited<'_> = Awaited::Programs(&[0]);
 

@@ -8,16 +8,16 @@ use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::internal::{DATA_MOUNT, TimeLimit};
+use ordeal_core::{DATA_MOUNT, TimeLimit};
 use ordeal_engine::error::{Context, Error, Result};
 use ordeal_engine::run::signals;
 use ordeal_engine::stored::folder;
 use ordeal_engine::stored::outcome::discard;
-use ordeal_nemesis::internal::disk::{MountedFolder, Observers};
+use ordeal_nemesis::disk::{MountedFolder, Observers};
 use ordeal_os::program::exit_code;
 use ordeal_os::tail::Tail;
-use ordeal_runner::internal::{Deadline, Watched};
 use ordeal_runner::sandbox::{self, Entered};
+use ordeal_runner::{Deadline, Watched};
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 

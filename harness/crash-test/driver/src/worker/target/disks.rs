@@ -6,11 +6,10 @@ use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::internal::DiskModel;
-use ordeal_core::{Container, Fault, names};
+use ordeal_core::{Container, DiskModel, Fault, names};
 use ordeal_engine::error::{Context, Error, Result};
 use ordeal_nemesis::FaultContext;
-use ordeal_nemesis::internal::disk::{
+use ordeal_nemesis::disk::{
     self, CallFault, FileCall, Files, Losses, Observers, Probe, Recorder, Recording, Replay,
 };
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};

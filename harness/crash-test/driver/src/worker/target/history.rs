@@ -12,8 +12,8 @@ use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Effect, Effects, Event, EventKind, FaultReport, HarnessEvent, InjectionId, Phase, Timeline, names,
 };
-use ordeal_judge::internal::CRASH;
-use ordeal_runner::internal::Stage;
+use ordeal_judge::CRASH;
+use ordeal_runner::Stage;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

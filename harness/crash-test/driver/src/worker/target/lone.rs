@@ -1,11 +1,11 @@
 //! A lone start, inside the sandbox: one node runs on its files until it has nothing left to do, and no other does.
 
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::TimeLimit;
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::Result;
 use ordeal_engine::run::recording::Recording;
 use ordeal_planner::Resolved;
-use ordeal_runner::internal::{Recovery, Stage};
+use ordeal_runner::{Recovery, Stage};
 
 use super::record::RunContext;
 use super::trial::{EARLIER_STARTS, lay_out};

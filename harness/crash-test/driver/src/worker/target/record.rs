@@ -9,10 +9,9 @@ use std::time::{Duration, SystemTime};
 
 use ordeal_core::{Container, Event, FaultStep, HarnessEvent, History, Phase};
 use ordeal_engine::error::{Context, Error, Result};
-use ordeal_nemesis::internal::disk::{Files, Probe};
-use ordeal_nemesis::internal::scheduler_for;
-use ordeal_runner::internal::{enter, open, run_load, start_timing_setup, typed_plan};
-use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError};
+use ordeal_nemesis::disk::{Files, Probe};
+use ordeal_nemesis::scheduler_for;
+use ordeal_runner::{CallError, LiveCluster, RunConfig, RunError, run_load};
 use serde_json::json;
 
 use super::disks::{KILL, RecordedDisks, read_unrecorded_folders};
@@ -193,17 +192,17 @@ pub(super) fn read_history(config: &RunConfig) -> Result<History> {
 /// Starts the system, runs the load, and stops the system cleanly.
 async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()> {
     let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
-    start_timing_setup(cluster, setup_ns).await?;
+    cluster.start_timing_setup(setup_ns).await?;
     *folders = read_unrecorded_folders(cluster)?;
     let has_scenarios = cluster.config().plan.has_scenarios();
     let loading = async {
         if has_scenarios {
             *ready_ns = Some(cluster.journal().now());
-            return run_load(cluster, &mut *scheduler_for(typed_plan(cluster))).await;
+            return run_load(cluster, &mut *scheduler_for(cluster.typed_plan())).await;
         }
-        enter(cluster, Phase::WarmUp).await?;
+        cluster.enter(Phase::WarmUp).await?;
         *ready_ns = Some(cluster.journal().now());
-        open(cluster).await?;
+        cluster.open().await?;
         load(cluster, notes).await
     };
     let mut interrupt = cluster.config().interrupt.clone();
@@ -211,7 +210,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
         loaded = loading => loaded?,
         Ok(_) = interrupt.wait_for(|interrupted| *interrupted) => return Err(Error::Aborted("it was interrupted".to_owned())),
     }
-    enter(cluster, Phase::Heal).await?;
+    cluster.enter(Phase::Heal).await?;
     // Like the first start, the clean stop is in the plain recordings of a search.
     if has_scenarios {
         return Ok(());

@@ -2,12 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::internal::Symptom;
-use ordeal_core::internal::writes_fresh_key;
-use ordeal_core::{ActionPart, EventKind, InjectionId, names};
+use ordeal_campaign::Symptom;
+use ordeal_core::{ActionPart, EventKind, InjectionId, names, writes_fresh_key};
 use ordeal_crash_test_decisions::CatchUp;
-use ordeal_runner::internal::{CaughtUp, Recovery, Refusal, Stage, Start};
-use ordeal_runner::{LiveCluster, RunConfig, RunError};
+use ordeal_runner::{CaughtUp, LiveCluster, Recovery, Refusal, RunConfig, RunError, Stage, Start};
 
 use super::history::CrashFault;
 

@@ -5,16 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::mount::{MsFlags, mount};
-use ordeal_core::EventKind;
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::{EventKind, TimeLimit};
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result, usage};
 use ordeal_engine::run::recording::Recording;
 use ordeal_engine::stored::outcome::RunOutcome;
-use ordeal_nemesis::internal::disk::Files;
+use ordeal_nemesis::disk::Files;
 use ordeal_planner::Resolved;
-use ordeal_runner::internal::{Recovery, Stage};
-use ordeal_runner::{RunConfig, RunDir, cluster_spec};
+use ordeal_runner::{Recovery, RunConfig, RunDir, Stage, cluster_spec};
 
 use super::disks::{RecordedDisks, unrecorded_folders};
 use super::history::CrashedHistory;

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use ordeal_campaign::internal::{Symptom, general_line};
+use ordeal_campaign::{Symptom, general_line};
 use ordeal_core::{Anomaly, Judgement, Workload};
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::Result;
 use ordeal_engine::run::judge;
 use ordeal_engine::run::recording::{Recording, mask_secrets};
 use ordeal_engine::stored::outcome::fatal_line;
-use ordeal_judge::RunJudged;
-use ordeal_judge::internal::{has_excused_exit, timeless_violation};
-use ordeal_report::internal::rule_results_of;
-use ordeal_runner::internal::Stage;
+use ordeal_judge::{RunJudged, has_excused_exit, timeless_violation};
+use ordeal_report::rule_results_of;
+use ordeal_runner::Stage;
 
 use super::recover::RecoveryEnd;
 use crate::worker::system::{FinishedTrial, Violation};

@@ -1,8 +1,7 @@
 //! The recipes in which the primary is lost.
 
-use ordeal_core::Condition;
-use ordeal_core::internal::{Marks, TrialPart};
-use ordeal_nemesis::internal::{Change, Feature};
+use ordeal_core::{Condition, Marks, TrialPart};
+use ordeal_nemesis::{Change, Feature};
 
 use super::{EndOfPhase, LAG, LOCAL_MS, PRIMARY, SUBJECT, Scenario};
 use crate::explore::layout::{BURST, On, StepId};

@@ -1,6 +1,6 @@
 //! The steps of a trial that holds its phase at a call, while another phase runs on the same node.
 
-use ordeal_core::internal::TrialPart;
+use ordeal_core::TrialPart;
 
 use super::{EndOfPhase, LOCAL_MS, REJOIN_MS, Scenario};
 use crate::explore::layout::{BURST, StepId};

@@ -1,4 +1,4 @@
-use ordeal_core::internal::suite::Placement;
+use ordeal_core::suite::Placement;
 
 use super::*;
 use crate::evidence::reach::faults_met;

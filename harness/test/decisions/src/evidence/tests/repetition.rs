@@ -1,5 +1,5 @@
-use ordeal_core::internal::Settings;
-use ordeal_core::internal::suite::{Examination, Reconnection};
+use ordeal_core::Settings;
+use ordeal_core::suite::{Examination, Reconnection};
 
 use super::*;
 use crate::evidence::promises::is_violation;

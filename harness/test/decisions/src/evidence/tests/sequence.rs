@@ -1,4 +1,4 @@
-use ordeal_core::internal::suite::{Arrow, Sequence};
+use ordeal_core::suite::{Arrow, Sequence};
 
 use super::*;
 use crate::evidence::sequence::around_fault;

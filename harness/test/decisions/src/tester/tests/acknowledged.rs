@@ -1,6 +1,6 @@
 //! A payment whose second write fails, although the suite is left with no error.
 
-use ordeal_core::internal::suite::CallFault;
+use ordeal_core::suite::CallFault;
 
 use super::*;
 

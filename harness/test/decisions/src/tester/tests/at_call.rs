@@ -1,6 +1,6 @@
 //! A simulated payment of two writes, of which the second fails.
 
-use ordeal_core::internal::suite::{CallFault, OnError};
+use ordeal_core::suite::{CallFault, OnError};
 
 use super::*;
 use crate::ProbeGoal;

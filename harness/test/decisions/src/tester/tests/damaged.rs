@@ -1,6 +1,6 @@
 //! Damages the histories of violations. That may leave a run undecided, but never makes it valid.
 
-use ordeal_core::internal::suite::{Call, CallFault};
+use ordeal_core::suite::{Call, CallFault};
 use serde_json::Value;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Unusual designs, some correct and some broken. No correct one is accused, and no broken one passes.
 
-use ordeal_core::internal::suite::{Call, CallFault};
+use ordeal_core::suite::{Call, CallFault};
 
 use super::*;
 use crate::testing::kill_during;

@@ -1,6 +1,6 @@
 //! The conditions that end an examination, or make it demand more.
 
-use ordeal_core::internal::suite::{Call, CallFault};
+use ordeal_core::suite::{Call, CallFault};
 
 use super::*;
 use crate::testing::kill_during;

@@ -3,7 +3,7 @@
 //! A payment makes two writes, and a test then reads how often each was made. The whole test runs on each design, with
 //! changes that are drawn from a seed.
 
-use ordeal_core::internal::suite::{CallFault, OnError};
+use ordeal_core::suite::{CallFault, OnError};
 
 use super::*;
 use crate::ServiceCall;

@@ -2,7 +2,7 @@
 
 mod selections;
 
-use ordeal_core::internal::suite::{Call, CallFault};
+use ordeal_core::suite::{Call, CallFault};
 
 use super::*;
 use crate::testing::kill_during;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::internal::TimeLimit;
+use ordeal_core::TimeLimit;
 
 use super::*;
 use crate::tester::recovery::Recovery;

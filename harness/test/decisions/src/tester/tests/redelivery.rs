@@ -1,6 +1,6 @@
 //! A simulated job that adds to a sum, and does so again if it is delivered twice.
 
-use ordeal_core::internal::suite::CallFault;
+use ordeal_core::suite::CallFault;
 
 use super::*;
 use crate::testing::kill_during;

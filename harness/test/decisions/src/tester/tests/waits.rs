@@ -1,6 +1,6 @@
 //! The steps in which a fault at a call is repeated with a wait.
 
-use ordeal_core::internal::suite::OnError;
+use ordeal_core::suite::OnError;
 
 use super::simulated::now;
 use super::*;

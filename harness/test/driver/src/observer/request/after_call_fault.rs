@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::internal::suite::OnError;
+use ordeal_core::suite::OnError;
 use ordeal_proxy::relay::{Answer, NoAnswer};
 use ordeal_test_decisions::{Baseline, Request, Wait, asks_to_retry};
 use tokio::time::{Instant, sleep, timeout};

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_campaign::internal::{FaultShare, Order};
-use ordeal_core::internal::suite::{
+use ordeal_campaign::{FaultShare, Order};
+use ordeal_core::suite::{
     Call, CallResult, Examination, InjectedFault, Placement, Purpose, Repetition, SuiteEvent, WORKLOAD,
 };
 use ordeal_core::{FaultStep, HarnessEvent, Judgement, Phase, Plan};

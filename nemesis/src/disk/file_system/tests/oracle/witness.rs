@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::internal::DiskModel;
+use ordeal_core::DiskModel;
 
 use super::super::model::Tree;
-use crate::disk::file_system::internal::{Change, Changes, FileId, Files, Part, Recording, Replay};
+use crate::disk::file_system::{Change, Changes, FileId, Files, Part, Recording, Replay};
 
 /// The end of a recording of one disk.
 pub(super) struct Crash<'a> {

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::internal::{Marks, Settings, Step, TypedPlan};
-use crate::{Check, Condition, FaultStep, Plan};
+use crate::{Check, Condition, FaultStep, Marks, Plan, Settings, Step, TypedPlan};
 
 impl Plan {
     /// How much faster than real time the run is. All its times are those that the system sees.
@@ -47,7 +46,6 @@ impl Plan {
     }
 
     /// Whether its faults are steps of scenarios.
-    #[doc(hidden)]
     pub fn has_scenarios(&self) -> bool {
         TypedPlan::of(self).has_scenarios()
     }

@@ -10,8 +10,9 @@ pub const KNOWN_AS: &str = "known_as";
 pub const EXPLANATION: &str = "explanation";
 /// The field with the text of a shell script that reproduces it.
 pub const SCRIPT: &str = "script";
-/// The fields with what the user must give that script: a word that stands for its argument, and the names of variables.
+/// The field with a word that stands for the argument that the user must give that script.
 pub const SCRIPT_ARGUMENT: &str = "script_argument";
+/// The field with the names of the variables that it needs.
 pub const SCRIPT_VARIABLES: &str = "script_variables";
 /// The measurement of a finding with a table for the report: a list of rows, the first with the headings.
 pub const TABLE: &str = "table";

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::internal::{Aimed, Arming, FaultError, FaultFuture, FaultProfile, Nemesis, SetupStage, Step};
-use crate::{Aim, BoxFuture, Cluster, Fault, FaultStep, Lock, Probe};
+use crate::{
+    Aim, Aimed, Arming, BoxFuture, Cluster, Fault, FaultError, FaultFuture, FaultProfile, FaultStep, Lock,
+    Nemesis, Probe, SetupStage, Step,
+};
 
 /// What the runner calls for this fault. `class` gives the exclusion group of a kind.
 pub fn nemesis_of(fault: &Arc<dyn Fault>, class: fn(&str) -> Option<&'static str>) -> Arc<dyn Nemesis> {

@@ -8,11 +8,10 @@ const LINES_MAX: u32 = 10;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Logs like `tracing::info!`, but at most ten times a second. The next line says how many were skipped.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! info_throttled {
     ($($line:tt)+) => {{
-        static THROTTLE: $crate::internal::Throttle = $crate::internal::Throttle::new();
+        static THROTTLE: $crate::Throttle = $crate::Throttle::new();
         if let Some(skipped) = THROTTLE.admit(::std::time::Instant::now()) {
             ::tracing::info!(skipped = ::std::num::NonZeroU64::new(skipped), $($line)+);
         }

@@ -1,17 +1,10 @@
-//! What only Ordeal's own nodes share. It may change in any release.
-
-pub mod tables;
-#[cfg(feature = "testing")]
-pub mod testing;
-mod throttle;
+//! Small functions that several nodes need.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::throttle::Throttle;
-pub use crate::bugs::ExtraBug;
 use crate::{ApiError, PeerClient, PeerError, encode};
 
 /// What a handler returns: a JSON body, or an error response.
