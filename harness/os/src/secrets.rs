@@ -78,6 +78,10 @@ pub fn add(named: BTreeMap<String, NamedValue>) {
 
 /// Masks a secret from now on.
 pub fn learn(secret: &str, reach: Reach) {
+    // A service may repeat a token without a scheme such as `Bearer`.
+    if let Some((_, token)) = secret.split_once(' ').filter(|(_, token)| is_token(token)) {
+        learn(token, reach);
+    }
     let Known { parts, words, journal, .. } = &mut *known_mut();
     let mut is_new = false;
     for spelling in spellings(secret).iter().filter(|it| !it.is_empty()) {

@@ -15,6 +15,8 @@ use super::template::{Encoding, Part, Template, pattern, push_text};
 
 /// What stands for a part that is not text, while a template is searched.
 const HOLE: char = '\0';
+/// A longer run of small letters is no ordinary word.
+const WORD_BYTES_MAX: usize = 12;
 /// The variables that a shell sets itself.
 const OF_SHELL: [&str; 8] = ["HOME", "HOSTNAME", "IFS", "LANG", "PATH", "PWD", "SHELL", "USER"];
 
@@ -39,7 +41,7 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    pub(super) fn add(&mut self, name: &str, value: &str, is_credential: bool) -> Part {
+    fn name(&mut self, name: &str, value: &str) -> Part {
         let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
         let mut stem = Vec::from_iter(words).join("_").to_uppercase();
         if !stem.starts_with(char::is_alphabetic) || OF_SHELL.contains(&&*stem) {
@@ -50,6 +52,12 @@ impl Credentials {
         let numbered = (similar.len() + 1..).map(|number| format!("{stem}_{number}"));
         let free = || [stem.clone()].into_iter().chain(numbered).find(|name| !self.values.contains_key(name));
         let name = same.or_else(free).unwrap_or_default();
+        self.values.insert(name.clone(), value.to_owned());
+        Part::Secret(name)
+    }
+
+    /// Names a secret, and has it masked wherever it occurs.
+    pub(super) fn add(&mut self, name: &str, value: &str, is_credential: bool) -> Part {
         // A service may log it without its escapes, or only a part of it.
         let in_json = serde_json::from_str(&format!("\"{value}\"")).unwrap_or_default();
         for spelling in [value.to_owned(), Encoding::FromPercent.apply(&value.replace('+', " ")), in_json] {
@@ -60,8 +68,7 @@ impl Credentials {
         {
             secrets::learn_given(&value[inner], true);
         }
-        self.values.insert(name.clone(), value.to_owned());
-        Part::Secret(name)
+        self.name(name, value)
     }
 
     pub(super) fn hide(&mut self, request: &mut Request) {
@@ -123,7 +130,17 @@ impl Credentials {
             }
             is_named || once.is_some()
         });
-        replaced(template, spans, |name, value| self.add(name, value, Naming::of(name) == Naming::Credential))
+        replaced(template, spans, |name, value| {
+            let is_credential = Naming::of(name) == Naming::Credential;
+            // A word such as the role `customer` also occurs in paths, and as the name of a field.
+            if !is_credential
+                && value.len() <= WORD_BYTES_MAX
+                && value.bytes().all(|byte| byte.is_ascii_lowercase())
+            {
+                return self.name(name, value);
+            }
+            self.add(name, value, is_credential)
+        })
     }
 
     /// A secret is a credential if it is used as one, whatever its variable is called.

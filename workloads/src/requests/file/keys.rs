@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use ordeal_checkers::format::count;
-use regex_lite::Regex;
+use regex_lite::{Captures, Regex};
 
 use super::model::{Kind, Request, RequestFile};
 use super::template::{Part, Place, pattern};
@@ -20,6 +20,9 @@ static ID: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)^(\d+|[\da-f]{8}(-?[
 /// The value of the first field `id` in a query or a form, or at the top of JSON.
 static ID_FIELD: LazyLock<Regex> =
     LazyLock::new(|| pattern(r#"(?i)(?:[?&]_?id=|&\s*\{(?:\{\{|[^{\[])*?"_?id"\s*:\s*"?)([^&",\s}]+)"#));
+
+/// A number in a query that is the id of anything. The group is what comes before it.
+static ID_IN_QUERY: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?i)([?&]\w*id=)\d+"));
 
 /// Says whether a part differs between keys.
 pub(in crate::requests) type Differs<'a> = &'a dyn Fn(&Part) -> bool;
@@ -96,6 +99,13 @@ pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs:
         }
     }
     let parts = [&write.url[..], &[Part::Text("&".to_owned())], &write.body].concat();
+    let text = outline(file, &parts, differs);
+    // The `id` of JSON-RPC only numbers the request.
+    match ID_FIELD.captures(&text).filter(|_| !text.contains("\"jsonrpc\"")) {
+        Some(id) if id[1].contains(KEY) => return Address::Keyed,
+        Some(id) if !id[1].starts_with("{{") => return Address::FixedId(id[1].to_owned()),
+        _ => {}
+    }
     let is_created =
         |part: &Part| matches!(part.source(), Part::Answer(_)) && !is_token(file, part) && differs(part);
     // At a single endpoint, as in GraphQL, a token continues the session that a setup has begun for the key.
@@ -107,13 +117,6 @@ pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs:
     };
     if parts.iter().any(is_created) || write.parts().any(continues_session) {
         return Address::Keyed;
-    }
-    let text = outline(file, &parts, differs);
-    // The `id` of JSON-RPC only numbers the request.
-    match ID_FIELD.captures(&text).filter(|_| !text.contains("\"jsonrpc\"")) {
-        Some(id) if id[1].contains(KEY) => return Address::Keyed,
-        Some(id) if !id[1].starts_with("{{") => return Address::FixedId(id[1].to_owned()),
-        _ => {}
     }
     // These methods act on what their URL names. If the service has ids in its paths, a key in the body is only a value.
     let is_only_a_value = write.method != "POST"
@@ -203,28 +206,42 @@ fn remedy(request: &Request, path: &[String], all: &[(&Request, Vec<String>)]) -
     let is_placeholder = |segment: &String| segment.contains("{{");
     let key_at = |at: usize| {
         let siblings = all.iter().filter(|(it, other)| it.is_keyed && other.starts_with(&path[..at]));
-        siblings.filter_map(|(_, other)| other.get(at)).find(|it| is_placeholder(it) && **it != path[at])
+        siblings
+            .filter_map(|(_, other)| other.get(at))
+            .find(|it| is_placeholder(it) && Some(*it) != path.get(at))
     };
     let creator_at = |at: usize| all.iter().find(|(it, other)| it.method == "POST" && *other == path[..at]);
+    let of_creator =
+        |at: usize| creator_at(at).map(|(it, _)| format!("{{{{{}.response.body.$.id}}}}", it.name));
+    let url = String::from_iter(request.url.iter().map(Part::to_string));
+    let end = url.find('?').unwrap_or(url.len());
+    let rest = &url[url[..end].trim_end_matches('/').len()..];
     let id = path.iter().rposition(|segment| ID.is_match(segment));
-    let id = id.or_else(|| (1..path.len()).find(|&at| key_at(at).is_some() || creator_at(at).is_some()));
-    if let Some(at) = id {
-        let of_creator = creator_at(at).map(|(it, _)| format!("{{{{{}.response.body.$.id}}}}", it.name));
-        let key = key_at(at).cloned().or(of_creator).unwrap_or(Part::Key.to_string());
-        let url = String::from_iter(request.url.iter().map(Part::to_string));
-        let query = url.find('?').map_or("", |at| &url[at..]);
+    if id.is_none() && ID_IN_QUERY.is_match(rest) {
+        let key = (1..=path.len()).rev().find_map(of_creator).unwrap_or(Part::Key.to_string());
         return format!(
-            "{} /{}{query}",
+            "{} {}",
             request.method,
-            [&path[..at], &[key], &path[at + 1..]].concat().join("/")
+            ID_IN_QUERY.replace(&url, |it: &Captures<'_>| it[1].to_owned() + &key)
         );
     }
-    let has_children = all.iter().any(|(_, other)| other.len() > path.len() && other.starts_with(path));
+    // A read of a collection can read the new item instead.
+    let places = 1..path.len() + usize::from(request.kind == Kind::Read);
+    if let Some(at) = id.or_else(|| places.rev().find(|&at| key_at(at).is_some() || creator_at(at).is_some()))
+    {
+        let key = key_at(at).cloned().or(of_creator(at)).unwrap_or(Part::Key.to_string());
+        let segments = [&path[..at], &[key], path.get(at + 1..).unwrap_or_default()].concat();
+        return format!("{} /{}{rest}", request.method, segments.join("/"));
+    }
+    let is_creator = creator_at(path.len()).is_some_and(|(first, _)| first.line == request.line)
+        && all.iter().any(|(it, other)| {
+            other.starts_with(path) && (other.len() > path.len() || it.kind == Kind::Read)
+        });
     let has_secret = request.body.iter().any(|part| matches!(part.source(), Part::Secret(_)));
-    match (is_post, has_children, has_secret) {
-        (true, true, _) => "# @setup",
-        (true, false, true) => "# @once",
-        _ => "# @disabled, or put {{key}} where the service expects the name of the object",
+    match (is_creator, is_post && has_secret) {
+        (true, _) => "# @setup",
+        (false, true) => "# @once",
+        (false, false) => "# @disabled, or put {{key}} where the service expects the name of the object",
     }
     .to_owned()
 }

@@ -152,14 +152,14 @@ fn a_handler_that_stores_a_value_is_understood_and_others_are_noted() {
 
 #[test]
 fn all_writes_without_a_key_are_listed_with_their_remedies() {
-    let source = "### login\nPOST /login\n\n{\"password\": \"a\"}\n### create\nPOST /notes\n### edit\nPUT /notes/1?v=2\n\n\
+    let source = "### login\nPOST /login\n\n{\"password\": \"a\"}\n### create\nPOST /notes\n### edit\nPUT /notes/1/?v=2\n\n\
                   {\"text\": \"{{key}}\"}\n### health\nGET /health\n### wipe\nDELETE /things/welcome\nX-Trace: {{key}}\n\
                   ### reset\n# @setup\nDELETE /notes/2";
     let why = parse_in(&format!("{source}{READ}"), Path::new("/nonexistent")).unwrap_err().why;
     let due = [
         "line 2, `login`: # @once",
         "line 6, `create`: # @setup",
-        "line 8, `edit`: PUT /notes/{{create.response.body.$.id}}?v=2",
+        "line 8, `edit`: PUT /notes/{{create.response.body.$.id}}/?v=2",
         "line 14, `wipe`: DELETE /things/{{key}}",
         "line 18, `reset`: DELETE /notes/{{create.response.body.$.id}}",
     ];
@@ -176,6 +176,7 @@ fn a_key_that_is_only_a_value_names_no_object() {
         "PATCH /users/alice\n\n{\"name\": \"{{key}}\"}",
         "POST /notes/update\n\n{\"title\": \"{{key}}\", \"id\": 1}",
         "DELETE /notes?id=1&by={{key}}",
+        "PUT /notes\n\n{\"id\": 1, \"folder\": {{make.response.body.id}}}",
         "# @setup\nPUT /settings\n###\nPUT /things/{{key}}",
         "DELETE /products/blue-shirt\n###\nGET /cart",
     ] {
@@ -264,6 +265,13 @@ fn the_recorded_form_has_no_credentials() {
     let reference = file.requests[1].references().next().unwrap();
     assert!(reference.is_credential);
     assert_eq!(reference.place, Place::Body(["data", "0", "id"].map(str::to_owned).into()));
+}
+
+#[test]
+fn a_plain_word_in_a_login_stays_readable_elsewhere() {
+    let file = parse("# @once\nPOST /login\n\n{\"role\": \"customer\"}\n###\nPUT /customers/{{key}}");
+    assert_eq!(text(&file.requests[0].body), r#"{"role": "<$POST_ROLE>"}"#);
+    assert_eq!(text(&file.requests[1].url), "/customers/<Key>");
 }
 
 #[test]

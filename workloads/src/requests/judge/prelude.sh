@@ -49,6 +49,9 @@ succeeded() {
     exit 2
 }
 
+# answered NAME: ends the script if the service was too busy for a read, which then shows nothing.
+answered() { ! grep -qE '408|429|50[234]' "$dir/$1.status" || succeeded "$1"; }
+
 # outcome NAME: prints whether a request was accepted. A fix may change the status itself.
 outcome() { if [ "$(cat "$dir/$1.status")" -lt 400 ]; then printf accepted; else printf refused; fi; }
 

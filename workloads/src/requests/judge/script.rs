@@ -135,7 +135,8 @@ impl<'a, 't> Script<'a, 't> {
                 Kind::Once => {
                     format!(r#"; grep -qE '409|412|400|422' "$dir/{name}.status" || succeeded {name}"#)
                 }
-                Kind::Write | Kind::Read => String::new(),
+                Kind::Read => format!("; answered {name}"),
+                Kind::Write => String::new(),
             };
             format!("    {}{check}\n", send(file, step, &name))
         };
@@ -219,7 +220,10 @@ fi
 for try in $(seq {tries}); do
     prepare
     if [ $((try % 2)) = 1 ]; then at_once {race} 0; else at_once {race} {delay:.4}; fi
-    [ "$(outcome first) $(outcome second)" = '{first} {second}' ] || continue
+    if [ "$(outcome first) $(outcome second)" != '{first} {second}' ]; then
+        ! grep -q 500 "$dir/first.status" "$dir/second.status" || doubt='a write got the status 500'
+        continue
+    fi
     got=$(result) || exit 2
     printf '%s\n' "$orders" | grep -aqxF -- "$got" && continue
     printf 'At once, in try %s, on the key %s:\n%s\n' "$try" "$key" "$got"

@@ -235,7 +235,7 @@ pub(super) fn skipped_reads(spec: &Specification<'_>) -> Option<String> {
     let names = Vec::from_iter(reads.iter().map(|&read| format!("`{}`", spec.file.requests[read].name)));
     (!names.is_empty() && !replays.is_empty()).then(|| {
         format!(
-            "reads that are not compared, because they name no key or lack a value: {}",
+            "reads that are not compared, because they name no key or lack a value: {} (`# @keyed` includes one)",
             listed(&names, NAMED_MAX, ", ")
         )
     })

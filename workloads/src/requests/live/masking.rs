@@ -48,7 +48,10 @@ pub(super) fn learn_from(answer: &Answer) {
 /// Learns the tokens in fields that are named like a credential, or else `all`.
 pub(super) fn learn_tokens(value: &Value, all: bool) {
     match value {
-        Value::String(text) if all && exact::number_in(text).is_none() => learn(text, false),
+        // A page has many words that look generated. Its forms are read apart.
+        Value::String(text) if all && !text.starts_with('<') && exact::number_in(text).is_none() => {
+            text.split_whitespace().for_each(|word| learn(word, false));
+        }
         Value::Array(items) => items.iter().for_each(|item| learn_tokens(item, all)),
         Value::Object(fields) => {
             for (name, value) in fields.iter().filter(|(_, value)| !value.is_number()) {

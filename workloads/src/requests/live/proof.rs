@@ -17,7 +17,10 @@ use crate::requests::file::{Kind, Request};
 use crate::requests::judge::masks::{Mask, leaves};
 use crate::requests::trial::{ANY_KEY, Exchange, Purpose, Role, Step, Trial};
 
-/// Sets up a key, and tries these reads on it, first as it is, and then after each of these writes.
+/// After the writes in their order, so many pairs of them are sent.
+const PAIRS_MAX: usize = 16;
+
+/// Sets up a key, and tries these reads on it, first as it is, and then between these writes.
 pub(super) fn job(session: &Session, reads: &[usize], writes: &[usize]) -> Job {
     let file = &session.file;
     let send = |role, request, n| Action::Send(0, role, Step { request, n });
@@ -26,7 +29,10 @@ pub(super) fn job(session: &Session, reads: &[usize], writes: &[usize]) -> Job {
     let lead = tour::sequence(file, &[], &file.of_kind(Kind::Write)).lead;
     let mut actions =
         Vec::from_iter(lead.iter().map(|step| send(Role::Lead, step.request, step.n)).chain(probes()));
-    for &write in writes {
+    // One write may need another, and a third may undo that.
+    let pairs =
+        writes.iter().flat_map(|first| writes.iter().map(move |second| [first, second])).take(PAIRS_MAX);
+    for &write in writes.iter().chain(pairs.flatten()) {
         actions.extend([send(Role::Aside, write, 1)].into_iter().chain(probes()));
     }
     Job::new(session.fresh_key(), Purpose::Proof, actions)
@@ -52,11 +58,11 @@ impl Proof<'_> {
     pub(super) fn reads(&self) -> Result<Vec<usize>, String> {
         let file = &self.session.file;
         let mut reads = file.of_kind(Kind::Read);
-        let implicit = Vec::from_iter(reads.iter().copied().filter(|&read| self.depends_on_key(read)));
+        let implicit = Vec::from_iter(reads.iter().copied().filter(|&read| self.shows_only_key(read)));
         let mut unkeyed = Vec::from_iter(file.requests.iter().filter(|it| it.kind == Kind::Write));
         unkeyed.retain(|write| !self.stays_within_key(write, &implicit));
         reads.retain(|at| {
-            implicit.contains(at) || keys::is_keyed(file, &file.requests[*at], &|part| self.differs(part))
+            self.depends_on_key(*at) || keys::is_keyed(file, &file.requests[*at], &|part| self.differs(part))
         });
         if reads.is_empty() {
             unkeyed.extend(file.requests.iter().filter(|it| it.kind == Kind::Read));
@@ -104,26 +110,33 @@ impl Proof<'_> {
         selectors
     }
 
+    fn answers(&self, read: usize) -> Vec<&Exchange> {
+        self.trials[1].early.iter().filter(|it| it.step.request == read).collect()
+    }
+
+    /// Whether the read is evidence that its cookie or header selects an object of the key alone.
+    fn shows_only_key(&self, read: usize) -> bool {
+        let shows = |text: &str| self.answers(read).iter().any(|it| it.body.as_str().contains(text));
+        self.depends_on_key(read)
+            && !shows(&self.trials[0].key)
+            && (!self.logs_in_as_one_user() || shows(ANY_KEY))
+    }
+
     pub(super) fn depends_on_key(&self, read: usize) -> bool {
-        let [other, own] = self.trials;
-        let answers = Vec::from_iter(own.early.iter().filter(|it| it.step.request == read));
+        let answers = self.answers(read);
         let shows_dependence = |[before, without, after]: &[&Exchange; 3]| {
             let mut noise = Mask::default();
             noise.widen(&[&before.body.value()], &[&after.body.value()]);
             let is_other = without.status != before.status
                 || noise.apply(&without.body.value()) != noise.apply(&before.body.value());
-            before.is_success()
-                && without.is_decided()
-                && is_other
-                && (!self.logs_in_as_one_user() || before.body.as_str().contains(ANY_KEY))
+            before.is_success() && without.status.is_some() && is_other
         };
         !self.selectors(&self.session.file.requests[read]).is_empty()
-            && answers.iter().all(|it| !it.body.as_str().contains(&other.key))
             && answers.as_chunks().0.iter().any(shows_dependence)
     }
 
     /// Then each key has a session of its own, but all of them see that user's records.
-    pub(super) fn logs_in_as_one_user(&self) -> bool {
+    fn logs_in_as_one_user(&self) -> bool {
         let file = &self.session.file;
         let is_login = |it: &Request| {
             let is_basic =
@@ -136,7 +149,7 @@ impl Proof<'_> {
                     .chain(&it.url)
                     .any(|part| !keys::is_token(file, part) && self.differs(part))
         };
-        file.requests.iter().any(|it| it.kind == Kind::Setup && is_login(it))
+        file.requests.iter().find(|it| it.kind == Kind::Setup && it.method != "GET").is_some_and(is_login)
     }
 
     /// `implicit`: the reads that depend on a cookie or a header.

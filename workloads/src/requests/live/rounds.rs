@@ -179,7 +179,7 @@ impl Learning {
             let proof = Proof { session, trials: [first, second] };
             let mut reads = proof.reads()?;
             let open = Vec::from_iter(implicit.into_iter().filter(|read| !reads.contains(read)));
-            if open.is_empty() || proof.logs_in_as_one_user() || ready.len() > 2 {
+            if open.is_empty() || ready.len() > 2 {
                 let after_writes = Proof { session, trials: [first, ready[ready.len() - 1]] };
                 reads.extend(open.into_iter().filter(|&read| after_writes.depends_on_key(read)));
                 reads.sort_unstable();

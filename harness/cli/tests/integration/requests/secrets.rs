@@ -58,7 +58,7 @@ args = ["secrets,token,racy", "{ip}", "8000", "--password=MARKargument", "{api-t
 env = { DATABASE_PASSWORD = "MARKenvironment", PIN_PASSWORD = "MARKe", STORE = "redis://:MARKstore@db" }
 headers = { X-Tenant = "MARKmanifestHeader", Proxy-Authorization = "Token MARKscheme" }
 options.api-token = { default = "none" }
-check = [{ name = "quotes", command = ["sh", "-c", "echo MARKenvironment MARKscheme >&2"] }]
+check = [{ name = "quotes", command = ["sh", "-c", "echo MARKenvironment MARKscheme $(printenv FROM_PROCESS | cut -c 8-) >&2"] }]
 "#;
 const FLAGS: &str = "--target . -o api-token=MARKoption --faults none";
 
@@ -72,7 +72,7 @@ fn folder() -> Folder {
 
 fn command(folder: &Folder, line: &str) -> Command {
     let mut command = folder.command(line);
-    command.env("FROM_PROCESS", "MARKprocess");
+    command.env("FROM_PROCESS", "Bearer MARKprocess1");
     command
 }
 
