@@ -30,20 +30,21 @@ pub use disk::file_system::Disks;
 pub use fault::args::ArgsError;
 pub use fault::context::{Arsenal, FaultContext, Members};
 pub use fault::in_force::InForce;
-pub use fault::kinds::{Excludes, Feature, Group, Kind, Severity, Spec, Targets};
+pub use fault::kinds::{Excludes, Feature, Group, Severity, Spec, Targets};
 pub use fault::selection::Selection;
 pub use fault::typed::{Change, Draw, FaultError, Injection, Installed, Need, Request, Site, TypedFault};
 pub use machine::{machine, misses_other_users, no_other_users};
 pub use operator::join::NAME as JOIN;
 pub use operator::upgrade::NAME as UPGRADE;
-pub use registry::compat::public_fault;
-pub use registry::{Entry, Registry, all, class, find, groups_without};
+pub use registry::fault::Fault;
+pub use registry::kind::Kind;
+pub use registry::{Registry, all, class, find, groups_without};
 pub use schedule::chain::scheduler_for;
 pub use schedule::roles::check_role_names;
 pub use schedule::{
     Asked, Clause, Pace, RunFacts, Setting, TRIGGERS, When, arguments, check_action_names, check_triggers,
     confine_minorities, named_groups, no_more_than_can_join, once_at_a_time, parse, parse_with, schedule,
-    schedule_at_pace, schedule_paced, schedule_with_roles, steady_clause, usual_duration_ms,
+    schedule_at_pace, schedule_with_roles, steady_clause, usual_duration_ms,
 };
 
 #[cfg(test)]

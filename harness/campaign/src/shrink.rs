@@ -20,8 +20,7 @@ use ordeal_nemesis::Registry;
 
 pub use self::candidate::{Candidate, Moment};
 use self::reductions::{Best, FEW_FAULTS, Proposal, REDUCTIONS, Reduction};
-pub use self::reductions::{Clues, end_load_at};
-pub(crate) use self::reductions::{can_aim_at_a_write, close_gaps, end_load};
+pub use self::reductions::{Clues, can_aim_at_a_write, close_gaps, end_load, end_load_at};
 use crate::Tally;
 
 /// Settings of the search.
@@ -139,13 +138,24 @@ impl Shrinker {
         Shrinker::with(plan, seen, Clues::default(), settings, Registry::BUILT_IN)
     }
 
-    pub(crate) fn with(
-        plan: Plan,
-        seen: Moment,
-        clues: Clues,
-        settings: Settings,
-        registry: Registry,
-    ) -> Self {
+    /// Has a smaller plan confirmed as soon as there is one. The search then goes on from it.
+    pub fn hurry(&mut self) {
+        self.is_hurried = true;
+        if !self.is_measuring() && self.needs_an_answer() {
+            self.measure();
+        }
+    }
+
+    /// Makes the last confirmed plan the result, if there is one: no time is left to measure a smaller one.
+    pub fn settle_for_confirmed(&mut self) {
+        if let Some(place) = self.confirmed() {
+            self.steps.truncate(place + 1);
+            self.measure();
+        }
+    }
+
+    /// Like [`Shrinker::new`], with what the violation says about its cause, and for the faults of this registry.
+    pub fn with(plan: Plan, seen: Moment, clues: Clues, settings: Settings, registry: Registry) -> Self {
         let first = Step {
             candidate: Candidate { plan, whole: true },
             reduction: ORIGINAL.to_owned(),
@@ -395,27 +405,6 @@ impl Shrinker {
             let place = best.map_or(0, |(place, _)| place);
             self.steps.push(self.poor.swap_remove(place));
         }
-    }
-}
-
-/// Like [`Shrinker::new`], with what the violation says about its cause.
-pub fn shrinker_with_clues(plan: Plan, seen: Moment, clues: Clues, settings: Settings) -> Shrinker {
-    Shrinker::with(plan, seen, clues, settings, Registry::BUILT_IN)
-}
-
-/// Has a smaller plan confirmed as soon as there is one. The search then goes on from it.
-pub fn hurry(shrinker: &mut Shrinker) {
-    shrinker.is_hurried = true;
-    if !shrinker.is_measuring() && shrinker.needs_an_answer() {
-        shrinker.measure();
-    }
-}
-
-/// Makes the last confirmed plan the result, if there is one: no time is left to measure a smaller one.
-pub fn settle_for_confirmed(shrinker: &mut Shrinker) {
-    if let Some(place) = shrinker.confirmed() {
-        shrinker.steps.truncate(place + 1);
-        shrinker.measure();
     }
 }
 

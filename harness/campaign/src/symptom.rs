@@ -55,7 +55,8 @@ impl Impact {
         })
     }
 
-    pub(crate) fn is_of_disk(self) -> bool {
+    /// Whether it concerns what is on a disk.
+    pub fn is_of_disk(self) -> bool {
         matches!(self, Impact::UnsyncedLost | Impact::DiskRefuses | Impact::Other(Effect::DataDamaged))
     }
 }

@@ -200,7 +200,8 @@ impl Attempt<'_> {
 
     fn next(&self, generator: &mut dyn Generator, worker: usize) -> Option<Op> {
         let node = worker % self.tryout.plan.nodes;
-        match generator.next(Ask { process: self.clients[worker].0, thread: worker, node }) {
+        match generator.next(Ask { process: self.clients[worker].0, thread: worker, node, ..Ask::default() })
+        {
             Next::Op(op) => Some(op),
             _ => None,
         }

@@ -3,7 +3,7 @@
 use crate::{Event, Op, Rng, Turn};
 
 /// The client that requests its next operation.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Ask {
     /// The client's process number.
     pub process: u64,
@@ -12,6 +12,20 @@ pub struct Ask {
     pub thread: usize,
     /// The index of the node to which the worker is bound.
     pub node: usize,
+    /// The keys on which the runner wants operations now.
+    pub focus: Focus,
+}
+
+/// The keys that a generator should prefer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Focus {
+    /// It has the choice.
+    #[default]
+    AnyKey,
+    /// The same few for all operations.
+    FewKeys,
+    /// That of its previous operation.
+    SameKey,
 }
 
 /// A generator's response.
@@ -190,7 +204,7 @@ mod tests {
     use crate::Key;
 
     fn ask(thread: usize) -> Ask {
-        Ask { process: thread as u64, thread, node: 0 }
+        Ask { process: thread as u64, thread, ..Ask::default() }
     }
 
     fn op(f: &'static str) -> Op {

@@ -68,36 +68,6 @@ impl Lock {
     }
 }
 
-/// The target of an injection that is about to begin: see [`crate::Fault::aim`].
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct Aim {
-    /// The arguments, with selections such as `primary` resolved to nodes.
-    pub args: Value,
-    /// What the injection holds until it is healed.
-    pub locks: Vec<Lock>,
-}
-
-impl Aim {
-    /// The argument in which a fault on links has the nodes that `primary` stood for.
-    pub const PRIMARIES: &'static str = "primaries";
-
-    /// An injection with these arguments and locks.
-    pub fn new(args: Value, locks: Vec<Lock>) -> Self {
-        Aim { args, locks }
-    }
-
-    /// The nodes of its locks.
-    pub fn nodes(&self) -> Vec<usize> {
-        self.locks.iter().filter_map(|lock| lock.node).collect()
-    }
-
-    /// The nodes that it is aimed at, as far as they are known: those of its locks, or the primaries.
-    pub fn targets(&self) -> Vec<usize> {
-        serde_json::from_value(self.args[Aim::PRIMARIES].clone()).unwrap_or_else(|_| self.nodes())
-    }
-}
-
 /// The result of a probe.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Probe {

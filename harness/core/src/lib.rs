@@ -8,7 +8,7 @@
 //! ```
 //!
 //! To connect a system, implement [`Target`] and [`Client`]; to test a property, [`Workload`], [`Generator`] and
-//! [`Checker`]; to break something, [`Fault`]. [`null`] has a do-nothing implementation of every trait. [`memory`] is a
+//! [`Checker`]. [`Nemesis`] is what the runner knows of a fault. [`null`] has do-nothing implementations. [`memory`] is a
 //! target without processes, correct or with a planted bug, for tests of the harness itself.
 
 mod anomalies;
@@ -25,12 +25,9 @@ mod container;
 mod copies;
 mod disk;
 mod effects;
-mod fault;
 mod fault_words;
 mod final_write;
 pub mod finding_names;
-mod focus;
-mod foreign;
 mod generator;
 mod harness;
 mod history;
@@ -38,6 +35,7 @@ mod http_status;
 mod injection;
 mod lines;
 mod link;
+mod machine;
 mod marks;
 pub mod memory;
 mod model;
@@ -101,22 +99,20 @@ pub use container::{
 pub use copies::{COPIES_QUIET_MS, CopyComparison, CopyDifference};
 pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use effects::{Effect, Effects};
-pub use fault::{Applies, Fault, Machine};
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
-pub use focus::Focus;
-pub use foreign::nemesis_of;
-pub use generator::{Ask, EachThread, Generator, Limit, Mix, Next, Sequence};
+pub use generator::{Ask, EachThread, Focus, Generator, Limit, Mix, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
 pub use http_status::{CLOSED, HttpStatus, NO_ANSWER, NOT_SENT};
-pub use injection::{Aim, InjectionId, Lock, Probe};
+pub use injection::{InjectionId, Lock, Probe};
 pub use lines::Lines;
 pub use link::switch::{
     ConnectionRule, Handling, HitSocket, Hits, Mishap, Openers, PROBE_PORTS, Party, RuleId, StreamTap,
     SwitchControl, Wiretap,
 };
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
+pub use machine::Machine;
 pub use marks::{FirstUse, MarkError, Marks, MinorityLimit};
 pub use model::{Answer, Blind, Model, Open, Resumable, Timed};
 pub use nemesis::{Aimed, FaultError, FaultFuture, FaultProfile, Nemesis, SetupStage};

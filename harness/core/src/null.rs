@@ -1,11 +1,8 @@
 //! Do-nothing implementations of every trait. None of them ever claims to have checked anything.
 
-use serde_json::{Value, json};
-
 use crate::{
-    Ask, BoxFuture, Checker, Client, Cluster, ClusterSpec, Fault, FaultStep, Finding, Generator, History,
-    Launch, Model, Next, NodeSpec, Op, Operation, Outcome, Plan, Probe, Rng, Target, TargetError, Verdict,
-    Words, Workload,
+    Ask, BoxFuture, Checker, Client, ClusterSpec, Finding, Generator, History, Launch, Model, Next, NodeSpec,
+    Op, Operation, Outcome, Plan, Target, TargetError, Verdict, Workload,
 };
 
 /// A target without processes that answers every operation with its own argument.
@@ -123,43 +120,5 @@ impl Model for NullModel {
 
     fn describe(&self, _call: &()) -> String {
         "anything".to_owned()
-    }
-}
-
-/// A fault without any effect, so its probe never succeeds.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NullFault;
-
-impl Fault for NullFault {
-    fn name(&self) -> &'static str {
-        "null"
-    }
-
-    fn about(&self) -> &'static str {
-        "has no effect"
-    }
-
-    fn draw(&self, _rng: &mut Rng, _nodes: usize, _has_primary: bool) -> Value {
-        Value::Null
-    }
-
-    fn read(&self, words: Words, _rng: &mut Rng, _nodes: usize, _has_primary: bool) -> Result<Value, String> {
-        words.finish("nothing").map(|()| Value::Null)
-    }
-
-    fn inject<'a>(
-        &'a self,
-        _cluster: &'a dyn Cluster,
-        _step: &'a FaultStep,
-    ) -> BoxFuture<'a, Result<Value, String>> {
-        Box::pin(std::future::ready(Ok(Value::Null)))
-    }
-
-    fn probe<'a>(&'a self, _cluster: &'a dyn Cluster) -> BoxFuture<'a, Probe> {
-        Box::pin(std::future::ready(Probe { proved: false, seen: json!("nothing was injected") }))
-    }
-
-    fn heal<'a>(&'a self, _cluster: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>> {
-        Box::pin(std::future::ready(Ok(Probe { proved: true, seen: json!("nothing to heal") })))
     }
 }

@@ -14,8 +14,9 @@ mod trials;
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Clues, Moment, Settings, Symptom, settle_for_confirmed, shrinker_with_clues};
+use ordeal_campaign::{Clues, Moment, Settings, Shrinker, Symptom};
 use ordeal_core::Plan;
+use ordeal_nemesis::Registry;
 use ordeal_report::count;
 
 pub use self::outcomes::KIND;
@@ -80,18 +81,19 @@ pub fn shrink_symptom(
         Campaign::open(engine, &request.options, Origin::new(&plan, &symptom)?, subject)?;
     campaign.save()?;
     events.send(Event::ShrinkBegan { run: &request.run, dir: &campaign.dir });
-    let shrinker = shrinker_with_clues(
+    let shrinker = Shrinker::with(
         plan,
         seen,
         clues,
         Settings { bound: request.failure_rate, measured: MEASURING_RUNS },
+        Registry::BUILT_IN,
     );
     let jobs = engine.jobs.map_or_else(cores, usize::from);
     let mut trials = Trials::new(campaign, earlier, shrinker, original, symptom, jobs);
     let mut completion = engine.execute(&mut trials)?;
     let mut confirmed = None;
     if completion == Completion::Finished {
-        settle_for_confirmed(&mut trials.shrinker);
+        trials.shrinker.settle_for_confirmed();
         if speed > 1 {
             completion = confirmed.insert(trials.confirm(engine)?).completion;
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Fault, FaultStep, Plan, Rng, Settings, Target, Words, Workload};
-use ordeal_nemesis::{Asked, Clause, FaultContext, Group, Kind, When};
+use ordeal_core::{FaultStep, Plan, Rng, Settings, Target, Words, Workload};
+use ordeal_nemesis::{Asked, Clause, Fault, FaultContext, Group, Kind, When};
 
 use crate::RunRequest;
 use crate::checks::idle_load;
@@ -27,7 +27,7 @@ pub struct FaultParser {
     target: Arc<dyn Target>,
     workload: Arc<dyn Workload>,
     /// Each kind of fault, or why this cluster lacks it.
-    kinds: BTreeMap<&'static str, Result<Arc<dyn Fault>, String>>,
+    kinds: BTreeMap<&'static str, Result<Arc<Fault>, String>>,
     rng: Mutex<Rng>,
 }
 
@@ -60,7 +60,7 @@ fn build(
     context: &Arc<FaultContext>,
     plan: &Plan,
     target: &dyn Target,
-) -> Result<Arc<dyn Fault>, String> {
+) -> Result<Arc<Fault>, String> {
     let fault = usable(kind, context, plan, target).map_err(|why| refused(kind)(why).to_string())?;
     match !kind.needs_preparation() || prepared.contains(&kind.group) {
         true => Ok(fault),
@@ -79,7 +79,7 @@ impl FaultParser {
         target: &Arc<dyn Target>,
         workload: &Arc<dyn Workload>,
         settings: &Settings,
-        faults: &mut Vec<Arc<dyn Fault>>,
+        faults: &mut Vec<Arc<Fault>>,
         request: &RunRequest,
         context: &Arc<FaultContext>,
     ) -> Result<FaultParser, PlanError> {

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ordeal_core::Fault;
-use ordeal_nemesis::{Asked, Clause, FaultContext, Setting, When};
+use ordeal_nemesis::{Asked, Clause, Fault, FaultContext, Setting, When};
 
 use crate::Resolved;
 use crate::allowed::AllowedFaults;
@@ -17,7 +16,7 @@ const NOT_SURVIVED: &str = "the manifest's `survives` leaves that out";
 /// The faults for a load of some duration.
 #[derive(Default)]
 pub(crate) struct PossibleFaults {
-    faults: Vec<(Clause, Arc<dyn Fault>)>,
+    faults: Vec<(Clause, Arc<Fault>)>,
     /// The other kinds that were requested, each with the reason.
     pub(crate) skipped: BTreeMap<String, String>,
 }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{DiskModel, Fault, Plan, Target, Workload};
+use ordeal_core::{DiskModel, Plan, Target, Workload};
+use ordeal_nemesis::Fault;
 use ordeal_runner::{Progress, RunConfig, RunDir};
 use tokio::sync::watch;
 
@@ -19,7 +20,7 @@ pub struct Resolved {
     /// Its workload.
     pub workload: Arc<dyn Workload>,
     /// The kinds of fault that can be injected.
-    pub faults: Vec<Arc<dyn Fault>>,
+    pub faults: Vec<Arc<Fault>>,
     /// For a session or a load command: what reads the faults that they inject themselves.
     pub on_request: Option<FaultParser>,
     /// Whether the target has processes, and so needs a sandbox.
@@ -55,8 +56,7 @@ impl Resolved {
             plan: self.plan.clone(),
             target: Arc::clone(&self.target),
             workload: Arc::clone(&self.workload),
-            faults: self.faults.clone(),
-            class: ordeal_nemesis::class,
+            faults: self.faults.iter().map(|fault| Arc::clone(fault) as _).collect(),
             dir,
             harness: this_program()?,
             capture: None,

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use ordeal_core::suite::is_suite;
-use ordeal_core::{Fault, FaultStep, MarkError, Marks, Plan, Step, Target, Workload};
-use ordeal_nemesis::{ArgsError, FaultContext, Kind, Need, Registry, RunFacts, Setting, misses_other_users};
+use ordeal_core::{FaultStep, MarkError, Marks, Plan, Step, Target, Workload};
+use ordeal_nemesis::{
+    ArgsError, Fault, FaultContext, Kind, Need, Registry, RunFacts, Setting, misses_other_users,
+};
 
 use crate::error::{PlanError, invalid};
 use crate::systems::{cluster_spec, first_launch};
@@ -26,7 +28,7 @@ pub(crate) fn usable(
     context: &Arc<FaultContext>,
     plan: &Plan,
     target: &dyn Target,
-) -> Result<Arc<dyn Fault>, String> {
+) -> Result<Arc<Fault>, String> {
     let fault = kind.usable(context, plan.all_nodes())?;
     let spec = Registry::BUILT_IN.spec(kind.name);
     if let Some(why) = spec.needs_client_programs()

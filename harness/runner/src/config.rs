@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ordeal_core::{Fault, Plan, Target, Workload};
+use ordeal_core::{Nemesis, Plan, Target, Workload};
 use tokio::sync::watch;
 
 use crate::{Progress, RunDir};
@@ -18,9 +18,7 @@ pub struct RunConfig {
     /// The workload.
     pub workload: Arc<dyn Workload>,
     /// The kinds of fault that can be injected. They are prepared before the first node starts.
-    pub faults: Vec<Arc<dyn Fault>>,
-    /// The exclusion group of a kind of fault. Two faults of the same group are never active at the same time.
-    pub class: fn(&str) -> Option<&'static str>,
+    pub faults: Vec<Arc<dyn Nemesis>>,
     /// The run directory.
     pub dir: RunDir,
     /// The program that runs as each node's init process: this binary.
@@ -42,7 +40,6 @@ impl RunConfig {
             target: Arc::new(ordeal_core::null::NullTarget),
             workload: Arc::new(ordeal_core::null::NullWorkload),
             faults: Vec::new(),
-            class: |_| None,
             dir: RunDir::create(&folder.join("run")).unwrap(),
             harness: "ordeal".into(),
             capture: None,

@@ -53,12 +53,10 @@ mod tests {
 
     use std::collections::BTreeSet;
 
-    use ordeal_core::Fault;
-
     use super::*;
 
-    fn fault(name: &str) -> Box<dyn Fault> {
-        (crate::registry::find(name).unwrap().build)(&Arc::default())
+    fn fault(name: &str) -> crate::Fault {
+        crate::registry::find(name).unwrap().build(&Arc::default())
     }
 
     #[test]

@@ -1,10 +1,6 @@
 //! What is known about a kind of fault, whatever its arguments.
 
-use std::sync::Arc;
-
-use ordeal_core::{Applies, Effect, Fault, Lock};
-
-use crate::fault::context::FaultContext;
+use ordeal_core::{Effect, Lock};
 
 /// A group of kinds; on the command line, its name stands for all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,26 +42,21 @@ impl Group {
 pub enum Excludes {
     /// None: it can overlap with all others.
     Nothing,
-    /// Write [`Excludes::LIFECYCLE`].
-    Lives,
-    /// Write [`Excludes::LIFECYCLE_QUEUED`].
-    LivesInTurn,
+    /// Kinds that stop or restart nodes: a dead node cannot be paused.
+    Lifecycle,
+    /// Such a kind that plans its own steps, also for times when another one is active, and then waits until that has
+    /// ended.
+    LifecycleQueued,
     /// Kinds that set the nodes' clocks.
     Clocks,
 }
 
 impl Excludes {
-    /// Kinds that stop or restart nodes: a dead node cannot be paused.
-    pub const LIFECYCLE: Self = Self::Lives;
-    /// The same, but the fault plans its own steps ([`ordeal_core::Fault::course`]), also for times when another one of
-    /// the group is active, and then waits until that has ended.
-    pub const LIFECYCLE_QUEUED: Self = Self::LivesInTurn;
-
     /// The name of the exclusion group.
     pub fn class(self) -> Option<&'static str> {
         match self {
             Self::Nothing => None,
-            Self::LIFECYCLE | Self::LIFECYCLE_QUEUED => Some("lives"),
+            Self::Lifecycle | Self::LifecycleQueued => Some("lives"),
             Self::Clocks => Some("clocks"),
         }
     }
@@ -80,42 +71,6 @@ pub enum Severity {
     Damaging,
     /// It needs arguments or a manifest that only the user can provide: only if requested by name.
     OnRequest,
-}
-
-/// One kind of fault.
-#[derive(Debug)]
-pub struct Kind {
-    /// Its name.
-    pub name: &'static str,
-    /// One line for users: what it does.
-    pub about: &'static str,
-    /// Its group.
-    pub group: Group,
-    /// Its exclusion group.
-    pub excludes: Excludes,
-    /// Whether `all` includes it.
-    pub severity: Severity,
-    /// Creates the fault for one run.
-    pub build: fn(&Arc<FaultContext>) -> Box<dyn Fault>,
-}
-
-impl Kind {
-    /// Whether a cluster must be built for it: with the switch, its own file system, or clocks that can be skewed.
-    pub fn needs_preparation(&self) -> bool {
-        matches!(self.group, Group::Link | Group::Clock | Group::Disk)
-    }
-
-    /// Builds the fault.
-    ///
-    /// # Errors
-    /// Why this machine or a cluster of this size does not support it.
-    pub fn usable(&self, context: &Arc<FaultContext>, nodes: usize) -> Result<Arc<dyn Fault>, String> {
-        let fault: Arc<dyn Fault> = Arc::from((self.build)(context));
-        match fault.applies(&context.machine, nodes) {
-            Applies::Yes => Ok(fault),
-            Applies::No(why) => Err(why),
-        }
-    }
 }
 
 /// How the arguments of a fault say what it hits.
@@ -169,17 +124,17 @@ pub enum Feature {
 /// The description of a kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// See [`Kind::name`].
+    /// Its name on the command line and in plans.
     pub name: &'static str,
-    /// See [`Kind::about`].
+    /// One line for users: what it does.
     pub about: &'static str,
     /// Its group, which also decides what is set up for it: the switch, the clocks or the disks.
     pub group: Group,
     /// Its effects, unless its arguments change them.
     pub effects: &'static [Effect],
-    /// See [`Kind::excludes`].
+    /// Its exclusion group.
     pub excludes: Excludes,
-    /// See [`Kind::severity`].
+    /// Whether `all` includes it.
     pub severity: Severity,
     /// How it selects what it hits.
     pub targets: Targets,
@@ -187,7 +142,7 @@ pub struct Spec {
     pub features: &'static [Feature],
     /// A lock in the whole cluster, if its injections must follow one another.
     pub queue: Option<&'static str>,
-    /// See [`Kind::example_args`].
+    /// The arguments with which `ordeal fault test` injects it. Empty if the fault can draw all of its arguments.
     pub example: &'static str,
 }
 
@@ -204,7 +159,7 @@ impl Spec {
             about,
             group,
             effects,
-            excludes: Excludes::LIFECYCLE,
+            excludes: Excludes::Lifecycle,
             severity: Severity::Survivable,
             targets: Targets::Nodes,
             features: &[],

@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn edited_marks_are_checked() {
         let limit = |node: usize, most: usize| json!({ "minority": [{ "nodes": [node], "most": most }] });
-        let kill = crate::registry::find("kill").unwrap().spec();
+        let kill = crate::registry::find("kill").unwrap();
         let check = |args: Value| check(&Marks::parse(&args).map_err(|e| e.to_string())?, &kill, 3);
         assert!(check(json!({ "adaptive": true })).is_err() && check(json!({ "primaries": [0] })).is_err());
         assert_eq!(check(limit(2, 1)), Ok(()));

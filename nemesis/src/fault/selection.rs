@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Aim, Cluster, Rng, Words, names};
+use ordeal_core::{Cluster, Rng, Words, names};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ const ASK_INTERVAL: Duration = Duration::from_millis(20);
 /// The node that is primary when the fault is injected.
 pub(crate) const PRIMARY: &str = "primary";
 /// The field with the nodes that [`PRIMARY`] stood for.
-pub(crate) const PRIMARIES: &str = Aim::PRIMARIES;
+pub(crate) const PRIMARIES: &str = "primaries";
 /// The node where the fault's trigger occurred.
 pub(crate) const THAT_NODE: &str = "that-node";
 /// The error if a fault is for the primary, and the target cannot tell which node that is.

@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn mistyped_arguments_are_refused_with_the_reason() {
-        let fault = (crate::registry::find("hold-connection").unwrap().build)(&std::sync::Arc::default());
+        let fault = crate::registry::find("hold-connection").unwrap().build(&std::sync::Arc::default());
         let read = |text| fault.read(Words::parse(text), &mut Rng::new(1), 3, true);
         assert_eq!(read("request='SET a'").unwrap()["request"], "SET a");
         for (text, why) in [

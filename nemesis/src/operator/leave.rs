@@ -44,7 +44,7 @@ pub(crate) struct Replace;
 
 const fn spec(name: &'static str, about: &'static str) -> Spec {
     let spec = Spec::new(name, about, Group::Membership, &[Effect::Stopped, Effect::Leaves]);
-    Spec { excludes: Excludes::LIFECYCLE_QUEUED, queue: Some(QUEUE), ..spec }
+    Spec { excludes: Excludes::LifecycleQueued, queue: Some(QUEUE), ..spec }
 }
 
 /// `only_joined`: whether the fault can only hit nodes that join during the run.

@@ -76,7 +76,7 @@ impl TypedFault for Upgrade {
     fn spec(&self) -> Spec {
         let about = "restart nodes one by one with another version of the system, which they keep";
         Spec {
-            excludes: Excludes::LIFECYCLE_QUEUED,
+            excludes: Excludes::LifecycleQueued,
             severity: Severity::OnRequest,
             features: &[Feature::Instant, Feature::ExaminesProcesses],
             queue: Some(NAME),

@@ -2,26 +2,26 @@
 //!
 //! The other files of this folder turn a typed fault into what the registry holds and the runner calls.
 
-pub(crate) mod compat;
 mod erased;
-mod instance;
+pub(crate) mod fault;
+pub(crate) mod kind;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
-use ordeal_core::{Effect, Effects, Fault, FaultStep, Marks, Rng, Step, StepFacts};
+use ordeal_core::{Effects, FaultStep, Marks, Rng, Step, StepFacts};
 use serde_json::{Value, json};
 
 use crate::fault::args::{ArgsError, parts};
 use crate::fault::context::FaultContext;
-use crate::fault::kinds::{Group, Kind, Spec, Targets};
+use crate::fault::kinds::{Group, Spec, Targets};
 use crate::fault::marks;
 use crate::fault::minority::fit;
 use crate::fault::selection::Selection;
 use crate::fault::typed::{Change, Need};
-use crate::registry::compat::public_fault;
 use crate::registry::erased::AnyFault;
+use crate::registry::kind::Kind;
 // Globs, so that a new fault needs no import.
 use crate::clock;
 use crate::disk::faults::*;
@@ -29,87 +29,64 @@ use crate::network::*;
 use crate::operator::*;
 use crate::process::*;
 
-/// [`Kind::build`] is a function pointer, so each fault needs a closure of its own.
-macro_rules! entry {
-    ($fault:path) => {
-        Entry { fault: &$fault, build: |context| public_fault(&$fault, context) }
-    };
-}
-
 /// One line per fault. See "Adding a fault" in the README.
-static ENTRIES: &[Entry] = &[
-    entry!(kill::Kill),
-    entry!(pause::Pause),
-    entry!(pause_clients::PauseClients),
-    entry!(rolling_restart::RollingRestart),
-    entry!(crash_loop::CrashLoop),
-    entry!(restart_with::RestartWith),
-    entry!(upgrade::Upgrade),
-    entry!(action::Action),
-    entry!(slow_process::SlowProcess),
-    entry!(memory_limit::KIND),
-    entry!(fd_limit::KIND),
-    entry!(crash_at_line::CrashAtLine),
-    entry!(wipe::Wipe),
-    entry!(partition::Partition),
-    entry!(link::DELAY),
-    entry!(link::LOSS),
-    entry!(link::DUPLICATE),
-    entry!(link::REORDER),
-    entry!(link::CORRUPT),
-    entry!(link::CORRUPT_UNDETECTED),
-    entry!(link::RATE),
-    entry!(link::FLAP),
-    entry!(link::RESET),
-    entry!(connections::ConnectionFault::End),
-    entry!(connections::ConnectionFault::Silence),
-    entry!(connections::ConnectionFault::LoseResponse),
-    entry!(connections::ConnectionFault::Hold),
-    entry!(connections::CutOffClients),
-    entry!(clock::ClockFault::Step),
-    entry!(clock::ClockFault::Strobe),
-    entry!(clock::ClockFault::Drift),
-    entry!(power_loss::PowerLoss),
-    entry!(power_loss::TornWrite),
-    entry!(crash_point::CrashPoint),
-    entry!(rules::disk_error::DiskError),
-    entry!(rules::disk_full::DiskFull),
-    entry!(rules::slow_disk::SlowDisk),
-    entry!(rules::bit_flip::BitFlip),
-    entry!(damage::bit_rot::BitRot),
-    entry!(damage::truncate::Truncate),
-    entry!(rollback::Rollback),
-    entry!(join::Join),
-    entry!(leave::Leave),
-    entry!(leave::Replace),
+static ENTRIES: &[&dyn AnyFault] = &[
+    &kill::Kill,
+    &pause::Pause,
+    &pause_clients::PauseClients,
+    &rolling_restart::RollingRestart,
+    &crash_loop::CrashLoop,
+    &restart_with::RestartWith,
+    &upgrade::Upgrade,
+    &action::Action,
+    &slow_process::SlowProcess,
+    &memory_limit::KIND,
+    &fd_limit::KIND,
+    &crash_at_line::CrashAtLine,
+    &wipe::Wipe,
+    &partition::Partition,
+    &link::DELAY,
+    &link::LOSS,
+    &link::DUPLICATE,
+    &link::REORDER,
+    &link::CORRUPT,
+    &link::CORRUPT_UNDETECTED,
+    &link::RATE,
+    &link::FLAP,
+    &link::RESET,
+    &connections::ConnectionFault::End,
+    &connections::ConnectionFault::Silence,
+    &connections::ConnectionFault::LoseResponse,
+    &connections::ConnectionFault::Hold,
+    &connections::CutOffClients,
+    &clock::ClockFault::Step,
+    &clock::ClockFault::Strobe,
+    &clock::ClockFault::Drift,
+    &power_loss::PowerLoss,
+    &power_loss::TornWrite,
+    &crash_point::CrashPoint,
+    &rules::disk_error::DiskError,
+    &rules::disk_full::DiskFull,
+    &rules::slow_disk::SlowDisk,
+    &rules::bit_flip::BitFlip,
+    &damage::bit_rot::BitRot,
+    &damage::truncate::Truncate,
+    &rollback::Rollback,
+    &join::Join,
+    &leave::Leave,
+    &leave::Replace,
 ];
-
-/// A line of the registry.
-pub struct Entry {
-    /// The fault.
-    pub fault: &'static dyn AnyFault,
-    /// Calls [`public_fault`] with it.
-    pub build: fn(&Arc<FaultContext>) -> Box<dyn Fault>,
-}
-
-impl Entry {
-    /// Its public view.
-    pub fn kind(&self) -> Kind {
-        let Spec { name, about, group, excludes, severity, .. } = self.fault.spec();
-        Kind { name, about, group, excludes, severity, build: self.build }
-    }
-}
 
 /// Answers questions about the steps of plans, and changes them. A fault that it does not know has no effects.
 #[derive(Clone, Copy)]
 pub struct Registry {
     /// The faults besides the built-in ones.
-    pub extra: &'static [Entry],
+    pub extra: &'static [&'static dyn AnyFault],
 }
 
 impl fmt::Debug for Registry {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_list().entries(self.extra.iter().map(Entry::kind)).finish()
+        out.debug_list().entries(self.extra.iter().map(|fault| fault.spec().name)).finish()
     }
 }
 
@@ -118,7 +95,7 @@ impl Registry {
     pub const BUILT_IN: Registry = Registry { extra: &[] };
 
     fn fault(self, name: &str) -> Option<&'static dyn AnyFault> {
-        ENTRIES.iter().chain(self.extra).map(|entry| entry.fault).find(|fault| fault.spec().name == name)
+        ENTRIES.iter().chain(self.extra).copied().find(|fault| fault.spec().name == name)
     }
 
     /// The description of the fault with this name.
@@ -273,25 +250,8 @@ fn edited(stored: &FaultStep, change: impl FnOnce(&mut Value)) -> FaultStep {
 
 /// All kinds of fault.
 pub fn all() -> &'static [Kind] {
-    static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| ENTRIES.iter().map(Entry::kind).collect());
+    static KINDS: LazyLock<Vec<Kind>> = LazyLock::new(|| ENTRIES.iter().copied().map(Kind::of).collect());
     &KINDS
-}
-
-impl Kind {
-    /// Whether each injection adds a node to the cluster.
-    pub fn adds_a_node(&self) -> bool {
-        self.spec().has(Effect::Joins)
-    }
-
-    /// The arguments with which `ordeal fault test` injects it, as in brackets after its name. Empty if the fault can
-    /// draw all of its arguments.
-    pub fn example_args(&self) -> &'static str {
-        self.spec().example
-    }
-
-    pub(crate) fn spec(&self) -> Spec {
-        Registry::BUILT_IN.spec(self.name)
-    }
 }
 
 /// The exclusion group of a kind of fault: no two of a group may be active on one node at the same time.
@@ -315,14 +275,16 @@ pub fn find(name: &str) -> Option<&'static Kind> {
 mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
-    use ordeal_core::{Applies, Machine, Rng, names};
+    use std::sync::Arc;
+
+    use ordeal_core::{Machine, Rng, names};
 
     use super::*;
 
     #[test]
     fn every_kind_has_effects_and_those_derived_for_plans_agree() {
         for (kind, seed) in all().iter().flat_map(|kind| (0..40).map(move |seed| (kind, seed))) {
-            let fault = (kind.build)(&Arc::default());
+            let fault = kind.build(&Arc::default());
             let mut args = fault.draw(&mut Rng::new(seed), 5, true);
             for (field, extreme) in [("share", json!(1.0)), ("signal", json!("SIGQUIT"))] {
                 if let Some(value) = args.get_mut(field).filter(|_| seed % 2 == 0) {
@@ -354,9 +316,8 @@ mod tests {
     /// The arguments of one injection, from the kind's example.
     fn example(kind: &Kind, rng: &mut Rng, nodes: usize) -> Value {
         let context = FaultContext { actions: vec!["backup".to_owned()], ..FaultContext::default() };
-        let fault = (kind.build)(&Arc::new(context));
-        let clause =
-            crate::schedule::parse(&format!("{}({})", kind.name, kind.example_args())).unwrap().remove(0);
+        let fault = kind.build(&Arc::new(context));
+        let clause = crate::schedule::parse(&format!("{}({})", kind.name, kind.example)).unwrap().remove(0);
         let args = fault.read(clause.words, rng, nodes, true);
         args.unwrap_or_else(|why| panic!("`{}` needs example arguments in the registry: {why}", kind.name))
     }
@@ -369,9 +330,9 @@ mod tests {
             (Group::Disk, Machine { no_fuse: Some(why()), ..Machine::default() }),
         ] {
             for kind in all().iter().filter(|kind| kind.group == group) {
-                let fault = (kind.build)(&Arc::default());
-                assert_eq!(fault.applies(&Machine::default(), 3), Applies::Yes, "{}", kind.name);
-                assert_eq!(fault.applies(&machine, 3), Applies::No(why()));
+                assert_eq!(kind.build(&Arc::default()).unavailable(3), None, "{}", kind.name);
+                let context = FaultContext { machine: machine.clone(), ..FaultContext::default() };
+                assert_eq!(kind.usable(&Arc::new(context), 3).err(), Some(why()));
             }
         }
     }
@@ -422,11 +383,10 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_has_the_name_and_description_of_its_fault() {
+    fn every_kind_has_the_name_of_its_fault() {
         for kind in all() {
-            let fault = (kind.build)(&Arc::default());
+            let fault = kind.build(&Arc::default());
             assert_eq!(fault.name(), kind.name);
-            assert_eq!(fault.about(), kind.about);
             assert_eq!(find(kind.name).map(|k| k.name), Some(kind.name));
         }
         assert!(find("no-such-fault").is_none());

@@ -28,10 +28,11 @@ use serde_json::Value;
 use super::pacing::{Failovers, Pace, wait_for_writes};
 use super::spared::crash_every_role;
 use super::{Asked, Clause, Setting, arguments};
-use crate::fault::kinds::{Excludes, Feature, Kind};
+use crate::fault::kinds::{Excludes, Feature};
 use crate::fault::selection::Selection;
 use crate::process::kill;
 use crate::registry::Registry;
+use crate::registry::kind::Kind;
 
 /// From this duration of the load, the frequent kinds have two cards.
 const LONG_MS: u64 = 10_000;
@@ -166,7 +167,7 @@ fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
 
 /// Whether an injection stops a majority of the nodes.
 fn stops_most(kind: &Kind, args: &Value, nodes: usize) -> bool {
-    let stops = kind.spec().has(Effect::Suspended) || kind.spec().is(Feature::Crash);
+    let stops = kind.has(Effect::Suspended) || kind.is(Feature::Crash);
     stops && Selection::of(args).is_ok_and(|selection| selection.known(nodes).len() > nodes / 2)
 }
 
@@ -193,17 +194,17 @@ fn fresh(
 fn decks(kinds: &[&Kind], duration_ms: u64) -> Vec<Deck> {
     let turns = if duration_ms >= VERY_LONG_MS { 2 } else { 1 };
     let deck = |excludes: Excludes| {
-        let twice = |kind: &Kind| duration_ms >= LONG_MS && kind.spec().is(Feature::Frequent);
+        let twice = |kind: &Kind| duration_ms >= LONG_MS && kind.is(Feature::Frequent);
         // In the same deck as the rest of their group, so that drawn faults of the group never overlap.
         let dealt_as = |kind: &Kind| match kind.excludes {
-            Excludes::LIFECYCLE_QUEUED => Excludes::LIFECYCLE,
+            Excludes::LifecycleQueued => Excludes::Lifecycle,
             other => other,
         };
         let of_it = kinds.iter().enumerate().filter(|(_, kind)| dealt_as(kind) == excludes);
         let all: Vec<usize> = of_it.flat_map(|(i, kind)| repeat_n(i, 1 + usize::from(twice(kind)))).collect();
         Deck { wanted: all.len() * turns, all, cards: Vec::new(), alone: excludes != Excludes::Nothing }
     };
-    let decks = [Excludes::LIFECYCLE, Excludes::Clocks, Excludes::Nothing].map(deck);
+    let decks = [Excludes::Lifecycle, Excludes::Clocks, Excludes::Nothing].map(deck);
     decks.into_iter().filter(|deck| !deck.all.is_empty()).collect()
 }
 
@@ -220,7 +221,7 @@ pub(super) fn deal(rng: &mut Rng, kinds: &[&Kind], duration_ms: u64, room_ms: u6
         let faults = if empty { Vec::new() } else { subset(rng, &mut decks, left.max(1)) };
         let (least_ms, most_ms) = match faults[..] {
             [] => RECOVERY_MS,
-            [only] if kinds[only].spec().is(Feature::Crash) => BRIEF_MS,
+            [only] if kinds[only].is(Feature::Crash) => BRIEF_MS,
             _ => {
                 if lengths.is_empty() {
                     lengths.extend(FAULT_MS);

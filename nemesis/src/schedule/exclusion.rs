@@ -16,7 +16,7 @@ const LEAD_MS_MIN: u64 = 50;
 fn class(step: &FaultStep) -> &str {
     let excludes = crate::registry::find(&step.fault).map(|kind| kind.excludes);
     excludes
-        .filter(|excludes| *excludes != Excludes::LIFECYCLE_QUEUED)
+        .filter(|excludes| *excludes != Excludes::LifecycleQueued)
         .and_then(Excludes::class)
         .unwrap_or(&step.fault)
 }
@@ -36,7 +36,7 @@ pub(super) fn exclude(drawn: &FaultStep, other: &FaultStep) -> bool {
 /// The locks that a plan must keep free for this step. Selections such as `primary` have none: they are resolved during
 /// the run, and the injection waits for its nodes then.
 fn planned_locks(step: &FaultStep) -> Vec<Lock> {
-    let Some(spec) = crate::registry::find(&step.fault).map(crate::fault::kinds::Kind::spec) else {
+    let Some(spec) = crate::registry::find(&step.fault) else {
         return Vec::new();
     };
     let action = Registry::BUILT_IN.need(step).and_then(Need::into_action);
@@ -88,11 +88,11 @@ pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
 /// node proves nothing. Moves it to shortly before the nodes go down.
 pub(super) fn find_alive(steps: &mut [FaultStep], kind: &str) {
     // It was drawn for a time without any other fault that stops nodes.
-    if crate::registry::class(kind) == Excludes::LIFECYCLE.class() {
+    if crate::registry::class(kind) == Excludes::Lifecycle.class() {
         return;
     }
     let ends_lives = |step: &FaultStep| {
-        step.trigger.is_none() && class(step) == Excludes::LIFECYCLE.class().unwrap_or_default()
+        step.trigger.is_none() && class(step) == Excludes::Lifecycle.class().unwrap_or_default()
     };
     let lives: Vec<(u64, u64)> =
         steps.iter().filter(|s| ends_lives(s)).map(|s| (s.at_ms, s.end_ms())).collect();

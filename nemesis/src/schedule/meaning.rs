@@ -2,8 +2,9 @@
 
 use ordeal_core::names;
 
-use crate::fault::kinds::{Group, Kind, Severity};
+use crate::fault::kinds::{Group, Severity};
 use crate::operator::action;
+use crate::registry::kind::Kind;
 use crate::registry::{all, find};
 
 /// Faults that are younger than some manifests. An action with such a name hides the fault.

@@ -60,19 +60,6 @@ pub fn schedule_with_roles(
     schedule_at_pace(asked, setting, topology, Pace::Fixed)
 }
 
-/// A schedule with conditions that adapt the drawn faults to the pace of the system. Waiting would move faults with a
-/// fixed time too, so a schedule that has any gets no conditions.
-///
-/// # Errors
-/// As [`schedule`].
-pub fn schedule_paced(
-    asked: &[Asked<'_>],
-    setting: Setting,
-    topology: &Topology,
-) -> Result<Vec<FaultStep>, String> {
-    schedule_at_pace(asked, setting, topology, Pace::Paced)
-}
-
 /// A schedule that waits for the system as `pace` says, unless it has faults with a fixed time.
 ///
 /// # Errors

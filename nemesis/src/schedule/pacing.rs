@@ -47,7 +47,7 @@ impl Failovers {
             let is_primary = has_primary && words.iter().any(|word| word == selection::PRIMARY);
             words.are_all(|word| is_primary && [selection::PRIMARY, "one"].contains(&word))
         };
-        let spec = |index: &usize| asked[*index].clause.kind.spec();
+        let spec = |index: &usize| asked[*index].clause.kind;
         let is_usable =
             |index: &usize| spec(index).is(Feature::FailsOver) && is_open(&asked[*index].clause.words);
         let peers = |node| topology.role_of(node).map_or(initial_members, |role| role.nodes.len());

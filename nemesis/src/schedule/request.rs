@@ -1,12 +1,13 @@
 //! What a schedule is drawn for, and the arguments of one requested fault.
 
-use ordeal_core::{Fault, FaultStep, Marks, Rng, Topology, Words};
+use ordeal_core::{FaultStep, Marks, Rng, Topology, Words};
 use serde_json::Value;
 
 use super::text::Clause;
 use crate::fault::kinds::Feature;
 use crate::fault::marks::store_nodes;
 use crate::registry::Registry;
+use crate::registry::fault::Fault;
 use crate::schedule::roles;
 
 /// A requested fault, and its implementation.
@@ -15,7 +16,7 @@ pub struct Asked<'a> {
     /// The request.
     pub clause: &'a Clause,
     /// The implementation.
-    pub fault: &'a dyn Fault,
+    pub fault: &'a Fault,
 }
 
 /// The run to plan for.
@@ -48,7 +49,7 @@ pub fn arguments(
     let mut args;
     if clause.words.is_empty() {
         args = fault.draw(rng, nodes, has_primary);
-        if clause.kind.spec().is(Feature::Adaptive) {
+        if clause.kind.is(Feature::Adaptive) {
             Marks { adaptive: Some(true), optional: Some(!clause.by_name), ..Marks::of(&args) }
                 .store(&mut args);
         }

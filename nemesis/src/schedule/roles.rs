@@ -11,10 +11,11 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Marks, Rng, Topology, Words, names};
 
-use crate::fault::kinds::{Group, Kind};
+use crate::fault::kinds::Group;
 use crate::fault::marks::draw_pick;
 use crate::fault::minority::limits;
 use crate::fault::selection;
+use crate::registry::kind::Kind;
 
 /// The words for a minority, each with the number of which it is less than one part.
 const MINORITIES: [(&str, usize); 2] = [("minority", 2), ("minority-third", 3)];

@@ -8,16 +8,17 @@ use ordeal_core::{Condition, Marks, Role};
 use super::drawing::deal;
 use super::*;
 use crate::fault::context::FaultContext;
-use crate::fault::kinds::{Excludes, Kind};
+use crate::fault::kinds::Excludes;
 use crate::fault::selection::Selection;
+use crate::registry::kind::Kind;
 
 fn plan(text: &str, duration_ms: u64, seed: u64) -> Result<Vec<FaultStep>, String> {
     let clauses = parse(text)?;
     let context =
         Arc::new(FaultContext { joining: 2, version: Some("1".to_owned()), ..FaultContext::default() });
-    let faults: Vec<_> = clauses.iter().map(|clause| (clause.kind.build)(&context)).collect();
+    let faults: Vec<_> = clauses.iter().map(|clause| clause.kind.build(&context)).collect();
     let asked: Vec<Asked<'_>> =
-        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &**fault }).collect();
+        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &*fault }).collect();
     schedule(&asked, Setting { duration_ms, seed, nodes: 5, joining: 2, has_primary: true })
 }
 
@@ -58,7 +59,7 @@ fn schedules_hold_their_invariants() {
                 if duration_ms < 10_000 {
                     continue;
                 }
-                for class in [Excludes::LIFECYCLE, Excludes::Clocks] {
+                for class in [Excludes::Lifecycle, Excludes::Clocks] {
                     let of_class: Vec<_> = steps
                         .iter()
                         .filter(|s| crate::registry::find(&s.fault).unwrap().excludes == class)
@@ -80,9 +81,9 @@ fn every_kind_begins_at_least_once_while_all_nodes_run() {
                 let steps = with(set, duration_ms, seed);
                 let (lives, others): (Vec<_>, Vec<_>) = steps
                     .iter()
-                    .partition(|s| crate::registry::find(&s.fault).unwrap().excludes == Excludes::LIFECYCLE);
+                    .partition(|s| crate::registry::find(&s.fault).unwrap().excludes == Excludes::Lifecycle);
                 let down = |at_ms: u64| lives.iter().any(|l| (l.at_ms..l.at_ms + l.for_ms).contains(&at_ms));
-                for kind in kinds(set).iter().filter(|kind| kind.excludes != Excludes::LIFECYCLE) {
+                for kind in kinds(set).iter().filter(|kind| kind.excludes != Excludes::Lifecycle) {
                     let alive = others.iter().any(|s| s.fault == kind.name && !down(s.at_ms));
                     assert!(alive, "{}, {duration_ms} ms, seed {seed}: {steps:?}", kind.name);
                 }
@@ -243,12 +244,12 @@ fn faults_on_different_nodes_and_faults_on_links_may_overlap() {
 fn with_roles(text: &str, joining: usize, seed: u64) -> Vec<FaultStep> {
     let clauses = parse(text).unwrap();
     let context = Arc::new(FaultContext { joining, ..FaultContext::default() });
-    let faults: Vec<_> = clauses.iter().map(|clause| (clause.kind.build)(&context)).collect();
+    let faults: Vec<_> = clauses.iter().map(|clause| clause.kind.build(&context)).collect();
     let asked: Vec<Asked<'_>> =
-        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &**fault }).collect();
+        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &*fault }).collect();
     let topology = Topology::new(vec![Role::new("api", 0..2), Role::new("db", 2..7)]);
     let setting = Setting { duration_ms: 30_000, seed, nodes: 7, joining, has_primary: true };
-    let steps = schedule_paced(&asked, setting, &topology).unwrap();
+    let steps = schedule_at_pace(&asked, setting, &topology, Pace::Paced).unwrap();
     for step in &steps {
         let fault = faults.iter().find(|fault| fault.name() == step.fault).unwrap();
         assert_eq!(fault.check(&step.clone().without_conditions().args, 7), Ok(()), "{step:?}");

@@ -20,13 +20,14 @@ use ordeal_core::{Topology, Trigger, Words, names};
 use super::meaning::{group, is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
 use crate::fault::in_force::PARTITION;
-use crate::fault::kinds::{Feature, Group, Kind, Targets};
+use crate::fault::kinds::{Feature, Group, Targets};
 use crate::fault::trigger_words;
 use crate::network::link::which::EVERYWHERE;
 use crate::network::partition;
 use crate::operator::action;
 use crate::process::kill;
 use crate::registry::find;
+use crate::registry::kind::Kind;
 
 /// One requested fault.
 #[derive(Clone, Debug)]
@@ -54,7 +55,7 @@ impl Clause {
     /// down, and a partition does not come and go. Otherwise, a schedule draws that.
     #[must_use]
     pub fn on_request(&self) -> Clause {
-        let spec = self.kind.spec();
+        let spec = self.kind;
         let words = match self.kind.name {
             kill::NAME => kill::with_defaults(&self.words),
             PARTITION if self.words.is_empty() => Words::parse(partition::STEADY),

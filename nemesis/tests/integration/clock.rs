@@ -13,8 +13,8 @@ use crate::cluster::{
 };
 use nix::libc;
 use nix::time::{ClockNanosleepFlags, clock_nanosleep};
-use ordeal_core::{Cluster, Fault, FaultStep, Probe};
-use ordeal_nemesis::FaultContext;
+use ordeal_core::{Cluster, FaultStep, Nemesis, Probe, SetupStage, Step};
+use ordeal_nemesis::{Fault, FaultContext};
 use serde_json::{Value, json};
 
 const PYTHON: &str = "exec /usr/bin/python3 -c '
@@ -87,18 +87,18 @@ fn beat(name: &str, clock: libc::clockid_t, period_ms: i64) -> ! {
     }
 }
 
-fn step_of(fault: &dyn Fault, args: &Value) -> FaultStep {
+fn step_of(fault: &Fault, args: &Value) -> FaultStep {
     FaultStep { at_ms: 0, for_ms: 4_000, fault: fault.name().to_owned(), args: args.clone(), trigger: None }
 }
 
 /// Injects and probes. Panics if the fault is not proved.
-async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Probe {
+async fn inject(fault: &Fault, cluster: &TestCluster, args: Value) -> Probe {
     let (_, probe) = crate::cluster::inject(fault, cluster, args.clone()).await.expect("injected");
     assert!(probe.proved, "{args}: {}", probe.seen);
     probe
 }
 
-async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
+async fn heal(fault: &Fault, cluster: &TestCluster) -> Probe {
     let probe = crate::cluster::heal(fault, cluster).await;
     assert!(probe.proved, "{}", probe.seen);
     for process in all_processes(&probe) {
@@ -161,10 +161,10 @@ fn count(path: &str) -> usize {
 async fn steps_bite_and_heal(script: &str) {
     let cluster = &printing(2, script).await;
     let fault = make("clock-step");
-    untouched(&*fault, cluster).await;
+    untouched(&fault, cluster).await;
     let host = host_ns();
     for offset_ms in [60_000, -1_800_000] {
-        let probe = inject(&*fault, cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
+        let probe = inject(&fault, cluster, json!({"nodes": [0], "offset_ms": offset_ms})).await;
         let skewed = &probe.seen[0];
         let measured_us = skewed["offset_us"].as_i64().expect("measured");
         assert!((measured_us - offset_ms * 1_000).abs() < 1_000, "{skewed}");
@@ -173,10 +173,10 @@ async fn steps_bite_and_heal(script: &str) {
         assert_eq!(probe.seen[1]["skewed"], false);
         prints(cluster, 0, (offset_ms, 0)).await;
         prints(cluster, 1, (0, 0)).await;
-        heal(&*fault, cluster).await;
+        heal(&fault, cluster).await;
         prints(cluster, 0, (0, 0)).await;
         assert!(!fault.probe(cluster).await.proved, "the fault is healed");
-        heal(&*fault, cluster).await;
+        heal(&fault, cluster).await;
     }
     assert!((host_ns() - host).abs() < 50_000_000, "the machine's clock was changed");
     assert_eq!(threads("clock-watch") + threads("clock-strobe") + threads("clock-trace"), 0);
@@ -195,7 +195,7 @@ fn a_strobe_alternates_between_both_times_until_it_is_healed() {
         let fault = make("clock-strobe");
         for (offset_ms, period_ms) in [(-3_600_000, 1), (20, 5), (60_000, 100)] {
             let args = json!({"nodes": [1], "offset_ms": offset_ms, "period_ms": period_ms});
-            let probe = inject(&*fault, &cluster, args).await;
+            let probe = inject(&fault, &cluster, args).await;
             let process = &probe.seen[1]["processes"][0];
             assert!(process["seen_right"] == true && process["seen_wrong"] == true, "{process}");
             assert_eq!(threads("clock-strobe"), 1);
@@ -204,7 +204,7 @@ fn a_strobe_alternates_between_both_times_until_it_is_healed() {
         prints(&cluster, 1, (0, 0)).await;
         prints(&cluster, 1, (60_000, 0)).await;
         prints(&cluster, 0, (0, 0)).await;
-        heal(&*fault, &cluster).await;
+        heal(&fault, &cluster).await;
         prints(&cluster, 1, (0, 0)).await;
         assert_eq!(threads("clock-strobe") + threads("clock-watch"), 0);
     });
@@ -216,7 +216,7 @@ fn the_offset_of_a_drift_grows() {
         let cluster = printing(2, &rust("print")).await;
         let fault = make("clock-drift");
         for ppm in [100, -100, 500_000, -500_000] {
-            let first = inject(&*fault, &cluster, json!({"nodes": [0], "ppm": ppm})).await;
+            let first = inject(&fault, &cluster, json!({"nodes": [0], "ppm": ppm})).await;
             tokio::time::sleep(Duration::from_millis(50)).await;
             let second = fault.probe(&cluster).await;
             assert!(second.proved, "{}", second.seen);
@@ -225,7 +225,7 @@ fn the_offset_of_a_drift_grows() {
         }
         until("a second is lost", || printed_ms(&cluster, 0).is_some_and(|(real, _)| real < -1_000)).await;
         prints(&cluster, 1, (0, 0)).await;
-        heal(&*fault, &cluster).await;
+        heal(&fault, &cluster).await;
         prints(&cluster, 0, (0, 0)).await;
     });
 }
@@ -238,22 +238,23 @@ fn the_monotonic_clock_is_skewed_on_request() {
         let (step, strobe, drift) =
             (build("clock-step", &context), build("clock-strobe", &context), build("clock-drift", &context));
         assert_eq!(step.draw(&mut ordeal_core::Rng::new(1), 3, false)["monotonic"], true);
-        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000, "monotonic": true})).await;
+        inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 60_000, "monotonic": true})).await;
         prints(&cluster, 0, (60_000, 60_000)).await;
-        let second = step_of(&*strobe, &json!({"nodes": [0], "offset_ms": 5, "period_ms": 5}));
-        let error = strobe.inject(&cluster, &FaultStep { for_ms: 20, ..second }).await.unwrap_err();
-        assert!(error.contains("clock-step is in force"));
+        let second = step_of(&strobe, &json!({"nodes": [0], "offset_ms": 5, "period_ms": 5}));
+        let error =
+            strobe.inject(&cluster, &Step::of(&FaultStep { for_ms: 20, ..second }), None).await.unwrap_err();
+        assert!(error.to_string().contains("clock-step is in force"));
         assert!(strobe.heal(&cluster).await.unwrap().proved, "it has nothing to heal");
         prints(&cluster, 0, (60_000, 60_000)).await;
-        heal(&*step, &cluster).await;
+        heal(&step, &cluster).await;
         // To a time before the machine's boot, so the clock stays at 0.
-        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -500_000_000, "monotonic": true})).await;
-        heal(&*step, &cluster).await;
-        inject(&*strobe, &cluster, json!({"nodes": [0], "offset_ms": 5, "period_ms": 5, "monotonic": true}))
+        inject(&step, &cluster, json!({"nodes": [0], "offset_ms": -500_000_000, "monotonic": true})).await;
+        heal(&step, &cluster).await;
+        inject(&strobe, &cluster, json!({"nodes": [0], "offset_ms": 5, "period_ms": 5, "monotonic": true}))
             .await;
-        heal(&*strobe, &cluster).await;
-        inject(&*drift, &cluster, json!({"nodes": [0], "ppm": 200, "monotonic": true})).await;
-        heal(&*drift, &cluster).await;
+        heal(&strobe, &cluster).await;
+        inject(&drift, &cluster, json!({"nodes": [0], "ppm": 200, "monotonic": true})).await;
+        heal(&drift, &cluster).await;
         prints(&cluster, 0, (0, 0)).await;
     });
 }
@@ -268,13 +269,13 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
         let (step, strobe, kill) =
             (build("clock-step", &context), build("clock-strobe", &context), build("kill", &context));
         for fault in [&step, &strobe, &step] {
-            fault.prepare(&cluster).await.expect("prepared");
+            fault.set_up(&cluster, SetupStage::BeforeStart).await.expect("prepared");
         }
         for node in 0..2 {
             cluster.start(node).await.expect("started");
         }
         until("both print", || (0..2).all(|node| printed_ms(&cluster, node).is_some())).await;
-        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": -600_000})).await;
+        inject(&step, &cluster, json!({"nodes": [0], "offset_ms": -600_000})).await;
         let lines = |node| cluster.stdout(node).lines().count();
         let from = lines(0) + 1;
         let start = lines(1);
@@ -287,19 +288,23 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
                 assert!((begun_ms - now_ms..1_000).contains(&off), "node {node}: {line} is off by {off} ms");
             }
         }
-        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": [0]}))).await.expect("killed");
+        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": [0]}))), None)
+            .await
+            .expect("killed");
         let from = lines(0);
         assert!(kill.heal(&cluster).await.expect("started").proved);
         until("dates are printed", || lines(0) > from + 50).await;
         prints(&cluster, 0, (-600_000, 0)).await;
         assert!(step.probe(&cluster).await.proved);
-        heal(&*step, &cluster).await;
+        heal(&step, &cluster).await;
         prints(&cluster, 0, (0, 0)).await;
-        step.dismantle(&cluster).await.expect("dismantled");
-        strobe.dismantle(&cluster).await.expect("dismantled");
+        step.set_up(&cluster, SetupStage::AfterStop).await.expect("dismantled");
+        strobe.set_up(&cluster, SetupStage::AfterStop).await.expect("dismantled");
         let from = lines(0);
         until("programs still start", || lines(0) > from + 5).await;
-        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": "all"}))).await.expect("killed");
+        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": "all"}))), None)
+            .await
+            .expect("killed");
         until("nothing is left", || {
             (0..2).all(|node| cluster.init_pid(node).is_none()) && threads("clock-waits") == 0
         })
@@ -317,23 +322,27 @@ fn programs_of_unprepared_nodes_are_patched() {
         until("the sleeper runs", || !cluster.sleepers(0).is_empty()).await;
         let context = Arc::default();
         let (step, kill) = (build("clock-step", &context), build("kill", &context));
-        inject(&*step, &cluster, json!({"nodes": "all", "offset_ms": 60_000})).await;
+        inject(&step, &cluster, json!({"nodes": "all", "offset_ms": 60_000})).await;
         std::fs::write(cluster.home.path().join("n1/go"), "").expect("written");
         until("it is executed", || printed_ms(&cluster, 0).is_some()).await;
         prints(&cluster, 0, (60_000, 0)).await;
         assert!(step.probe(&cluster).await.proved);
         // If all nodes are down, the injection waits for one.
-        heal(&*step, &cluster).await;
-        kill.inject(&cluster, &step_of(&*kill, &json!({"nodes": [0]}))).await.expect("killed");
-        let short = FaultStep { for_ms: 20, ..step_of(&*step, &json!({"nodes": [0], "offset_ms": 60_000})) };
-        assert!(step.inject(&cluster, &short).await.unwrap_err().contains("is down"));
+        heal(&step, &cluster).await;
+        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": [0]}))), None)
+            .await
+            .expect("killed");
+        let short = FaultStep { for_ms: 20, ..step_of(&step, &json!({"nodes": [0], "offset_ms": 60_000})) };
+        assert!(
+            step.inject(&cluster, &Step::of(&short), None).await.unwrap_err().to_string().contains("is down")
+        );
         let back = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
             kill.heal(&cluster).await.expect("started")
         };
-        tokio::join!(inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})), back);
+        tokio::join!(inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})), back);
         prints(&cluster, 0, (60_000, 0)).await;
-        heal(&*step, &cluster).await;
+        heal(&step, &cluster).await;
         assert!(cluster.notes.lock().expect("not poisoned").iter().any(|(f, _)| *f == "left-out"));
     });
 }
@@ -345,7 +354,7 @@ fn a_heartbeat_on_either_clock_follows_steps_strobes_and_drifts() {
         let context = Arc::new(FaultContext { clock_monotonic: true, ..FaultContext::default() });
         let [step, strobe, drift, pause] =
             ["clock-step", "clock-strobe", "clock-drift", "pause"].map(|kind| build(kind, &context));
-        step.prepare(&cluster).await.expect("prepared");
+        step.set_up(&cluster, SetupStage::BeforeStart).await.expect("prepared");
         cluster.start(0).await.expect("started");
         let beats = |which: &str| cluster.stdout(0).lines().filter(|line| *line == which).count();
         let goes_on = async |which: &str| {
@@ -353,24 +362,27 @@ fn a_heartbeat_on_either_clock_follows_steps_strobes_and_drifts() {
             until(which, || beats(which) >= before + 5).await;
         };
         goes_on("wall").await;
-        inject(&*drift, &cluster, json!({"nodes": [0], "ppm": -500_000})).await;
+        inject(&drift, &cluster, json!({"nodes": [0], "ppm": -500_000})).await;
         goes_on("wall").await;
         let early = beats("early");
         goes_on("wall").await;
         assert_eq!(beats("early"), early);
-        heal(&*drift, &cluster).await;
-        inject(&*strobe, &cluster, json!({"nodes": [0], "offset_ms": -3_600_000, "period_ms": 2})).await;
+        heal(&drift, &cluster).await;
+        inject(&strobe, &cluster, json!({"nodes": [0], "offset_ms": -3_600_000, "period_ms": 2})).await;
         goes_on("wall").await;
-        heal(&*strobe, &cluster).await;
+        heal(&strobe, &cluster).await;
         // The kernel resumes a wait after a pause, without the filter.
-        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 1_000, "monotonic": true})).await;
-        pause.inject(&cluster, &step_of(&*pause, &json!({"nodes": [0]}))).await.expect("paused");
-        inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 7_200_000, "monotonic": true})).await;
+        inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 1_000, "monotonic": true})).await;
+        pause
+            .inject(&cluster, &Step::of(&step_of(&pause, &json!({"nodes": [0]}))), None)
+            .await
+            .expect("paused");
+        inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 7_200_000, "monotonic": true})).await;
         assert!(pause.heal(&cluster).await.expect("resumed").proved);
         goes_on("wall").await;
         goes_on("monotonic").await;
         until("an hour has passed", || beats("hourly") == 1).await;
-        heal(&*step, &cluster).await;
+        heal(&step, &cluster).await;
         assert!(cluster.notes.lock().expect("not poisoned").iter().all(|(f, _)| *f != "left-out"));
     });
 }
@@ -382,13 +394,16 @@ fn a_paused_node_is_skewed_and_stays_paused() {
         let context = Arc::default();
         let (step, pause) = (build("clock-step", &context), build("pause", &context));
         for _ in 0..3 {
-            pause.inject(&cluster, &step_of(&*pause, &json!({"nodes": [0]}))).await.expect("paused");
-            inject(&*step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+            pause
+                .inject(&cluster, &Step::of(&step_of(&pause, &json!({"nodes": [0]}))), None)
+                .await
+                .expect("paused");
+            inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
             let probe = pause.probe(&cluster).await;
             assert!(probe.proved, "{}", probe.seen);
             assert!(pause.heal(&cluster).await.expect("resumed").proved);
             prints(&cluster, 0, (60_000, 0)).await;
-            heal(&*step, &cluster).await;
+            heal(&step, &cluster).await;
         }
     });
 }
@@ -403,9 +418,9 @@ fn a_changing_process_tree_is_skewed() {
         until("the whole tree runs", || (0..2).all(|node| cluster.pids(node).len() >= 3)).await;
         let fault = make("clock-step");
         for _ in 0..5 {
-            let probe = inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+            let probe = inject(&fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
             assert!(probe.seen[0]["processes"].as_array().expect("processes").len() >= 3, "{}", probe.seen);
-            heal(&*fault, &cluster).await;
+            heal(&fault, &cluster).await;
         }
     });
 }
@@ -422,8 +437,8 @@ fn a_thousand_skews_leave_nothing_behind() {
             (maps, count(&format!("/proc/{pid}/fd")), count("/proc/self/fd"), threads("clock-watch"))
         };
         let once = || async {
-            let step = step_of(&*fault, &json!({"nodes": [0], "offset_ms": 60_000}));
-            fault.inject(&cluster, &step).await.expect("injected");
+            let step = step_of(&fault, &json!({"nodes": [0], "offset_ms": 60_000}));
+            fault.inject(&cluster, &Step::of(&step), None).await.expect("injected");
             assert!(fault.heal(&cluster).await.expect("healed").proved);
         };
         once().await;
@@ -455,7 +470,7 @@ fn reading_the_clock_stays_cheap() {
         };
         let plain = cheapest().await;
         let fault = make("clock-step");
-        inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+        inject(&fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
         // Other load on the machine may slow down several measurements, but not all.
         let is_cheap = || async {
             for _ in 0..MEASUREMENTS {
@@ -468,7 +483,7 @@ fn reading_the_clock_stays_cheap() {
             false
         };
         assert!(is_cheap().await, "while the clock is skewed");
-        heal(&*fault, &cluster).await;
+        heal(&fault, &cluster).await;
         assert!(is_cheap().await, "after healing");
     });
 }
@@ -484,7 +499,7 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("clock-strobe", json!({"nodes": "every", "offset_ms": 5, "period_ms": 5})),
             ("clock-drift", json!({"nodes": [0], "offset_ms": 5})),
         ] {
-            seen.insert(refuse(&*make(kind), &cluster, args).await);
+            seen.insert(refuse(&make(kind), &cluster, args).await);
         }
         assert_eq!(seen.len(), 4);
     });

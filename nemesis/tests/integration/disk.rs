@@ -12,8 +12,8 @@ use crate::cluster::{
     IDLE, Milestone, TestCluster, heal, inject, inject_for, make, prove, refuse, sandboxed, say, until,
     untouched,
 };
-use ordeal_core::{Cluster, Fault, Rng, Words};
-use ordeal_nemesis::{FaultContext, Group, machine};
+use ordeal_core::{Cluster, Nemesis, Rng, SetupStage, Words};
+use ordeal_nemesis::{Fault, FaultContext, Group, machine};
 use serde_json::{Value, json};
 
 /// Waits for a file `go` in its directory, and checks all records in its log `wal`. If one is wrong, it reports that
@@ -86,7 +86,7 @@ const STEPS: &str = "i=0; while :; do i=$((i+1)); echo step $i of many; echo war
 /// A cluster, and all disk faults for it.
 struct Bench {
     cluster: TestCluster,
-    faults: BTreeMap<&'static str, Box<dyn Fault>>,
+    faults: BTreeMap<&'static str, Fault>,
 }
 
 impl Bench {
@@ -95,9 +95,9 @@ impl Bench {
         let cluster = TestCluster::new(nodes, script);
         let context = Arc::new(FaultContext::default());
         let disks = ordeal_nemesis::all().iter().filter(|kind| kind.group == Group::Disk);
-        let faults: BTreeMap<_, _> = disks.map(|kind| (kind.name, (kind.build)(&context))).collect();
+        let faults: BTreeMap<_, _> = disks.map(|kind| (kind.name, kind.build(&context))).collect();
         for fault in faults.values() {
-            fault.prepare(&cluster).await.expect("mounted");
+            fault.set_up(&cluster, SetupStage::BeforeStart).await.expect("mounted");
         }
         let bench = Bench { cluster, faults };
         for node in 0..nodes {
@@ -111,8 +111,8 @@ impl Bench {
         bench
     }
 
-    fn fault(&self, name: &str) -> &dyn Fault {
-        &*self.faults[name]
+    fn fault(&self, name: &str) -> &Fault {
+        &self.faults[name]
     }
 
     fn home(&self, node: usize) -> std::path::PathBuf {
@@ -173,7 +173,7 @@ impl Bench {
         }
         for _ in 0..2 {
             for fault in self.faults.values() {
-                fault.dismantle(&self.cluster).await.expect("unmounted");
+                fault.set_up(&self.cluster, SetupStage::AfterStop).await.expect("unmounted");
             }
         }
         for node in 0..self.cluster.spec().nodes.len() {

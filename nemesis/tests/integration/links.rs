@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use crate::cluster::{IDLE, TestCluster, build_in, heal, inject_for, sandboxed, say, untouched};
-use ordeal_core::{Cluster, Fault, Probe};
+use ordeal_core::{Cluster, Nemesis, Probe};
+use ordeal_nemesis::Fault;
 use serde_json::{Value, json};
 
-async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> Result<(Value, Probe), String> {
+async fn inject(fault: &Fault, cluster: &TestCluster, args: Value) -> Result<(Value, Probe), String> {
     inject_for(fault, cluster, args, 2_000).await
 }
 
@@ -57,8 +58,8 @@ fn each_kind_is_proved_only_while_its_rule_is_set() {
         let context = Arc::default();
         for (kind, args) in cases() {
             let fault = build_in(kind, &context);
-            untouched(&*fault, &cluster).await;
-            let (installed, probe) = inject(&*fault, &cluster, args.clone()).await.unwrap();
+            untouched(&fault, &cluster).await;
+            let (installed, probe) = inject(&fault, &cluster, args.clone()).await.unwrap();
             let probe = looked_at(probe, async || fault.probe(&cluster).await).await;
             assert!(probe.proved, "{kind} {args}: {}", probe.seen);
             if args["links"]["primary"].is_string() {
@@ -71,7 +72,7 @@ fn each_kind_is_proved_only_while_its_rule_is_set() {
             say(&format!("    forgotten: {}", probe.seen));
             assert!(!probe.proved, "{kind} {args}: {}", probe.seen);
             for _ in 0..2 {
-                assert!(heal(&*fault, &cluster).await.proved, "{kind} {args}");
+                assert!(heal(&fault, &cluster).await.proved, "{kind} {args}");
             }
             assert!(!fault.probe(&cluster).await.proved, "{kind}: nothing is set any more");
         }
@@ -93,13 +94,13 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         };
 
         // A partition drops all packets, so no other effect can be observed.
-        assert!(inject(&*partition, &cluster, one.clone()).await.unwrap().1.proved);
-        let (_, probe) = inject(&*loss, &cluster, on_one(json!({"share": 0.2}))).await.unwrap();
+        assert!(inject(&partition, &cluster, one.clone()).await.unwrap().1.proved);
+        let (_, probe) = inject(&loss, &cluster, on_one(json!({"share": 0.2}))).await.unwrap();
         assert!(!probe.proved && probe.seen["masked_by_others"].is_array(), "{}", probe.seen);
-        let hidden = heal(&*loss, &cluster).await;
+        let hidden = heal(&loss, &cluster).await;
         assert!(!hidden.proved && hidden.seen["masked_by_others"].is_array(), "{}", hidden.seen);
-        assert!(heal(&*partition, &cluster).await.proved);
-        let late = heal(&*loss, &cluster).await;
+        assert!(heal(&partition, &cluster).await.proved);
+        let late = heal(&loss, &cluster).await;
         assert!(late.proved && late.seen["links_untouched"] == json!(4), "healed late: {}", late.seen);
 
         // Several faults on the same links are each proved, and so is the healing of each while the others stay.
@@ -110,26 +111,26 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         ];
         // A delay is proved even though reordered datagrams arrive sooner than it allows.
         let reordering = on_one(json!({"share": 0.2, "reorder_ms": 5}));
-        assert!(inject(&*reorder, &cluster, reordering).await.unwrap().1.proved);
-        assert!(inject(&*delay, &cluster, all[0].1.clone()).await.unwrap().1.proved);
+        assert!(inject(&reorder, &cluster, reordering).await.unwrap().1.proved);
+        assert!(inject(&delay, &cluster, all[0].1.clone()).await.unwrap().1.proved);
         assert!(!reorder.probe(&cluster).await.proved, "jitter reorders datagrams too");
-        assert!(heal(&*delay, &cluster).await.proved && heal(&*reorder, &cluster).await.proved);
+        assert!(heal(&delay, &cluster).await.proved && heal(&reorder, &cluster).await.proved);
         for (fault, args) in &all {
-            let (_, probe) = inject(&***fault, &cluster, args.clone()).await.unwrap();
+            let (_, probe) = inject(&**fault, &cluster, args.clone()).await.unwrap();
             assert!(probe.proved, "{}", probe.seen);
         }
-        assert!(inject(&*partition, &cluster, one).await.unwrap().1.proved);
+        assert!(inject(&partition, &cluster, one).await.unwrap().1.proved);
         for (fault, _) in &all {
             assert!(fault.probe(&cluster).await.seen["masked_by_others"].is_array());
         }
-        assert!(heal(&*partition, &cluster).await.proved, "some datagrams arrive despite the other faults");
+        assert!(heal(&partition, &cluster).await.proved, "some datagrams arrive despite the other faults");
         for (fault, _) in &all {
-            let probe = heal(&***fault, &cluster).await;
+            let probe = heal(&**fault, &cluster).await;
             // The effects of two faults with similar shares can't be distinguished.
             assert!(probe.proved || probe.seen["links"].is_null(), "{}", probe.seen);
         }
         for (fault, _) in &all {
-            assert!(heal(&***fault, &cluster).await.proved, "without other faults, healing is proved");
+            assert!(heal(&**fault, &cluster).await.proved, "without other faults, healing is proved");
         }
     });
 }
@@ -148,10 +149,10 @@ fn invalid_links_are_refused_with_the_reason() {
             (json!({"links": "all", "share": 0.1}), "no switch"),
         ] {
             let fault = build_in("loss", &Arc::default());
-            let error = inject(&*fault, &cluster, args.clone()).await.unwrap_err();
+            let error = inject(&fault, &cluster, args.clone()).await.unwrap_err();
             assert!(error.contains(why), "{args}: {error}");
             // On a busy machine, all datagrams of one attempt may arrive too late.
-            let look = async || heal(&*fault, &cluster).await;
+            let look = async || heal(&fault, &cluster).await;
             assert!(looked_at(look().await, look).await.proved, "healing after an error");
         }
     });

@@ -5,8 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV6, TcpListener, TcpStream, UdpSo
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Cluster, Fault, Machine, Probe};
-use ordeal_nemesis::machine;
+use ordeal_core::{Cluster, Machine, Nemesis, Probe};
+use ordeal_nemesis::{Fault, machine};
 use ordeal_testing::BOUND;
 use serde_json::{Value, json};
 
@@ -21,11 +21,11 @@ const AT_ONCE: Duration = Duration::from_millis(200);
 /// How long a test waits for an answer that must not come.
 const SILENCE: Duration = Duration::from_millis(500);
 
-fn build(machine: &Machine) -> Box<dyn Fault> {
+fn build(machine: &Machine) -> Fault {
     crate::cluster::build("partition", machine)
 }
 
-async fn inject(fault: &dyn Fault, cluster: &TestCluster, args: &Value) -> Result<(Value, Probe), String> {
+async fn inject(fault: &Fault, cluster: &TestCluster, args: &Value) -> Result<(Value, Probe), String> {
     inject_for(fault, cluster, args.clone(), 1_200).await
 }
 
@@ -96,10 +96,10 @@ fn with(mut args: Value, field: &str, value: Value) -> Value {
 async fn bite_and_heal(cluster: &mut TestCluster, machine: &Machine, mechanism: &str, all: Vec<Value>) {
     cluster.primaries = Some(vec![3]);
     let fault = build(machine);
-    untouched(&*fault, cluster).await;
+    untouched(&fault, cluster).await;
     let sockets = sockets(cluster);
     for args in all {
-        let (installed, probe) = inject(&*fault, cluster, &args).await.expect("injected");
+        let (installed, probe) = inject(&fault, cluster, &args).await.expect("injected");
         assert!(probe.proved, "{args}: {}", probe.seen);
         assert_eq!(installed["mechanism"], mechanism);
         assert_eq!(probe.seen["blocked"], installed["cut"]);
@@ -113,22 +113,21 @@ async fn bite_and_heal(cluster: &mut TestCluster, machine: &Machine, mechanism: 
         cut.sort_by_key(Value::to_string);
         assert_eq!(dead, cut, "{args}");
         if args["style"].is_string() || args["clients"].is_boolean() {
-            assert!(heal(&*fault, cluster).await.proved, "{args}");
+            assert!(heal(&fault, cluster).await.proved, "{args}");
             assert_eq!(dead_links(&sockets, &[]), Vec::<Value>::new(), "{args}");
         }
     }
     for _ in 0..2 {
-        assert!(heal(&*fault, cluster).await.proved);
+        assert!(heal(&fault, cluster).await.proved);
         assert!(dead_links(&sockets, &[]).is_empty());
     }
     assert!(!fault.probe(cluster).await.proved, "nothing is cut any more");
 
     // During an election, no node is primary. No other one takes its place.
     cluster.primaries = Some(Vec::new());
-    let error =
-        inject(&*fault, cluster, &json!({"shape": "primary"})).await.expect_err("there is no primary");
+    let error = inject(&fault, cluster, &json!({"shape": "primary"})).await.expect_err("there is no primary");
     assert!(error.contains("no primary was found"), "{error}");
-    assert!(heal(&*fault, cluster).await.proved);
+    assert!(heal(&fault, cluster).await.proved);
 }
 
 /// This machine, if it has iptables.
@@ -177,9 +176,9 @@ fn the_built_in_network_cuts_and_restores_all_partitions() {
         let fault = build(&Machine::default());
         for (field, why) in [("clients", "only be cut off by a switch"), ("reject", "not installed")] {
             let args = with(json!({"shape": "one", "node": 0}), field, json!(true));
-            let error = inject(&*fault, &cluster, &args).await.unwrap_err();
+            let error = inject(&fault, &cluster, &args).await.unwrap_err();
             assert!(error.contains(why), "{error}");
-            assert!(heal(&*fault, &cluster).await.proved, "healing works after an error");
+            assert!(heal(&fault, &cluster).await.proved, "healing works after an error");
         }
     });
 }
@@ -248,7 +247,7 @@ fn a_rejecting_partition_resets_connections_and_refuses_new_ones() {
             let before: Vec<Vec<_>> = rejected.iter().map(connections).collect();
             let bystanders = connect(&cluster, Some(2), other);
             let listeners: Vec<_> = rejected.iter().map(|&(_, to)| listen(&cluster, to)).collect();
-            let (_, probe) = inject(&*fault, &cluster, &args).await.expect("injected");
+            let (_, probe) = inject(&fault, &cluster, &args).await.expect("injected");
             assert!(probe.proved, "{args}: {}", probe.seen);
             assert!(!probe.seen["connections"]["refused"].as_array().expect("links").is_empty());
             for (((from, to), connections), listener) in rejected.iter().zip(&before).zip(&listeners) {
@@ -269,15 +268,15 @@ fn a_rejecting_partition_resets_connections_and_refuses_new_ones() {
                 assert!((0..ATTEMPTS).map(refused).any(|after| after < AT_ONCE), "at once");
             }
             assert_eq!(send_over(&bystanders.0, SILENCE).0, Some(WouldBlock), "an unaffected link works");
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(&fault, &cluster).await.proved);
             rejected.iter().for_each(|&(from, to)| _ = connect(&cluster, from, to));
         }
 
         // Without `reject`, the same connection gets no error, and no answer.
         let (near, _far) = connect(&cluster, other, zero);
-        inject(&*fault, &cluster, &json!({"shape": "one", "node": 0})).await.expect("injected");
+        inject(&fault, &cluster, &json!({"shape": "one", "node": 0})).await.expect("injected");
         assert_eq!(send_over(&near, SILENCE).0, Some(WouldBlock));
-        assert!(heal(&*fault, &cluster).await.proved);
+        assert!(heal(&fault, &cluster).await.proved);
     });
 }
 
@@ -315,12 +314,12 @@ fn multicast_and_ipv6_are_cut_too_and_count_as_traffic() {
         let rejected = with(one_port.clone(), "reject", json!(true));
         for (args, without_traffic) in [(whole, "unused"), (one_port, "missed"), (rejected, "missed")] {
             for kind in [None, Some(0), Some(1), Some(2)] {
-                prove(&*fault, &cluster, args.clone()).await;
+                prove(&fault, &cluster, args.clone()).await;
                 assert!(!kind.is_some_and(|kind| passes(kind, &on_port)), "{args} {kind:?}");
                 if args["port"].is_number() {
                     until("other ports work", || passes(kind.unwrap_or(0), &elsewhere)).await;
                 }
-                let Probe { proved, seen } = heal(&*fault, &cluster).await;
+                let Probe { proved, seen } = heal(&fault, &cluster).await;
                 assert!(proved && seen["ipv6"]["passed"] == 2 && seen["multicast"]["passed"] == 2, "{seen}");
                 assert_eq!(
                     seen["reach"][without_traffic].is_string(),
@@ -337,13 +336,13 @@ fn multicast_and_ipv6_are_cut_too_and_count_as_traffic() {
         let machine = Machine { iptables_restore: Some(program.clone()), ..machine() };
         let args = json!({"shape": "one", "node": 0});
         let fault = build(&machine);
-        prove(&*fault, &cluster, args.clone()).await;
-        let left_out = &heal(&*fault, &cluster).await.seen["reach"]["left_out"];
+        prove(&fault, &cluster, args.clone()).await;
+        let left_out = &heal(&fault, &cluster).await.seen["reach"]["left_out"];
         assert_eq!(left_out, "it did not cut IPv6, because ip6tables does not work here");
         let idle = program.with_file_name("ip6tables-restore");
         std::fs::write(&idle, "#!/bin/sh\n").unwrap();
         std::fs::set_permissions(idle, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-        let (_, probe) = inject(&*build(&machine), &cluster, &args).await.unwrap();
+        let (_, probe) = inject(&build(&machine), &cluster, &args).await.unwrap();
         assert_eq!((probe.proved, &probe.seen["ipv6"]["leaked"]), (false, &json!([[0, 1], [1, 0]])));
     });
 }

@@ -11,8 +11,9 @@ use crate::cluster::{
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::{Cluster, Fault, FaultStep, LaunchChange, Rng, Words};
-use serde_json::{Value, json};
+use ordeal_core::{Cluster, FaultStep, LaunchChange, Nemesis, Rng, Step, Words};
+use ordeal_nemesis::Fault;
+use serde_json::json;
 
 /// Exits on `SIGTERM` or `SIGINT`, after printing a line.
 const POLITE: &str = "trap 'echo bye; exit 0' TERM INT; while :; do sleep 0.01; done";
@@ -108,7 +109,7 @@ fn a_kill_can_restart_at_once() {
         let kill = make("kill");
         let before = inits(&cluster);
         let args = json!({"nodes": [0, 2], "restart": "at-once"});
-        let (installed, _) = prove(&*kill, &cluster, args.clone()).await;
+        let (installed, _) = prove(&kill, &cluster, args.clone()).await;
         assert_eq!(installed["restart"], "at-once");
         let after = inits(&cluster);
         assert!(after.iter().all(Option::is_some));
@@ -116,15 +117,15 @@ fn a_kill_can_restart_at_once() {
 
         // The probe detects that one of the nodes is down again.
         let other = make("kill");
-        inject(&*other, &cluster, json!({"nodes": [2]})).await.unwrap();
+        inject(&other, &cluster, json!({"nodes": [2]})).await.unwrap();
         let probe = kill.probe(&cluster).await;
         assert!(!probe.proved, "{}", probe.seen);
         for _ in 0..2 {
-            assert!(heal(&*kill, &cluster).await.proved);
+            assert!(heal(&kill, &cluster).await.proved);
             assert!(inits(&cluster).iter().all(Option::is_some));
         }
         assert!(!kill.probe(&cluster).await.proved, "the fault is healed");
-        assert!(heal(&*other, &cluster).await.proved);
+        assert!(heal(&other, &cluster).await.proved);
     });
 }
 
@@ -136,11 +137,11 @@ fn nodes_can_exit_by_themselves_after_sigterm() {
         // The signal must not arrive before the trap is set. The first `sleep` starts after that.
         until("the traps are set", || (0..2).all(|node| !cluster.sleepers(node).is_empty())).await;
         let args = json!({"nodes": "all", "signal": "SIGTERM"});
-        let (installed, _) = prove(&*kill, &cluster, args).await;
+        let (installed, _) = prove(&kill, &cluster, args).await;
         assert_eq!((&installed["ended_by_itself"], &installed["killed"]), (&json!([0, 1]), &json!([])));
         assert_eq!(*cluster.deaths_expected.lock().unwrap(), [0, 1]);
         assert_eq!(last(&cluster, 0), "bye");
-        assert!(heal(&*kill, &cluster).await.proved);
+        assert!(heal(&kill, &cluster).await.proved);
     });
 }
 
@@ -151,10 +152,10 @@ fn nodes_that_ignore_sigterm_are_killed() {
         let kill = make("kill");
         until("the trap is set", || !cluster.sleepers(0).is_empty()).await;
         let args = json!({"nodes": [0], "signal": "SIGTERM", "restart": "at-once"});
-        let (installed, probe) = inject_for(&*kill, &cluster, args, 400).await.unwrap();
+        let (installed, probe) = inject_for(&kill, &cluster, args, 400).await.unwrap();
         assert!(probe.proved, "{}", probe.seen);
         assert_eq!((&installed["ended_by_itself"], &installed["killed"]), (&json!([]), &json!([0])));
-        assert!(heal(&*kill, &cluster).await.proved);
+        assert!(heal(&kill, &cluster).await.proved);
     });
 }
 
@@ -163,31 +164,31 @@ fn a_rolling_restart_restarts_one_node_after_another() {
     sandboxed(async {
         let cluster = TestCluster::started(3, POLITE);
         let fault = make("rolling-restart");
-        untouched(&*fault, &cluster).await;
+        untouched(&fault, &cluster).await;
         for signal in ["SIGKILL", "SIGTERM"] {
             until("the traps are set", || (0..3).all(|node| !cluster.sleepers(node).is_empty())).await;
             let before = inits(&cluster);
             cluster.deaths_expected.lock().unwrap().clear();
             let args = json!({"order": [2, 0, 1], "signal": signal});
-            let (installed, _) = prove(&*fault, &cluster, args).await;
+            let (installed, _) = prove(&fault, &cluster, args).await;
             let turns = installed["turns"].as_array().unwrap();
             assert!(turns.iter().all(|turn| turn["ready_ms"].is_u64()), "{installed}");
             assert_eq!(*cluster.deaths_expected.lock().unwrap(), [2, 0, 1], "in this order");
             let after = inits(&cluster);
             assert!(before.iter().zip(&after).all(|(b, a)| a.is_some() && a != b), "{before:?} {after:?}");
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(&fault, &cluster).await.proved);
             assert_eq!(inits(&cluster), after, "healing has nothing left to do");
             assert!(!fault.probe(&cluster).await.proved, "the fault is healed");
         }
         // A node that another fault has killed is not restarted, so the rolling restart is not proved.
         let kill = make("kill");
-        inject(&*kill, &cluster, json!({"nodes": [0]})).await.unwrap();
+        inject(&kill, &cluster, json!({"nodes": [0]})).await.unwrap();
         until("the trap is set", || !cluster.sleepers(1).is_empty()).await;
-        let (installed, probe) = inject(&*fault, &cluster, json!({"order": [0, 1]})).await.unwrap();
+        let (installed, probe) = inject(&fault, &cluster, json!({"order": [0, 1]})).await.unwrap();
         assert!(!probe.proved && installed["turns"][0]["already_down"] == true, "{installed}");
         assert!(cluster.init_pid(0).is_none());
         for fault in [&kill, &fault, &fault] {
-            assert!(heal(&**fault, &cluster).await.proved);
+            assert!(heal(&*fault, &cluster).await.proved);
         }
     });
 }
@@ -197,11 +198,11 @@ fn a_crash_loop_kills_repeatedly() {
     sandboxed(async {
         let cluster = TestCluster::started(2, "echo born; exec sleep 1000");
         let fault = make("crash-loop");
-        untouched(&*fault, &cluster).await;
+        untouched(&fault, &cluster).await;
         until("it has started", || !printed(&cluster, 1).is_empty()).await;
         cluster.await_at_start(Milestone::Printed("born"));
         let args = json!({"nodes": [1], "times": 5, "up_ms": 50});
-        let (installed, probe) = inject(&*fault, &cluster, args.clone()).await.unwrap();
+        let (installed, probe) = inject(&fault, &cluster, args.clone()).await.unwrap();
         assert!(probe.proved && installed["times"] == 5, "{installed}: {}", probe.seen);
         assert_eq!(probe.seen[0]["deaths"], 5);
         assert_eq!(*cluster.deaths_expected.lock().unwrap(), [1; 5]);
@@ -210,12 +211,12 @@ fn a_crash_loop_kills_repeatedly() {
         cluster.start(1).await.unwrap();
         assert!(!fault.probe(&cluster).await.proved, "it was started meanwhile");
         for _ in 0..2 {
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(&fault, &cluster).await.proved);
             assert!(cluster.init_pid(1).is_some());
         }
-        let (installed, probe) = inject_for(&*fault, &cluster, args, 1).await.unwrap();
+        let (installed, probe) = inject_for(&fault, &cluster, args, 1).await.unwrap();
         assert!(probe.proved && installed["times"] == 2, "{installed}: {}", probe.seen);
-        assert!(heal(&*fault, &cluster).await.proved);
+        assert!(heal(&fault, &cluster).await.proved);
     });
 }
 
@@ -225,9 +226,9 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
         let cluster = TestCluster::started(2, "echo \"$0 $1 $COLOUR\"; while :; do sleep 0.01; done");
         until("both run", || (0..2).all(|node| !printed(&cluster, node).is_empty())).await;
         let fault = make("restart-with");
-        untouched(&*fault, &cluster).await;
+        untouched(&fault, &cluster).await;
         let args = json!({"nodes": [0], "args": ["new", "--flag"], "env": {"COLOUR": "red"}});
-        prove(&*fault, &cluster, args).await;
+        prove(&fault, &cluster, args).await;
         until("it prints its new arguments", || last(&cluster, 0) == "new --flag red").await;
         assert_eq!(printed(&cluster, 1).len(), 1, "the other node was not restarted");
 
@@ -235,7 +236,7 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
         // arguments than it should.
         let kill = make("kill");
         let at_once = json!({"nodes": [0], "restart": "at-once"});
-        inject(&*kill, &cluster, at_once.clone()).await.unwrap();
+        inject(&kill, &cluster, at_once.clone()).await.unwrap();
         until("it prints them again", || printed(&cluster, 0).len() == 3).await;
         assert_eq!(last(&cluster, 0), "new --flag red");
         cluster.change_launch(0, "someone", LaunchChange { args: vec!["x".into()], ..Default::default() });
@@ -243,25 +244,25 @@ fn nodes_are_restarted_with_other_arguments_and_programs() {
         cluster.change_launch(0, "someone", LaunchChange::default());
 
         for _ in 0..2 {
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(&fault, &cluster).await.proved);
             until("it prints its original arguments", || printed(&cluster, 0).len() == 4).await;
             assert_eq!(last(&cluster, 0), printed(&cluster, 1)[0]);
         }
         assert!(!fault.probe(&cluster).await.proved, "the fault is healed");
-        assert!(heal(&*kill, &cluster).await.proved);
+        assert!(heal(&kill, &cluster).await.proved);
 
         // All nodes run another program, a script; one of them is down when healing begins.
         let script = cluster.home.path().join("other.sh");
         std::fs::write(&script, "#!/bin/sh\necho other\nwhile :; do sleep 0.01; done\n").unwrap();
         std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
         let args = json!({"nodes": "all", "program": script, "signal": "SIGKILL"});
-        prove(&*fault, &cluster, args).await;
+        prove(&fault, &cluster, args).await;
         until("both run the script", || (0..2).all(|node| last(&cluster, node) == "other")).await;
-        inject(&*kill, &cluster, json!({"nodes": [1]})).await.unwrap();
+        inject(&kill, &cluster, json!({"nodes": [1]})).await.unwrap();
         assert!(!fault.probe(&cluster).await.proved, "one is down");
-        assert!(heal(&*fault, &cluster).await.proved);
+        assert!(heal(&fault, &cluster).await.proved);
         until("both are as before", || (0..2).all(|node| last(&cluster, node) != "other")).await;
-        assert!(heal(&*kill, &cluster).await.proved);
+        assert!(heal(&kill, &cluster).await.proved);
     });
 }
 
@@ -294,11 +295,11 @@ fn invalid_plans_are_refused_with_the_expected_arguments() {
             ("fd-limit", json!({"nodes": [0]})),
         ] {
             let fault = make(kind);
-            refuse(&*fault, &cluster, args).await;
-            assert!(heal(&*fault, &cluster).await.proved);
+            refuse(&fault, &cluster, args).await;
+            assert!(heal(&fault, &cluster).await.proved);
         }
         let missing = json!({"nodes": [0], "program": "/no/such/program"});
-        let error = inject(&*make("restart-with"), &cluster, missing).await.unwrap_err();
+        let error = inject(&make("restart-with"), &cluster, missing).await.unwrap_err();
         assert_eq!(error, "there is no program /no/such/program");
         assert_eq!(inits(&cluster), before, "no node was restarted");
     });
@@ -386,7 +387,7 @@ fn a_hundred_random_injections_leave_nothing_behind() {
             "memory-limit",
             "fd-limit",
         ];
-        let faults: Vec<Box<dyn Fault>> = kinds.iter().map(|kind| make(kind)).collect();
+        let faults: Vec<Fault> = kinds.iter().map(|kind| make(kind)).collect();
         let meanwhile = make("kill");
         let rng = &mut Rng::new(20);
         let mut injected = BTreeSet::new();
@@ -398,7 +399,7 @@ fn a_hundred_random_injections_leave_nothing_behind() {
             }
             let step =
                 FaultStep { at_ms: 0, for_ms: 100, fault: fault.name().to_owned(), args, trigger: None };
-            let installed: Result<Value, String> = fault.inject(&cluster, &step).await;
+            let installed = fault.inject(&cluster, &Step::of(&step), None).await;
             let context = format!("round {round}: {} {}: {installed:?}", fault.name(), step.args);
             if installed.is_ok() {
                 injected.insert(fault.name());
@@ -408,7 +409,7 @@ fn a_hundred_random_injections_leave_nothing_behind() {
                 let args = json!({"nodes": [rng.below(3)], "restart": *rng.pick(&["at-once", "on-heal"])});
                 let step = FaultStep { at_ms: 0, for_ms: 100, fault: "kill".to_owned(), args, trigger: None };
                 // This fails if the node is already down.
-                _ = meanwhile.inject(&cluster, &step).await;
+                _ = meanwhile.inject(&cluster, &Step::of(&step), None).await;
             }
             for _ in 0..2 {
                 let healed = fault.heal(&cluster).await.unwrap_or_else(|why| panic!("{context}: {why}"));

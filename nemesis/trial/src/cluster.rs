@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::null::NullWorkload;
-use ordeal_core::{Cluster, Fault, FaultStep, Plan, Rng, Words};
+use ordeal_core::{Cluster, FaultStep, Plan, Rng, Words};
+use ordeal_nemesis::Fault;
 use ordeal_runner::{LiveCluster, Progress, RunConfig, RunDir, RunError};
 use tokio::sync::watch;
 
@@ -36,7 +37,7 @@ pub(crate) fn plan(nodes: usize, seed: u64) -> Plan {
 pub(crate) async fn create(
     plan: Plan,
     target: Trivial,
-    faults: Vec<Arc<dyn Fault>>,
+    faults: Vec<Arc<Fault>>,
     dir: RunDir,
     harness: PathBuf,
 ) -> Result<(LiveCluster, watch::Sender<bool>), RunError> {
@@ -45,10 +46,9 @@ pub(crate) async fn create(
         plan,
         target: Arc::new(target),
         workload: Arc::new(NullWorkload),
-        faults,
+        faults: faults.into_iter().map(|fault| fault as _).collect(),
         dir,
         harness,
-        class: ordeal_nemesis::class,
         capture: None,
         progress: Arc::new(Progress::default()),
         interrupt: interrupted,
@@ -57,7 +57,7 @@ pub(crate) async fn create(
 }
 
 pub(crate) async fn try_one(
-    fault: &dyn Fault,
+    fault: &Fault,
     words: Words,
     rng: &mut Rng,
     (live, cluster): (&LiveCluster, &dyn Cluster),

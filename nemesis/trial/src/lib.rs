@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Cluster, Event, Fault, HarnessEvent, History, NodeExit, Probe, Rng, Words};
-use ordeal_nemesis::{Clause, FaultContext, Registry};
+use ordeal_core::{Cluster, Event, HarnessEvent, History, Nemesis, NodeExit, Probe, Rng, Words};
+use ordeal_nemesis::{Clause, Fault, FaultContext, Registry};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
 pub use cluster::Try;
@@ -44,7 +44,7 @@ pub struct Trial {
     /// The fault as requested.
     pub clause: Clause,
     /// The fault, or why it cannot be used.
-    pub fault: Result<Arc<dyn Fault>, String>,
+    pub fault: Result<Arc<Fault>, String>,
     /// All tries so far.
     pub tries: Vec<Try>,
 }
@@ -59,7 +59,7 @@ pub fn choose(asked: Option<&str>, nodes: usize) -> Result<Vec<Trial>, String> {
     let mut asked = ordeal_nemesis::parse(asked.unwrap_or(&all))?;
     // Some kinds cannot do without arguments.
     for clause in asked.iter_mut().filter(|clause| clause.by_name && clause.words.is_empty()) {
-        clause.words = Words::parse(clause.kind.example_args());
+        clause.words = Words::parse(clause.kind.example);
     }
     let trial = |clause: Clause| {
         let needs_clients = Registry::BUILT_IN.spec(clause.kind.name).needs_client_programs();

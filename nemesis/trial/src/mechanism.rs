@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Fault, Rng, Words};
-use ordeal_nemesis::{FaultContext, Group, no_other_users};
+use ordeal_core::{Rng, Words};
+use ordeal_nemesis::{Fault, FaultContext, Group, no_other_users};
 use ordeal_runner::{LiveCluster, RunDir, RunError};
 
 use crate::cluster::{PATIENCE, create, plan, try_one};
@@ -148,7 +148,7 @@ impl Mechanism {
 pub struct Prepared {
     target: Trivial,
     nodes: usize,
-    faults: Vec<(Arc<dyn Fault>, Words)>,
+    faults: Vec<(Arc<Fault>, Words)>,
 }
 
 impl Prepared {

@@ -1,6 +1,4 @@
-//! The macros that declare a node's planted bugs.
-
-use std::sync::LazyLock;
+//! The macro that declares a node's planted bugs.
 
 /// Generates the enum `Bug`, the table `BUGS` (`&[(&str, &str)]`: name and description) and `FromStr` from a list of
 /// `Variant = "name": "description"`.
@@ -38,31 +36,4 @@ macro_rules! bugs {
         }
     };
     (@names $first:literal $($rest:literal)*) => { concat!($first, $(", ", $rest),*) };
-}
-
-/// Generates a constant [`ExtraBug`] for each `CONSTANT = "name": "description"`, and their table `EXTRA_BUGS`.
-#[macro_export]
-macro_rules! extra_bugs {
-    ($($constant:ident = $name:literal: $about:literal),+ $(,)?) => {
-        $(pub(crate) const $constant: $crate::ExtraBug = $crate::ExtraBug($name);)+
-
-        /// The bugs that the environment enables, each with a description.
-        pub const EXTRA_BUGS: &[(&str, &str)] = &[$(($name, $about)),+];
-    };
-}
-
-/// A planted bug outside a node's enum `Bug`. That enum is released, and a further variant would break programs that
-/// match it. So a variable of the environment enables such a bug, instead of `--bug`.
-#[derive(Clone, Copy, Debug)]
-pub struct ExtraBug(pub &'static str);
-
-impl ExtraBug {
-    /// The variable that names the bug.
-    pub const VARIABLE: &str = "ORDEAL_EXTRA_BUG";
-
-    /// Whether this process has the bug.
-    pub fn is_enabled(self) -> bool {
-        static ENABLED: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(ExtraBug::VARIABLE).ok());
-        ENABLED.as_deref() == Some(self.0)
-    }
 }

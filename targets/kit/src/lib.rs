@@ -25,7 +25,6 @@ pub mod tables;
 pub mod testing;
 mod throttle;
 
-pub use bugs::ExtraBug;
 pub use error::{ApiError, Failure};
 pub use extract::{Json, PageQuery, Path, Query};
 pub use helpers::{JsonResult, fnv1a, locked, post_json};

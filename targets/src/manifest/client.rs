@@ -425,7 +425,7 @@ mod tests {
             for n in 0..200 {
                 let drawn = || {
                     let thread = n % 3;
-                    (thread, load.next(Ask { process: thread as u64, thread, node: 0 }))
+                    (thread, load.next(Ask { process: thread as u64, thread, node: 0, ..Ask::default() }))
                 };
                 let (at, Next::Op(op)) = opening.next().unwrap_or_else(drawn) else { continue };
                 record(at, EventKind::Invoke, &op, op.value.clone());

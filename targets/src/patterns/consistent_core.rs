@@ -6,7 +6,7 @@
 use std::ops::RangeInclusive;
 
 use clap::FromArgMatches;
-use ordeal_consistent_core::{Args, BUGS as KNOWN, EXTRA_BUGS, run};
+use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
@@ -86,8 +86,8 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "adjusted-again", &["repeated-adjustment", "unexplained-premium"], "kill,pause,partition"),
     bug(KNOWN, "watch-gap", &["contradicts-core"], DATA_NODES_LAG),
     bug(KNOWN, "one-home-suffices", &["lost-document", "lost-element"], "partition,kill"),
-    bug(EXTRA_BUGS, "all-homes-needed", &["stopped-serving"], "kill(n4) at 1s until end"),
-    bug(EXTRA_BUGS, "lease-never-expires", &["lease-not-taken-over"], LOSES_A_HOLDER),
+    bug(KNOWN, "all-homes-needed", &["stopped-serving"], "kill(n4) at 1s until end"),
+    bug(KNOWN, "lease-never-expires", &["lease-not-taken-over"], LOSES_A_HOLDER),
 ];
 
 /// One of the kills meets a node that holds the lease. The last one lasts long enough to judge.

@@ -4,7 +4,7 @@
 
 use clap::FromArgMatches;
 use ordeal_core::Bug;
-use ordeal_fixed_partitions::{Args, BUGS as KNOWN, EXTRA_BUGS, PARTITIONS_MAX, run};
+use ordeal_fixed_partitions::{Args, BUGS as KNOWN, PARTITIONS_MAX, run};
 use ordeal_workloads::accounts;
 
 use super::reference::{Reference, block_on, bug};
@@ -65,7 +65,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "snapshot-not-confirmed", &["wrong-total", "not-serializable"], "delay,loss"),
     bug(KNOWN, "locked-read", &["wrong-total", "not-serializable"], "partition,kill"),
     bug(KNOWN, "ack-before-sync", MONEY_NOT_CONSERVED, "kill"),
-    bug(EXTRA_BUGS, "handoff-locks-node", &["stopped-by-move"], "join at 1s"),
+    bug(KNOWN, "handoff-locks-node", &["stopped-by-move"], "join at 1s"),
 ];
 
 /// Kills a node while its syncs are slow.

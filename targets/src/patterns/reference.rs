@@ -17,7 +17,6 @@ use ordeal_core::{
     BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Role, Target, TargetError,
     Topology, Versions, Workload,
 };
-use ordeal_kit::ExtraBug;
 use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -55,7 +54,7 @@ pub(crate) struct Reference {
     pub(crate) leads: Option<&'static str>,
     /// How many of the first nodes can never leave; `None`: no node can leave.
     pub(crate) permanent: fn(&ClusterSpec) -> Option<usize>,
-    /// The node's own table of planted bugs. `flags` or the variable of [`ExtraBug`] enables any other.
+    /// The node's own table of planted bugs. `flags` enables any other.
     pub(crate) known_bugs: &'static [(&'static str, &'static str)],
     /// Adds the node's arguments to a command: `Args::augment_args`.
     pub(crate) arguments: fn(Command) -> Command,
@@ -212,9 +211,7 @@ impl Target for ReferenceTarget {
         flags.extend((self.reference.flags)(&self.config)?);
         let mut args = vec!["node".to_owned(), self.name.to_owned()];
         args.extend(flags.into_iter().flat_map(|(name, value)| [format!("--{name}"), value]));
-        // It is always set, so that the user's own environment cannot plant a bug.
-        let env = vec![(ExtraBug::VARIABLE.to_owned(), self.config.bug.clone().unwrap_or_default())];
-        Ok(Some(Launch { program: self.config.ordeal.clone(), args, env }))
+        Ok(Some(Launch { program: self.config.ordeal.clone(), args, env: Vec::new() }))
     }
 
     fn ready<'a>(&'a self, node: &'a NodeSpec) -> BoxFuture<'a, bool> {

@@ -5,7 +5,7 @@
 
 use clap::FromArgMatches;
 use ordeal_core::{Bug, Role};
-use ordeal_request_waiting_list::{Args, BUGS as KNOWN, EXTRA_BUGS, run};
+use ordeal_request_waiting_list::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::trades;
 
 use super::reference::{Reference, SERVE_MS, block_on, bug};
@@ -71,7 +71,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "unclear-is-pending", &["went-back"], "partition(ring)"),
     bug(KNOWN, "following-stops", &["confirmed-trade-missing"], "partition"),
     bug(KNOWN, "ack-before-sync", &["confirmed-without-majority"], "power-loss"),
-    bug(EXTRA_BUGS, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
+    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];
 
 /// A trade is reported as confirmed without a majority.

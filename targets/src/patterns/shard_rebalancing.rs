@@ -5,7 +5,7 @@
 
 use clap::{Args as _, FromArgMatches};
 use ordeal_core::{Bug, Role};
-use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, EXTRA_BUGS, METADATA_NODES, STEPS, run};
+use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, METADATA_NODES, STEPS, run};
 use ordeal_workloads::telecom;
 
 use super::reference::{Reference, block_on, bug};
@@ -87,7 +87,7 @@ const BUGS: &[Bug] = &[
     bug(KNOWN, "stale-routing", &["routing-went-back"], CUT_OFF_WHILE_IT_CHANGES),
     bug(KNOWN, "never-rebalances", &["uneven-load"], "kill,partition"),
     bug(KNOWN, "ack-before-sync", &["lost-call", "nonlinearizable"], "kill"),
-    bug(EXTRA_BUGS, "move-locks-node", &["stopped-by-move"], "join at 1s"),
+    bug(KNOWN, "move-locks-node", &["stopped-by-move"], "join at 1s"),
 ];
 
 /// Calls are lost.

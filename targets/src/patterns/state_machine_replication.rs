@@ -4,7 +4,7 @@
 
 use clap::FromArgMatches;
 use ordeal_core::Bug;
-use ordeal_state_machine_replication::{Args, BUGS as KNOWN, EXTRA_BUGS, run};
+use ordeal_state_machine_replication::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::iot;
 
 use super::reference::{Reference, SERVE_MS, block_on, bug};
@@ -47,5 +47,5 @@ const BUGS: &[Bug] = &[
     ),
     bug(KNOWN, "retry-applied-twice", &["applied-twice", "nonlinearizable"], "partition,kill,pause"),
     bug(KNOWN, "event-skipped-after-restart", &["event-gap"], "kill"),
-    bug(EXTRA_BUGS, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
+    bug(KNOWN, "needs-every-node", &["stopped-serving"], "kill(n1) at 1s until end"),
 ];

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Key, Next, Op, Plan, Rng, Turn};
 
 use super::declared::{Fields, Functions, Values};
 use super::generator::{Choice, GeneratorProgram};
@@ -32,8 +32,8 @@ struct Rotation {
 }
 
 impl Rotation {
-    fn next(&mut self, rng: &mut Rng) -> i64 {
-        let slot = self.slots.next(rng) as usize;
+    fn next(&mut self, rng: &mut Rng, focus: Focus) -> i64 {
+        let slot = self.slots.next(rng, focus) as usize;
         if self.uses[slot] == self.uses_max {
             (self.keys[slot], self.uses[slot]) = (self.next, 0);
             self.next += 1;
@@ -147,7 +147,7 @@ impl Generator for Load {
         if let Some(op) = self.again.take_if(|_| !must_read) {
             return Next::Op(op);
         }
-        let usual_key = self.rotation.next(&mut self.values.rng);
+        let usual_key = self.rotation.next(&mut self.values.rng, ask.focus);
         let choice = match &mut self.program {
             Some(program) => program.next(ask, usual_key, &self.functions),
             None => self.draw(must_read),

@@ -213,7 +213,7 @@ impl Workload for Custom {
     /// The final reads before any write, because they only test convergence if the writes change them.
     fn opening(&self, plan: &Plan) -> Vec<Op> {
         let mut reads = self.final_generator(plan);
-        let next = || match reads.next(Ask { process: 0, thread: 0, node: 0 }) {
+        let next = || match reads.next(Ask::default()) {
             Next::Op(op) if is_eventual(plan) => Some(op),
             _ => None,
         };
@@ -285,7 +285,7 @@ impl Workload for Custom {
 
     fn try_programs(&self, plan: &Plan) -> Result<(), String> {
         let mut load = self.load(plan);
-        load.next(Ask { process: 0, thread: 0, node: 0 });
+        load.next(Ask::default());
         match (load.failure(), &self.model) {
             (Some(why), _) => Err(why),
             (None, Some(program)) => {

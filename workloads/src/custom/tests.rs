@@ -17,7 +17,7 @@ fn plan() -> Plan {
 /// The first operations of one client, which all end like this.
 fn draw(load: &mut dyn Generator, count: usize, kind: EventKind) -> Vec<Op> {
     let next = |_| {
-        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { return None };
+        let Next::Op(op) = load.next(Ask::default()) else { return None };
         load.observe(&event_of(&op, kind, json!("done")));
         Some(op)
     };
@@ -87,7 +87,7 @@ fn a_final_read_that_names_a_key_names_each() {
 fn races(custom: &Custom, count: usize) -> Vec<(String, HashSet<Option<Key>>)> {
     let mut load = custom.generator(&plan());
     let given = Op::new("given", Key::Int(0), Value::Null);
-    let arranged = (0..count).filter_map(|_| load.arrange(Ask { process: 0, thread: 0, node: 0 }, &given));
+    let arranged = (0..count).filter_map(|_| load.arrange(Ask::default(), &given));
     let describe = |turns: Vec<Turn>| {
         assert_eq!(turns[0], Turn::Alone(given.clone()));
         let mut keys = HashSet::new();

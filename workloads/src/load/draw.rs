@@ -71,8 +71,7 @@ impl Keys {
     }
 
     /// The next key, which is often the previous one.
-    pub(crate) fn next(&mut self, rng: &mut Rng) -> u64 {
-        let focus = Focus::current();
+    pub(crate) fn next(&mut self, rng: &mut Rng, focus: Focus) -> u64 {
         if focus != Focus::SameKey && !rng.chance(SAME_KEY_PROBABILITY) {
             let is_among_few = focus == Focus::FewKeys && rng.chance(FEW_KEYS_SHARE);
             self.current = if is_among_few { rng.below(self.count.min(FEW_KEYS)) } else { self.any(rng) };
@@ -131,8 +130,7 @@ mod tests {
     fn operations_use_the_keys_that_the_runner_asks_for() {
         let mut keys = Keys::new(&Plan::nothing("register", "memory"), 20);
         let mut rng = Rng::new(1);
-        let mut draw =
-            |focus: Focus| Vec::from_iter((0..1_000).map(|_| focus.during(|| keys.next(&mut rng))));
+        let mut draw = |focus: Focus| Vec::from_iter((0..1_000).map(|_| keys.next(&mut rng, focus)));
         let on_two = |drawn: &[u64]| drawn.iter().filter(|key| **key < FEW_KEYS).count();
         assert!((850..1_000).contains(&on_two(&draw(Focus::FewKeys))));
         let free = draw(Focus::AnyKey);

@@ -40,7 +40,9 @@ impl EveryKey {
     fn further(&self) -> Vec<Op> {
         let (mut own, mut covered) = (self.workload.final_generator(&self.plan), HashSet::new());
         for thread in 0..self.plan.all_nodes().max(1) {
-            while let Next::Op(op) = own.next(Ask { process: thread as u64, thread, node: thread }) {
+            while let Next::Op(op) =
+                own.next(Ask { process: thread as u64, thread, node: thread, ..Ask::default() })
+            {
                 covered.extend(self.read_back.reads_in(&op.f, op.key.as_ref(), &op.value));
             }
         }

@@ -125,7 +125,7 @@ struct Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let key = Key::Int(self.keys.next(&mut self.rng) as i64);
+        let key = Key::Int(self.keys.next(&mut self.rng, ask.focus) as i64);
         let appends = if self.readers.must_read(ask) { 0 } else { APPENDS };
         let polls = if self.has_poll { POLLS } else { 0 };
         let draw = self.rng.below(READS + polls + appends);

@@ -116,7 +116,7 @@ fn reads_and_writes(
     let mut keys = Keys::new(plan, plan.keys);
     let mut readers = Readers::new(plan, plan.nodes);
     Box::new(Drawn(move |ask| {
-        let key = Key::Int(keys.next(&mut rng) as i64);
+        let key = Key::Int(keys.next(&mut rng, ask.focus) as i64);
         if readers.must_read(ask) || rng.below(reads_one_in) == 0 {
             return Op::new("read", key, Value::Null);
         }

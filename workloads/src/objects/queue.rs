@@ -69,8 +69,8 @@ impl Workload for Queues {
         let has_dequeue = is_in_load(plan, "dequeue");
         // Every value is unique in a run.
         let mut enqueued = 0_i64;
-        Box::new(Drawn(move |_| {
-            let key = Key::Int(keys.next(&mut rng) as i64);
+        Box::new(Drawn(move |ask| {
+            let key = Key::Int(keys.next(&mut rng, ask.focus) as i64);
             if has_dequeue && rng.below(2) == 0 {
                 return Op::new("dequeue", key, Value::Null);
             }

@@ -208,7 +208,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let key = self.keys.next(&mut self.rng) as i64;
+        let key = self.keys.next(&mut self.rng, ask.focus) as i64;
         let draw = self.rng.below(READS + WRITES + SWAPS);
         let op = if draw < READS || self.readers.must_read(ask) {
             RegisterOp::Read { key }

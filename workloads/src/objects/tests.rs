@@ -74,7 +74,7 @@ impl Run {
     }
 
     fn ask_all(&mut self, thread: usize, load: &mut dyn Generator) -> bool {
-        let next = load.next(Ask { process: thread as u64, thread, node: thread % 3 });
+        let next = load.next(Ask { process: thread as u64, thread, node: thread % 3, ..Ask::default() });
         if let Next::Op(op) = &next {
             let completion = self.ask(thread, op);
             load.observe(&completion);
@@ -287,7 +287,9 @@ fn results_are_interpreted_as_in_the_manual() {
 fn a_client_that_holds_a_lock_is_not_replaced() {
     let plan = Plan { nodes: 1, keys: 1, seed: 1, ..Plan::nothing("lock", "memory") };
     let mut load = (find("lock").unwrap().build)().generator(&plan);
-    let Next::Op(op) = load.next(Ask { process: 4, thread: 0, node: 0 }) else { panic!("no operation") };
+    let Next::Op(op) = load.next(Ask { process: 4, thread: 0, node: 0, ..Ask::default() }) else {
+        panic!("no operation")
+    };
     assert!(op.f == "acquire" && load.may_go(4));
     load.observe(&Run::new("lock", None, None).ask(4, &op));
     assert!(!load.may_go(4) && load.may_go(5));

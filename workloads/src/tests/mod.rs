@@ -62,7 +62,7 @@ fn build(workload: &str) -> Box<dyn Workload> {
 }
 
 fn ask(thread: usize) -> Ask {
-    Ask { process: thread as u64, thread, node: thread }
+    Ask { process: thread as u64, thread, node: thread, ..Ask::default() }
 }
 
 /// Draws operations from the load of a workload. Each completes at once: `complete` takes its number and the operation,

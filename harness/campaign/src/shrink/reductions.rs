@@ -12,8 +12,7 @@ use ordeal_core::suite::{Placement, is_suite};
 use ordeal_core::{DiskModel, FaultStep, Marks, Plan, Settings, Trigger, names};
 use ordeal_nemesis::{Registry, Selection};
 
-pub use self::faults::end_load_at;
-pub(crate) use self::faults::{can_aim_at_a_write, close_gaps, end_load};
+pub use self::faults::{can_aim_at_a_write, close_gaps, end_load, end_load_at};
 pub use self::suspects::Clues;
 use super::{Candidate, Moment};
 

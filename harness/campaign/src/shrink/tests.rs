@@ -214,8 +214,13 @@ fn the_time_and_the_node_of_the_violation_name_the_first_suspect() {
         (4_000, 25_000, vec![], "partition at 3.5 s"),
     ] {
         let clues = Clues { since_ms: Some(since_ms), on_its_node, ..Clues::default() };
-        let mut shrinker =
-            shrinker_with_clues(original(), Moment { ms: seen_ms, writes: 0 }, clues, SETTINGS);
+        let mut shrinker = Shrinker::with(
+            original(),
+            Moment { ms: seen_ms, writes: 0 },
+            clues,
+            SETTINGS,
+            Registry::BUILT_IN,
+        );
         answer(&mut shrinker, 5, |plan| !plan.faults.is_empty());
         assert_eq!(shrinker.best().reduction, format!("only {expected}, soon after the start"));
     }
@@ -225,7 +230,8 @@ fn the_time_and_the_node_of_the_violation_name_the_first_suspect() {
 fn a_rare_fault_is_repeated_under_a_denser_load_unless_load_could_be_the_cause() {
     for (is_about_time, rate, keys) in [(false, 600.0, 5), (true, 200.0, 20)] {
         let clues = Clues { has_key: true, is_about_time, ..Clues::default() };
-        let mut shrinker = shrinker_with_clues(original(), Moment { ms: 8_000, writes: 0 }, clues, SETTINGS);
+        let mut shrinker =
+            Shrinker::with(original(), Moment { ms: 8_000, writes: 0 }, clues, SETTINGS, Registry::BUILT_IN);
         answer(&mut shrinker, 6, |plan| plan.faults.iter().filter(|step| step.fault == "pause").count() == 3);
         let plan = &shrinker.best().candidate.plan;
         assert_eq!((plan.faults.len(), plan.rate, plan.keys), (3, Some(rate), keys));
@@ -237,9 +243,9 @@ fn in_a_hurry_there_is_a_confirmed_answer_whenever_the_time_ends() {
     let mut keys = Vec::new();
     for trials in 15..100 {
         let mut shrinker = Shrinker::new(original(), Moment { ms: 8_000, writes: 0 }, SETTINGS);
-        hurry(&mut shrinker);
+        shrinker.hurry();
         answer(&mut shrinker, trials, |plan| !plan.faults.is_empty());
-        settle_for_confirmed(&mut shrinker);
+        shrinker.settle_for_confirmed();
         let best = shrinker.best();
         assert!(best.measured.failed >= 8 && best.candidate.plan.faults.len() == 1, "{trials}: {best:?}");
         keys.push(best.candidate.plan.keys);

@@ -23,6 +23,7 @@ mod engines;
 mod faults;
 mod foreign;
 mod images;
+mod libraries;
 mod machines;
 mod maelstrom;
 mod manifests;

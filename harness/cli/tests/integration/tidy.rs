@@ -76,6 +76,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("targets", "core images kit os workloads"),
     ("harness/campaign", "core nemesis"),
     ("harness/crash-test/decisions", "campaign core nemesis"),
+    ("harness/search/decisions", "campaign core nemesis"),
     ("harness/test/decisions", "campaign core nemesis"),
     ("harness/proxy", "core"),
     ("harness/judge", "campaign checkers core formats nemesis os report runner test-decisions workloads"),
@@ -88,7 +89,7 @@ const LAYERS: &[(&str, &str)] = &[
     ),
     (
         "harness/search/driver",
-        "campaign core crash-test engine judge nemesis os planner report runner targets workloads",
+        "campaign core crash-test engine judge nemesis os planner report runner search-decisions targets workloads",
     ),
     (
         "harness/test/driver",

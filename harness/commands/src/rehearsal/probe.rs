@@ -73,8 +73,7 @@ impl<'a> Probe<'a> {
             probe.reuses_keys = !probe.reuses_keys;
             tokio::time::sleep(RETRY_PAUSE).await;
         }
-        let Next::Op(read) = workload.final_generator(plan).next(Ask { process: 0, thread: 0, node: 0 })
-        else {
+        let Next::Op(read) = workload.final_generator(plan).next(Ask::default()) else {
             return Ok(probe);
         };
         if workload.is_write(&read.f, &read.value) {

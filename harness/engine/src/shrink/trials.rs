@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Symptom, Trial, hurry};
+use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Symptom, Trial};
 use ordeal_judge::SkipFinalReads;
 
 use super::outcomes::{Entry, Origin, Recalled, SHRINK_FOLDER};
@@ -190,7 +190,7 @@ impl Stage for Trials {
 
     fn next(&mut self) -> Result<Option<Job<Trial>>> {
         if self.campaign.budget.used() >= self.campaign.budget.total.mul_f64(HURRY_AFTER) {
-            hurry(&mut self.shrinker);
+            self.shrinker.hurry();
         }
         if !self.shrinker.is_measuring() && self.must_measure() {
             self.campaign.events.send(Event::ShrinkOutOfTime { after_s: self.campaign.budget.used_s() });

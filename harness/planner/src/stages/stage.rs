@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::{Condition, Disruption, Fault, FaultStep, Properties, Rng, Topology};
-use ordeal_nemesis::{Kind, Setting};
+use ordeal_core::{Condition, Disruption, FaultStep, Properties, Rng, Topology};
+use ordeal_nemesis::{Fault, Kind, Setting};
 
 use crate::allowed::AllowedFaults;
 
@@ -49,7 +49,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) build: &'a BuildFault<'a>,
 }
 
-type BuildFault<'a> = dyn Fn(&Kind) -> Result<Arc<dyn Fault>, String> + 'a;
+type BuildFault<'a> = dyn Fn(&Kind) -> Result<Arc<Fault>, String> + 'a;
 
 impl Facts<'_> {
     pub(super) fn initial_members(&self) -> usize {

@@ -202,7 +202,7 @@ fn workload_timeout(cluster: &LiveCluster) -> Option<Duration> {
 }
 
 fn has_final_reads(cluster: &LiveCluster) -> bool {
-    let asker = Ask { process: 0, thread: 0, node: 0 };
+    let asker = Ask::default();
     cluster.is_opened()
         && (workload_timeout(cluster).is_some()
             || cluster.config.workload.final_generator(&cluster.clients.plan).next(asker) != Next::Exhausted)

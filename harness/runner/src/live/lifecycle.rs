@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use ordeal_core::{
     Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Regions, Rng, Role, SetupStage, TimeLimit, TypedPlan,
-    nemesis_of,
 };
 use tokio::task::JoinSet;
 
@@ -48,7 +47,7 @@ pub(super) fn build(
             ))),
         };
     }
-    let faults: Arc<[_]> = config.faults.iter().map(|fault| nemesis_of(fault, config.class)).collect();
+    let faults: Arc<[_]> = config.faults.iter().cloned().collect();
     let network = Network::build(spec.nodes.len(), &wiring(config, &faults))?;
     if let Some(regions) = &config.plan.regions {
         let regions = Regions::parse(regions, spec.nodes.len()).map_err(RunError::Plan)?;

@@ -137,7 +137,7 @@ mod tests {
     const LATENCY: Duration = Duration::from_millis(10);
 
     fn ask(thread: usize) -> Ask {
-        Ask { process: thread as u64, thread, node: thread % 2 }
+        Ask { process: thread as u64, thread, node: thread % 2, ..Ask::default() }
     }
 
     fn race(same_node: bool) -> Race {

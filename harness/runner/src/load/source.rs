@@ -86,7 +86,7 @@ impl Source {
         } else {
             Focus::AnyKey
         };
-        focus.during(|| self.lock().0.next(ask))
+        self.lock().0.next(Ask { focus, ..ask })
     }
 
     /// Sets whether the generator should prefer a few keys.

@@ -200,7 +200,12 @@ impl<'a> Worker<'a> {
     }
 
     fn ask(&self) -> Ask {
-        Ask { process: self.connection.process, thread: self.thread, node: self.connection.place }
+        Ask {
+            process: self.connection.process,
+            thread: self.thread,
+            node: self.connection.place,
+            ..Ask::default()
+        }
     }
 
     /// Sends an operation, alone or in a race, unless the generator has a script for it.

@@ -120,7 +120,6 @@ fn inside(path: &Path, kind: &str) -> ExitCode {
         },
         dir,
         harness: std::env::current_exe().unwrap(),
-        class: |_| None,
         capture: (kind == "captured").then(|| path.join(CAPTURE)),
         progress,
         interrupt: interrupted,

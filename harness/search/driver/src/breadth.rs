@@ -1,6 +1,6 @@
 //! A search in which most kinds of fault never took effect cannot pass. This says so, and estimates what it needs.
 
-use ordeal_campaign::UNTRIED_MAX;
+use ordeal_search_decisions::UNTRIED_MAX;
 
 use crate::findings::faults_without;
 use crate::results::SearchResults;

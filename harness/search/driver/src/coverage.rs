@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_campaign::explore::Space;
-use ordeal_campaign::{PhaseProgress, SweepProgress};
 use ordeal_planner::Resolved;
 use ordeal_report::count;
+use ordeal_search_decisions::explore::Space;
+use ordeal_search_decisions::{PhaseProgress, SweepProgress};
 use serde::{Deserialize, Serialize};
 
 const ADVICE_ON_ACTIONS: &str = "The manifest has no actions. To reach the phases of maintenance, add an \

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::explore::Tactic;
 use ordeal_core::{Marks, Plan};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_planner::RunRequest;
+use ordeal_search_decisions::explore::Tactic;
 
 use crate::plans::Plans;
 

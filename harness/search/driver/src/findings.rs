@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::{Cause, Variant};
 use ordeal_core::DiskModel;
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_engine::campaign::report::{Finding, link};
 use ordeal_engine::quote::argument;
 use ordeal_report::{Section, count, shell_word};
+use ordeal_search_decisions::{Cause, Variant};
 
 use crate::results::{Exploration, NormalSpeedResult, ShrinkResult, UndecidedRuns, of_cause, signature};
 

@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::Variant;
 use ordeal_core::{Plan, Settings};
 use ordeal_engine::campaign::Options;
 use ordeal_engine::error::{Error, Result, usage};
@@ -17,6 +16,7 @@ use ordeal_engine::shrink::{ShrinkRequest, Smallest, shrink_symptom};
 use ordeal_engine::stored::outcome::beside;
 use ordeal_engine::stored::saved;
 use ordeal_runner::RunDir;
+use ordeal_search_decisions::Variant;
 
 use crate::reserve::{SHRINK_TIME_MAX, SHRINK_TIME_MIN};
 use crate::results::{NormalSpeedResult, ShrinkResult};

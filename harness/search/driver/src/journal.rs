@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::explore::Lesson;
 use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Judgement, Verdict};
 use ordeal_engine::campaign::report::link;
 use ordeal_judge::rules_of;
 use ordeal_report::RunRow;
+use ordeal_search_decisions::explore::Lesson;
 use serde::{Deserialize, Serialize};
 
 /// A line lists at most so many anomalies of one name.

@@ -1,6 +1,6 @@
 //! The driver of `ordeal search`: it runs many different plans, collects the distinct violations, and shrinks them.
 //!
-//! [`ordeal_campaign::explore`] chooses the runs. The results are saved after every run, together with the repetitions
+//! [`ordeal_search_decisions::explore`] chooses the runs. The results are saved after every run, together with the repetitions
 //! that are due, so the same command continues a search that was interrupted, killed or aborted.
 
 #![expect(missing_docs, reason = "fields and variants whose names say all have no comment")]

@@ -5,8 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::log_template;
-use ordeal_campaign::{Impact, NewFailure, RunFeedback, Trace, TrialOutcome};
+use ordeal_campaign::Impact;
 use ordeal_core::{
     CallSequence, EventKind, HarnessEvent, Injection, InjectionId, Marks, Phase, Reach, RunEvent, Timeline,
     TrialPart,
@@ -14,6 +13,8 @@ use ordeal_core::{
 use ordeal_engine::stored::saved;
 use ordeal_nemesis::disk::CallClass;
 use ordeal_runner::{RunDir, log_lines};
+use ordeal_search_decisions::explore::log_template;
+use ordeal_search_decisions::{NewFailure, RunFeedback, Trace, TrialOutcome};
 use serde::Deserialize;
 use serde_json::Value;
 

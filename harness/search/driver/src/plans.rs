@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::{Choices, Explorer, Lesson, Proposal, Tactic};
-use ordeal_campaign::{RunFeedback, Shard, end_load_at};
+use ordeal_campaign::{Shard, end_load_at};
 use ordeal_core::{Plan, Settings, Step};
 use ordeal_engine::campaign::tested::{Compare, Subject};
 use ordeal_engine::error::{Result, usage};
@@ -14,6 +13,8 @@ use ordeal_engine::run::resolve;
 use ordeal_engine::stored::programs::starts_only_programs_of;
 use ordeal_nemesis::When;
 use ordeal_planner::{RATE_MIN, RunRequest};
+use ordeal_search_decisions::RunFeedback;
+use ordeal_search_decisions::explore::{Choices, Explorer, Lesson, Proposal, Tactic};
 use ordeal_targets::Selection;
 use serde::{Deserialize, Serialize};
 
@@ -243,9 +244,9 @@ fn fit(plan: &mut Plan, room_ms: u64) {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_campaign::TrialOutcome;
-    use ordeal_campaign::explore::Event;
     use ordeal_core::{Marks, TrialPart};
+    use ordeal_search_decisions::TrialOutcome;
+    use ordeal_search_decisions::explore::Event;
 
     use super::*;
 

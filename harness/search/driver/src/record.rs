@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::Tactic;
-use ordeal_campaign::{MISSES_MAX, Variant};
 use ordeal_core::{Judgement, Plan, Verdict};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::outcome::{RunOutcome, discard, why_not_run};
 use ordeal_judge::left_out;
 use ordeal_report::rule_results_of;
+use ordeal_search_decisions::explore::Tactic;
+use ordeal_search_decisions::{MISSES_MAX, Variant};
 
 use crate::failing;
 use crate::journal::{self, JournalEntry};

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::{
-    Cause, Failures, KEPT_RUNS, KnownCause, Shard, SweepProgress, Variant, Variants, Violations,
-};
+use ordeal_campaign::{KEPT_RUNS, KnownCause, Shard};
 use ordeal_core::DiskModel;
 use ordeal_crash_test::CrashResults;
 use ordeal_engine::campaign::report::Signature;
 use ordeal_engine::campaign::rules::RuleTally;
+use ordeal_search_decisions::{Cause, Failures, SweepProgress, Variant, Variants, Violations};
 use serde::{Deserialize, Serialize};
 
 use crate::coverage::{ManifestGaps, Scenarios};

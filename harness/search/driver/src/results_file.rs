@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use ordeal_campaign::Violations;
 use ordeal_core::Plan;
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header, is_same, portable};
@@ -10,6 +9,7 @@ use ordeal_engine::campaign::{journal, shard, tested};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::stored::{folder, saved};
 use ordeal_runner::RunDir;
+use ordeal_search_decisions::Violations;
 use ordeal_workloads::has_pattern;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};

@@ -13,7 +13,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::explore::Tactic;
 use ordeal_campaign::{KEPT_RUNS, Order};
 use ordeal_core::Verdict;
 use ordeal_engine::error::Result;
@@ -21,6 +20,7 @@ use ordeal_engine::pool::run_backend::Run;
 use ordeal_engine::pool::stage::{Completion, Directive, Ended, Job, Stage};
 use ordeal_engine::stored::outcome::{RunOutcome, beside, discard, log};
 use ordeal_judge::SkipFinalReads;
+use ordeal_search_decisions::explore::Tactic;
 
 use crate::first_runs::FirstRuns;
 use crate::plans::PlannedRun;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_campaign::Role;
-use ordeal_campaign::explore::{Choices, FaultKind, Space};
 use ordeal_core::{Effect, Plan};
 use ordeal_nemesis::{Clause, Excludes};
 use ordeal_planner::{Resolved, RunRequest, has_named_keys, named_disk};
+use ordeal_search_decisions::Role;
+use ordeal_search_decisions::explore::{Choices, FaultKind, Space};
 use ordeal_workloads::{RESTING_KEYS, WIDENING};
 
 /// With fewer nodes, one of them is no minority.
@@ -134,7 +134,7 @@ impl<'a> Scope<'a> {
             |word: &str| word == NO_POWER || self.actions.iter().any(|action| action == word);
         let mut kind = FaultKind::of(step);
         kind.is_free = self.clauses_of(name).all(|clause| clause.words.are_all(leaves_arguments_free));
-        kind.can_overlap = ordeal_nemesis::class(name) != Excludes::LIFECYCLE.class();
+        kind.can_overlap = ordeal_nemesis::class(name) != Excludes::Lifecycle.class();
         kind.is_usual = self.default_plan.fault_kinds.contains(name);
         kind.is_minor =
             plan.all_nodes() == 1 && EFFECTS_BETWEEN_NODES.into_iter().any(|effect| kind.has(effect));

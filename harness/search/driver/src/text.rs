@@ -187,10 +187,10 @@ impl Exploration {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_campaign::PhaseProgress;
     use ordeal_core::rules::{RuleOutcome, RuleResult};
     use ordeal_crash_test::CrashResults;
     use ordeal_engine::exit::Conclusion;
+    use ordeal_search_decisions::PhaseProgress;
 
     use super::*;
     use crate::results::UndecidedRuns;
@@ -339,7 +339,7 @@ mod tests {
         for (runs_with_kill, exit) in [(0, Exit::Undecided), (1, Exit::Valid)] {
             let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
             let plan = ordeal_core::Plan::nothing("register", "memory");
-            let example = ordeal_campaign::Example::new("1".to_owned(), String::new(), &plan);
+            let example = ordeal_search_decisions::Example::new("1".to_owned(), String::new(), &plan);
             results.violations.add(vec![("stale".to_owned(), example)], 1);
             results.explored.variants.complete(&results.violations, &results.explored.failures);
             results.explored.known.insert("stale".parse().unwrap());

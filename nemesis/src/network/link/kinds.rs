@@ -220,8 +220,8 @@ mod tests {
         }
     }
 
-    fn fault(name: &str) -> Box<dyn ordeal_core::Fault> {
-        (crate::registry::find(name).unwrap().build)(&Arc::default())
+    fn fault(name: &str) -> crate::Fault {
+        crate::registry::find(name).unwrap().build(&Arc::default())
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Programs in several languages see a step of their clock.
 
 use super::*;
+use ordeal_core::{Nemesis, SetupStage};
 
 #[test]
 fn rust_sees_steps() {
@@ -43,12 +44,12 @@ fn java_sees_steps() {
 async fn a_step_bites_in(program: &Path) {
     let cluster = TestCluster::new(1, &format!("exec {}", program.display()));
     let fault = make("clock-step");
-    fault.prepare(&cluster).await.expect("prepared");
+    fault.set_up(&cluster, SetupStage::BeforeStart).await.expect("prepared");
     cluster.start(0).await.expect("started");
     until("it prints", || printed_ms(&cluster, 0).is_some()).await;
-    inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
+    inject(&fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
     prints(&cluster, 0, (60_000, 0)).await;
-    heal(&*fault, &cluster).await;
+    heal(&fault, &cluster).await;
     prints(&cluster, 0, (0, 0)).await;
 }
 
@@ -104,8 +105,8 @@ fn etcd_sees_steps() {
         until("etcd serves", || log().contains("ready to serve")).await;
         let fault = make("clock-step");
         for offset_ms in [3_600_000, -5_000, -400_000_000] {
-            inject(&*fault, &cluster, json!({"nodes": "all", "offset_ms": offset_ms})).await;
-            heal(&*fault, &cluster).await;
+            inject(&fault, &cluster, json!({"nodes": "all", "offset_ms": offset_ms})).await;
+            heal(&fault, &cluster).await;
         }
         assert!(cluster.init_pid(0).is_some(), "it still runs: {}", log());
     });
@@ -156,14 +157,14 @@ fn postgres_and_its_child_processes_see_steps() {
             shown_ms - now_ms() - 1..=shown_ms - asked_ms + 1
         };
         let before =
-            all_processes(&inject(&*fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await);
+            all_processes(&inject(&fault, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await);
         assert!(before.len() >= 5, "the postmaster and its helpers: {before:?}");
         let off_ms = ask();
         assert!(
             off_ms.contains(&60_000) && !off_ms.contains(&0),
             "a new back-end inherits the skew: {off_ms:?}"
         );
-        heal(&*fault, &cluster).await;
+        heal(&fault, &cluster).await;
         let off_ms = ask();
         assert!(off_ms.contains(&0) && !off_ms.contains(&60_000), "{off_ms:?}");
         home.close().expect("removed");

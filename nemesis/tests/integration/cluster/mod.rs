@@ -19,10 +19,10 @@ use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, unshare};
 use ordeal_core::{
-    BoxFuture, Cluster, ClusterSpec, End, Fabric, Fault, FaultStep, Launch, LaunchChange, LinkCounters,
-    LinkRule, Machine, NodeSpec, Probe, names,
+    BoxFuture, Cluster, ClusterSpec, End, Fabric, FaultStep, Launch, LaunchChange, LinkCounters, LinkRule,
+    Machine, Nemesis, NodeSpec, Probe, Step, names,
 };
-use ordeal_nemesis::{FaultContext, find};
+use ordeal_nemesis::{Fault, FaultContext, find};
 use ordeal_testing::BOUND;
 use serde_json::Value;
 
@@ -50,25 +50,25 @@ pub(crate) fn say(line: &str) {
 }
 
 /// Builds a fault with a context of its own.
-pub(crate) fn make(kind: &str) -> Box<dyn Fault> {
+pub(crate) fn make(kind: &str) -> Fault {
     build_in(kind, &Arc::default())
 }
 
 /// The same for this machine.
-pub(crate) fn build(kind: &str, machine: &Machine) -> Box<dyn Fault> {
+pub(crate) fn build(kind: &str, machine: &Machine) -> Fault {
     let context = FaultContext { machine: machine.clone(), ..FaultContext::default() };
     build_in(kind, &Arc::new(context))
 }
 
 /// Builds a fault that shares this context with others.
-pub(crate) fn build_in(kind: &str, context: &Arc<FaultContext>) -> Box<dyn Fault> {
-    (find(kind).expect("registered").build)(context)
+pub(crate) fn build_in(kind: &str, context: &Arc<FaultContext>) -> Fault {
+    find(kind).expect("registered").build(context)
 }
 
 /// Injects and probes, and prints how long each took. A fault waits for half of its duration at most, which
 /// is [`BOUND`] here.
 pub(crate) async fn inject(
-    fault: &dyn Fault,
+    fault: &Fault,
     cluster: &TestCluster,
     args: Value,
 ) -> Result<(Value, Probe), String> {
@@ -77,14 +77,14 @@ pub(crate) async fn inject(
 
 /// The same, with another duration.
 pub(crate) async fn inject_for(
-    fault: &dyn Fault,
+    fault: &Fault,
     cluster: &TestCluster,
     args: Value,
     for_ms: u64,
 ) -> Result<(Value, Probe), String> {
     let step = FaultStep { at_ms: 0, for_ms, fault: fault.name().to_owned(), args, trigger: None };
     let start = Instant::now();
-    let installed = fault.inject(cluster, &step).await?;
+    let installed = fault.inject(cluster, &Step::of(&step), None).await.map_err(|error| error.to_string())?;
     let injected = start.elapsed();
     let start = Instant::now();
     let probe = fault.probe(cluster).await;
@@ -94,14 +94,14 @@ pub(crate) async fn inject_for(
 }
 
 /// Like [`inject`], for a fault that must be proved.
-pub(crate) async fn prove(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> (Value, Probe) {
+pub(crate) async fn prove(fault: &Fault, cluster: &TestCluster, args: Value) -> (Value, Probe) {
     let (installed, probe) = inject(fault, cluster, args).await.unwrap();
     assert!(probe.proved, "{installed}: {}", probe.seen);
     (installed, probe)
 }
 
 /// Checks that an injection is refused with the expected arguments and those found, and returns the error.
-pub(crate) async fn refuse(fault: &dyn Fault, cluster: &TestCluster, args: Value) -> String {
+pub(crate) async fn refuse(fault: &Fault, cluster: &TestCluster, args: Value) -> String {
     let found = names::named(&args).to_string();
     let error = inject(fault, cluster, args).await.unwrap_err();
     assert!(error.contains("expected") && error.contains(&found), "{}: {error}", fault.name());
@@ -109,7 +109,7 @@ pub(crate) async fn refuse(fault: &dyn Fault, cluster: &TestCluster, args: Value
 }
 
 /// Probes and heals a fault that has not been injected.
-pub(crate) async fn untouched(fault: &dyn Fault, cluster: &TestCluster) {
+pub(crate) async fn untouched(fault: &Fault, cluster: &TestCluster) {
     assert!(!fault.probe(cluster).await.proved, "nothing is injected yet");
     assert!(heal(fault, cluster).await.proved, "healing works without an injection");
 }
@@ -128,7 +128,7 @@ pub(crate) fn threads(name: &str) -> usize {
 }
 
 /// Heals, and prints how long it took.
-pub(crate) async fn heal(fault: &dyn Fault, cluster: &TestCluster) -> Probe {
+pub(crate) async fn heal(fault: &Fault, cluster: &TestCluster) -> Probe {
     let start = Instant::now();
     let probe = fault.heal(cluster).await.expect("healed");
     say(&format!("  {} heal {:.1?}: {}", fault.name(), start.elapsed(), probe.seen));

@@ -1,6 +1,6 @@
 //! Faults that stop a node: damage to its files, rollbacks and crash points.
 
-use ordeal_core::{Arming, FaultStep, Step};
+use ordeal_core::{Arming, FaultStep, Nemesis, Step};
 
 use super::*;
 
@@ -100,8 +100,7 @@ fn a_crash_point_kills_at_exactly_the_nth_call() {
                 bench.go(1);
                 until("it has fired", || arming.fired.is_set()).await;
             };
-            let built_in = fault.built_in().unwrap();
-            let injection = built_in.inject(&bench.cluster, &step, Some(Arc::clone(&arming)));
+            let injection = fault.inject(&bench.cluster, &step, Some(Arc::clone(&arming)));
             let installed = tokio::join!(injection, go).0.unwrap();
             let probe = fault.probe(&bench.cluster).await;
             assert!(probe.proved && installed["killed"] == json!([1]), "{installed} {}", probe.seen);
@@ -143,23 +142,23 @@ fn a_matching_line_kills_the_node_at_once() {
     sandboxed(async {
         let cluster = TestCluster::started(2, STEPS);
         let fault = make("crash-at-line");
-        assert!(heal(&*fault, &cluster).await.proved, "healing works without an injection");
+        assert!(heal(&fault, &cluster).await.proved, "healing works without an injection");
         let rng = &mut Rng::new(1);
         let error = fault.read(Words::parse("n1"), rng, 2, false).unwrap_err();
         assert!(error.contains("line=text"), "{error}");
-        let error = inject(&*fault, &cluster, fault.draw(rng, 2, false)).await.unwrap_err();
+        let error = inject(&fault, &cluster, fault.draw(rng, 2, false)).await.unwrap_err();
         assert!(error.contains("crash-at-line(line=text)"), "{error}");
 
         let mut line_to_kill_us = Vec::new();
         for words in ["n1, line=00 of many, stdout", "n2, line=warn", "line=7 of many, all, within=100s"] {
             let args = fault.read(Words::parse(words), rng, 2, false).unwrap();
-            let (installed, _) = prove(&*fault, &cluster, args).await;
+            let (installed, _) = prove(&fault, &cluster, args).await;
             line_to_kill_us.push(installed["line_to_kill_us"].as_u64().unwrap());
             let node = installed["node"].as_u64().unwrap() as usize;
             assert_eq!(*cluster.deaths_expected.lock().unwrap(), [node], "only the killed node");
             cluster.deaths_expected.lock().unwrap().clear();
             let other = cluster.init_pid(1 - node);
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(&fault, &cluster).await.proved);
             assert!(cluster.init_pid(node).is_some() && cluster.init_pid(1 - node) == other);
         }
         // A busy machine may delay some kills, but not all.
@@ -167,13 +166,13 @@ fn a_matching_line_kills_the_node_at_once() {
 
         let args = fault.read(Words::parse("all, line=no such line, within=50ms"), rng, 2, false).unwrap();
         let start = Instant::now();
-        let error = inject(&*fault, &cluster, args).await.unwrap_err();
+        let error = inject(&fault, &cluster, args).await.unwrap_err();
         assert!(error.contains("`no such line`") && error.contains("within 50 ms"), "{error}");
         assert!(
             start.elapsed() < ordeal_testing::BOUND / 2,
             "`within` must shorten the wait, which is half the fault's duration without it"
         );
         assert!(cluster.deaths_expected.lock().unwrap().is_empty());
-        assert!(heal(&*fault, &cluster).await.proved);
+        assert!(heal(&fault, &cluster).await.proved);
     });
 }

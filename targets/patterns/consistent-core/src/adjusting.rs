@@ -62,7 +62,7 @@ impl Adjuster {
     ) -> Self {
         let fenced = bug != Some(Bug::LeaseWithoutFencing);
         let forgetful = bug == Some(Bug::AdjustedAgain);
-        let expires = !crate::bugs::LEASE_NEVER_EXPIRES.is_enabled();
+        let expires = bug != Some(Bug::LeaseNeverExpires);
         let (request_ids, running) = (Arc::new(request_ids), Arc::default());
         Adjuster { core, request_ids, lease, timeout, fenced, forgetful, expires, running }
     }

@@ -17,11 +17,8 @@ ordeal_kit::bugs! {
         "a lagging data node continues with the oldest change that the core still has, and misses earlier ones",
     OneHomeSuffices = "one-home-suffices":
         "a document is acknowledged when one of its homes has stored it; the others may never get it",
-}
-
-ordeal_kit::extra_bugs! {
-    ALL_HOMES_NEEDED = "all-homes-needed":
+    AllHomesNeeded = "all-homes-needed":
         "a document is only acknowledged when all its homes have stored it, instead of a majority",
-    LEASE_NEVER_EXPIRES = "lease-never-expires":
+    LeaseNeverExpires = "lease-never-expires":
         "no node takes the lease from a holder that makes no progress, so a lost holder stops all adjustments",
 }

@@ -35,7 +35,7 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::task::JoinSet;
 
 use adjusting::Adjuster;
-pub use bugs::{BUGS, Bug, EXTRA_BUGS};
+pub use bugs::{BUGS, Bug};
 use claim::Rule;
 use core_node::CoreNode;
 use data_node::{DataNode, View};
@@ -89,7 +89,7 @@ async fn start(args: &Args) -> anyhow::Result<(Arc<Node>, JoinSet<()>)> {
         let ignores_epoch = args.node.has(Bug::EpochIgnored);
         let write_quorum = match args.node.bug {
             Some(Bug::OneHomeSuffices) => 1,
-            _ if bugs::ALL_HOMES_NEEDED.is_enabled() => placement.copies(),
+            Some(Bug::AllHomesNeeded) => placement.copies(),
             _ => placement.quorum(),
         };
         let peers = Arc::clone(&peers);

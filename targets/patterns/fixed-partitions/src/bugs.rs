@@ -33,9 +33,6 @@ ordeal_kit::bugs! {
         "a read of an account that a transfer in doubt has locked returns the old balance",
     AckBeforeSync = "ack-before-sync":
         "writes are acknowledged before they are on disk",
-}
-
-ordeal_kit::extra_bugs! {
-    HANDOFF_LOCKS_NODE = "handoff-locks-node":
+    HandoffLocksNode = "handoff-locks-node":
         "a node serves none of its accounts during a handoff, which takes 12 s for the first node that joins",
 }

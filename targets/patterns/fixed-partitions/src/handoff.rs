@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bugs::HANDOFF_LOCKS_NODE;
+use crate::bugs::Bug;
 use crate::ledger::{self, Location};
 use crate::map::{Answer, Command, Map, Part};
 use crate::messages::{CAN_REMOVE, Decide, Leaver, PING, STAGE, Stage};
@@ -83,7 +83,10 @@ impl Node {
         let Some(attempt) = self.store.step(move |rows| ownership::drain(rows, part, node)).await? else {
             return Ok(());
         };
-        if HANDOFF_LOCKS_NODE.is_enabled() && node == self.map_cache.initial_members && part.epoch == 1 {
+        if self.bug == Some(Bug::HandoffLocksNode)
+            && node == self.map_cache.initial_members
+            && part.epoch == 1
+        {
             sleep(SLOW_HANDOFF).await;
         }
         // The map may have changed since: a node that is leaving must not get the partition.

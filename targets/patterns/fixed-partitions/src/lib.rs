@@ -36,7 +36,7 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-pub use bugs::{BUGS, Bug, EXTRA_BUGS};
+pub use bugs::{BUGS, Bug};
 use map::Map;
 use map_cache::MapCache;
 use node::Node;

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::assign::partition_of;
-use crate::bugs::{Bug, HANDOFF_LOCKS_NODE};
+use crate::bugs::Bug;
 use crate::ledger::{self, Location, Refusal};
 use crate::map::{Map, Part};
 use crate::map_cache::MapCache;
@@ -102,7 +102,7 @@ impl Node {
     pub(crate) async fn answer(self: &Arc<Self>, asked: Forwarded) -> Reply {
         let Forwarded { ask: request, part, within_ms } = asked;
         let deadline = Instant::now() + Duration::from_millis(within_ms);
-        if HANDOFF_LOCKS_NODE.is_enabled()
+        if self.bug == Some(Bug::HandoffLocksNode)
             && ownership::all(&self.store.read()?)?.values().any(|own| own.stage == Stage::Draining)
         {
             return Err(Failure::retryable("the node is handing off a partition"));

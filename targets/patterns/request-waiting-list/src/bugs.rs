@@ -37,9 +37,6 @@ ordeal_kit::bugs! {
         "after a failed request to a node, decisions are never fetched from it again",
     AckBeforeSync = "ack-before-sync":
         "a node sends confirmations from memory, and syncs them up to 500 ms later",
-}
-
-ordeal_kit::extra_bugs! {
-    NEEDS_EVERY_NODE = "needs-every-node":
+    NeedsEveryNode = "needs-every-node":
         "a node refuses new trades while any other node does not answer, although a majority could confirm them",
 }

@@ -98,7 +98,7 @@ impl Coordinator {
     pub(crate) async fn submit(self: Arc<Self>, trade: Id, details: Details) -> Result<Answer, ApiError> {
         let until = Instant::now() + self.expiry;
         let is_silent = |node| !self.cluster().peers.answering(node);
-        if crate::bugs::NEEDS_EVERY_NODE.is_enabled() && (0..self.cluster().roles.len()).any(is_silent) {
+        if self.bug == Some(Bug::NeedsEveryNode) && (0..self.cluster().roles.len()).any(is_silent) {
             return Err(ApiError::unavailable("a node does not answer"));
         }
         let held = self.cluster().store.accept(trade.clone(), details.clone()).await?;

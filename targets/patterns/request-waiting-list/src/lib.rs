@@ -21,7 +21,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, Server};
 
-pub use bugs::{BUGS, Bug, EXTRA_BUGS};
+pub use bugs::{BUGS, Bug};
 use cluster::Cluster;
 use coordinator::Coordinator;
 use store::Store;

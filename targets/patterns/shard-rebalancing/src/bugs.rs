@@ -27,9 +27,6 @@ ordeal_kit::bugs! {
         "nothing is split or moved, however uneven the load is",
     AckBeforeSync = "ack-before-sync":
         "data nodes acknowledge changes up to 500 ms before they are on disk",
-}
-
-ordeal_kit::extra_bugs! {
-    MOVE_LOCKS_NODE = "move-locks-node":
+    MoveLocksNode = "move-locks-node":
         "the source of the first move serves none of its customers for 12 s, also those that stay",
 }

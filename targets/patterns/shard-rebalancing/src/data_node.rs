@@ -132,7 +132,7 @@ impl DataNode {
                 if let Some((step, shard)) = obeyed.step {
                     steps::done(step, shard);
                     let is_first_move = step == steps::FROZEN && self.table().epoch <= FIRST_MOVE_EPOCH;
-                    if crate::bugs::MOVE_LOCKS_NODE.is_enabled() && is_first_move {
+                    if self.bug == Some(Bug::MoveLocksNode) && is_first_move {
                         self.locked_at.get_or_init(Instant::now);
                     }
                 }

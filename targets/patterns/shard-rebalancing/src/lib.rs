@@ -40,7 +40,7 @@ use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-pub use bugs::{BUGS, Bug, EXTRA_BUGS};
+pub use bugs::{BUGS, Bug};
 use data_node::DataNode;
 pub use metadata_node::METADATA_NODES;
 use metadata_node::MetadataNode;

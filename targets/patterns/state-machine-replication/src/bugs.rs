@@ -13,9 +13,6 @@ ordeal_kit::bugs! {
         "a retried request takes effect again",
     EventSkippedAfterRestart = "event-skipped-after-restart":
         "a restarted node publishes only events applied since; those it missed are never in its stream",
-}
-
-ordeal_kit::extra_bugs! {
-    NEEDS_EVERY_NODE = "needs-every-node":
+    NeedsEveryNode = "needs-every-node":
         "a node accepts a reading or a reset only if all other nodes answer a ping",
 }

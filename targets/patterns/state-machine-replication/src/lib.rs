@@ -20,7 +20,7 @@ use ordeal_kit::{BoxFuture, NodeArgs, PeerClient, PeerOptions, Server, strict};
 use ordeal_raft::{Consensus, Defects, Options, RaftArgs};
 use tokio::sync::Semaphore;
 
-pub use bugs::{BUGS, Bug, EXTRA_BUGS};
+pub use bugs::{BUGS, Bug};
 use gate::Gate;
 use shared::Shared;
 
@@ -47,7 +47,7 @@ pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
 async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     let options = Options::new(&args.node, args.raft, defects(&args.node))?;
     let mut everyone = None;
-    if bugs::NEEDS_EVERY_NODE.is_enabled() {
+    if args.node.has(Bug::NeedsEveryNode) {
         let options = PeerOptions::usual(Duration::from_millis(args.raft.request_timeout_ms), 1 << 10);
         everyone = Some((Arc::new(PeerClient::new(&args.node.peers, options)?), args.node.peers.len()));
     }

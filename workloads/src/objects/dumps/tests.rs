@@ -100,7 +100,7 @@ fn only_a_client_that_promises_it_is_asked_for_a_dump() {
         for (promise, expected) in [("false", 0), ("true", 1)].into_iter().filter(|_| has_promise) {
             let plan = plan(entry.name, promise);
             let mut round = workload.end_state(&plan).unwrap().next_round();
-            let ops = std::iter::from_fn(|| match round.next(Ask { process: 0, thread: 0, node: 0 }) {
+            let ops = std::iter::from_fn(|| match round.next(Ask::default()) {
                 Next::Op(op) => Some(op),
                 _ => None,
             });
@@ -117,7 +117,7 @@ fn a_client_that_routes_is_asked_for_the_dump_of_each_node() {
     plan.promise.insert(Plan::ANSWERS.to_owned(), "primary".to_owned());
     let mut round = crate::objects::set::Set.end_state(&plan).unwrap().next_round();
     let mut nodes = Vec::new();
-    while let Next::Op(op) = round.next(Ask { process: 0, thread: 0, node: 1 }) {
+    while let Next::Op(op) = round.next(Ask { process: 0, thread: 0, node: 1, ..Ask::default() }) {
         nodes.extend(op.value.as_u64());
     }
     assert_eq!(nodes, [0, 1, 2]);

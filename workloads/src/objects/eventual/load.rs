@@ -9,7 +9,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::{Eventual, Shape};
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Key, Next, Op, Plan, Rng};
 use serde_json::Value;
 
 use crate::load::draw::{Keys, Readers, SIMULTANEOUS};
@@ -114,13 +114,13 @@ impl Load {
     }
 
     /// The key of a client's next change, and the input of the deletion that it undoes, if any.
-    fn next_key(&mut self, node: usize) -> (Key, Option<Value>) {
+    fn next_key(&mut self, node: usize, focus: Focus) -> (Key, Option<Value>) {
         let waiting = self.to_recreate.entry(node).or_default();
         if !waiting.is_empty() && self.rng.chance(RECREATIONS) {
             let (key, deleted) = waiting.swap_remove(self.rng.below(waiting.len() as u64) as usize);
             return (key, Some(deleted));
         }
-        let place = self.choice.next(&mut self.rng) as usize;
+        let place = self.choice.next(&mut self.rng, focus) as usize;
         let key = Key::Int(self.slots[place].key);
         self.use_up(place);
         (key, None)
@@ -167,10 +167,10 @@ impl Generator for Load {
             return Next::Op(op);
         }
         if self.readers.must_read(ask) {
-            let key = self.slots[self.choice.next(&mut self.rng) as usize].key;
+            let key = self.slots[self.choice.next(&mut self.rng, ask.focus) as usize].key;
             return Next::Op(Op::new("read", Key::Int(key), Value::Null));
         }
-        let (key, deleted) = self.next_key(ask.node);
+        let (key, deleted) = self.next_key(ask.node, ask.focus);
         self.turns.insert(ask.process, Turn::Reading { node: ask.node, deleted });
         Next::Op(Op::new("read", key, Value::Null))
     }

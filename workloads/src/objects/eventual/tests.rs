@@ -147,7 +147,7 @@ impl Cluster {
         let mut delayed: Vec<(Ask, Op)> = Vec::new();
         for turn in 0..TURNS {
             let thread = rng.below(CLIENTS as u64) as usize;
-            let ask = Ask { process: processes[thread], thread, node: thread % NODES };
+            let ask = Ask { process: processes[thread], thread, node: thread % NODES, ..Ask::default() };
             let Next::Op(op) = load.next(ask) else { panic!("the load never waits") };
             let is_unknown = op.f != "read" && rng.chance(0.1);
             load.observe(&self.ask(ask, &op, if is_unknown { EventKind::Info } else { EventKind::Ok }));
@@ -168,7 +168,7 @@ impl Cluster {
     fn read_all(&mut self) {
         let mut reads = self.end_state.next_round();
         for node in 0..NODES {
-            let ask = Ask { process: 1_000_000 + node as u64, thread: node, node };
+            let ask = Ask { process: 1_000_000 + node as u64, thread: node, node, ..Ask::default() };
             while let Next::Op(op) = reads.next(ask) {
                 self.ask(ask, &op, EventKind::Ok);
             }
@@ -253,7 +253,7 @@ fn some_registers_end_with_one_write_after_their_only_deletion() {
     let mut load = Variant::of(&plan).unwrap().generator(&plan);
     let mut changes: HashMap<Key, Vec<(usize, bool)>> = HashMap::new();
     for turn in 0..4_000 {
-        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!("no operation") };
+        let Next::Op(op) = load.next(Ask::default()) else { panic!("no operation") };
         load.observe(&Event { process: Process::Client(0), ..event_of(&op, EventKind::Ok, json!(1)) });
         if op.f != "read" {
             changes.entry(op.key.unwrap()).or_default().push((turn, op.f == "delete"));
@@ -278,9 +278,7 @@ fn a_client_is_asked_to_delete_only_with_its_consent() {
             let mut load = variant.generator(&plan);
             let mut functions = BTreeSet::new();
             for _ in 0..100 {
-                let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else {
-                    panic!("no operation")
-                };
+                let Next::Op(op) = load.next(Ask::default()) else { panic!("no operation") };
                 load.observe(&Event {
                     process: Process::Client(0),
                     ..event_of(&op, EventKind::Ok, answer.clone())
@@ -304,9 +302,7 @@ fn an_element_is_added_again_only_with_its_promise() {
         let mut sent = BTreeSet::new();
         let mut repeated = BTreeSet::new();
         for _ in 0..500 {
-            let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else {
-                panic!("no operation")
-            };
+            let Next::Op(op) = load.next(Ask::default()) else { panic!("no operation") };
             let set = sets.entry(op.key.clone().unwrap()).or_default();
             match (&*op.f, op.value.as_i64()) {
                 ("add", Some(element)) => {

@@ -39,7 +39,7 @@ impl Generator for Load {
         if let Some(ack) = self.acks.remove(&ask.process) {
             return Next::Op(ack);
         }
-        let key = Key::Int(self.keys.next(&mut self.rng) as i64);
+        let key = Key::Int(self.keys.next(&mut self.rng, ask.focus) as i64);
         let puts_one_in = if self.backlog < BACKLOG { PUTS_ONE_IN } else { PUTS_ONE_IN_WHEN_BEHIND };
         if self.rng.below(puts_one_in) > 0 {
             return Next::Op(Op::new("take", key, Value::Null));

@@ -147,7 +147,9 @@ mod tests {
         for ms in (0..plan.duration_ms / TURN_MS).map(|turn| turn * TURN_MS) {
             for (thread, since_ms) in since_ms.iter_mut().enumerate() {
                 let process = thread as u64;
-                let Next::Op(op) = load.next(Ask { process, thread, node: 0 }) else { continue };
+                let Next::Op(op) = load.next(Ask { process, thread, node: 0, ..Ask::default() }) else {
+                    continue;
+                };
                 if ms - *since_ms > LongHolds::AFTER_MS {
                     holds.push((ms - *since_ms) / 1_000);
                 }

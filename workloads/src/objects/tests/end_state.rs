@@ -68,7 +68,7 @@ fn final_transactions_read_exactly_the_keys_of_the_load() {
     let mut state = (find("wr").unwrap().build)().end_state(&plan("wr")).unwrap();
     complete(&mut *state, "txn", json!([["w", 70, 1], ["w", 2_000_000_000, 2]]), "info", &Value::Null);
     let (mut reads, mut keys) = (state.next_round(), Vec::new());
-    while let Next::Op(op) = reads.next(Ask { process: 0, thread: 0, node: 0 }) {
+    while let Next::Op(op) = reads.next(Ask::default()) {
         keys.extend(op.value.as_array().unwrap().iter().filter_map(|step| step[1].as_u64()));
     }
     assert_eq!(keys, [0, 70, 2_000_000_000]);

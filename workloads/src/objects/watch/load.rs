@@ -132,7 +132,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let key = Key::Int(self.keys.next(&mut self.rng) as i64);
+        let key = Key::Int(self.keys.next(&mut self.rng, ask.focus) as i64);
         Next::Op(if self.readers.must_read(ask) || self.rng.below(WATCHES_ONE_IN) == 0 {
             self.watch(ask, key)
         } else if self.resting.has_turn() {

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng, Turn};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Next, Op, Plan, Rng, Turn};
 
 use super::funds::Funds;
 use super::op::{AccountOp, OPENING, account_count, account_name, all_accounts};
@@ -115,7 +115,7 @@ impl Load {
         self.made.push_back(transfer);
     }
 
-    fn draw(&mut self, reads: bool) -> AccountOp {
+    fn draw(&mut self, reads: bool, focus: Focus) -> AccountOp {
         // The initial members are those of the first map.
         if self.reads_map && !std::mem::replace(&mut self.has_read_map, true) {
             return AccountOp::Partitions(self.all.clone());
@@ -129,26 +129,26 @@ impl Load {
         };
         // There are no transfers and snapshots before all accounts are open.
         if self.closed == 0 && !reads && within(TRANSFERS) {
-            self.transfer()
+            self.transfer(focus)
         } else if self.closed == 0 && within(SNAPSHOTS[column]) {
             AccountOp::Snapshot(self.all.clone())
         } else if within(PAIRS[column]) {
-            AccountOp::Balances(self.some())
+            AccountOp::Balances(self.some(focus))
         } else if self.reads_map && within(MAPS[column]) {
-            AccountOp::Partitions(self.some())
+            AccountOp::Partitions(self.some(focus))
         } else {
-            AccountOp::Read(account_name(self.keys.next(&mut self.rng)))
+            AccountOp::Read(account_name(self.keys.next(&mut self.rng, focus)))
         }
     }
 
-    fn transfer(&mut self) -> AccountOp {
+    fn transfer(&mut self, focus: Focus) -> AccountOp {
         if let Some(again) = self.next_up.pop_front() {
             return again;
         }
         if !self.made.is_empty() && self.rng.chance(LATE_RESEND_PROBABILITY) {
             return self.made[self.rng.below(self.made.len() as u64) as usize].clone();
         }
-        let from = self.keys.next(&mut self.rng);
+        let from = self.keys.next(&mut self.rng, focus);
         let to = self.payee(from);
         let least = if self.rng.chance(OVERDRAFT_PROBABILITY) { OVERDRAFT_CENTS } else { 0 };
         self.new_transfer(from, to, least)
@@ -170,8 +170,8 @@ impl Load {
     }
 
     /// A few distinct accounts.
-    fn some(&mut self) -> Vec<String> {
-        let first = self.keys.next(&mut self.rng);
+    fn some(&mut self, focus: Focus) -> Vec<String> {
+        let first = self.keys.next(&mut self.rng, focus);
         let step = 1 + self.rng.below(self.all.len() as u64 / ACCOUNTS_PER_READ + 1);
         let count = self.all.len() as u64;
         let mut some: Vec<u64> = (0..ACCOUNTS_PER_READ).map(|n| (first + n * step) % count).collect();
@@ -193,7 +193,7 @@ impl Generator for Load {
                 self.opening.insert(ask.process);
                 step
             }
-            None => self.draw(must_read),
+            None => self.draw(must_read, ask.focus),
         };
         self.open.insert(ask.process, op.clone());
         Next::Op(op.into())

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use ordeal_checkers::models::claim::DEPARTMENTS;
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng, Turn};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Key, Next, Op, Plan, Rng, Turn};
 
 use super::op::{
     Adjustment, ClaimOp, Confirmation, Document, FIRST_PREMIUM, NewClaim, claim_name, policy_name,
@@ -151,8 +151,8 @@ impl Load {
         Draw::ReadPolicy
     }
 
-    fn make(&mut self, draw: Draw) -> ClaimOp {
-        let n = self.keys.next(&mut self.rng);
+    fn make(&mut self, draw: Draw, focus: Focus) -> ClaimOp {
+        let n = self.keys.next(&mut self.rng, focus);
         let policy = policy_name(n);
         match draw {
             Draw::Claim | Draw::AddDocument if !self.open.contains(&policy) => self.put(policy),
@@ -258,7 +258,7 @@ impl Generator for Load {
             return Next::Op(read.into());
         }
         let draw = self.draw(ask);
-        let op: Op = self.make(draw).into();
+        let op: Op = self.make(draw, ask.focus).into();
         if &*op.f == "adjust" {
             self.adjusting.insert(ask.process, op.clone());
         }

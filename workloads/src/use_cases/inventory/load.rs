@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Next, Op, Plan, Rng};
 
 use super::op::{InventoryOp, business_sku, sku};
 use crate::load::draw::{Keys, Readers, SIMULTANEOUS};
@@ -54,8 +54,8 @@ impl Load {
         Load { is_business: true, ..Load::new(plan) }
     }
 
-    fn draw(&mut self, writes: bool, node: usize) -> InventoryOp {
-        let n = self.skus.next(&mut self.rng);
+    fn draw(&mut self, writes: bool, node: usize, focus: Focus) -> InventoryOp {
+        let n = self.skus.next(&mut self.rng, focus);
         let (sku, may_count, moved_max) = match self.is_business {
             true => {
                 let is_own = self.rng.chance(0.5);
@@ -82,7 +82,7 @@ impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let writes = !self.readers.must_read(ask);
         let again = if writes { self.again.remove(&ask.node) } else { None };
-        let op = again.unwrap_or_else(|| self.draw(writes, ask.node).into());
+        let op = again.unwrap_or_else(|| self.draw(writes, ask.node, ask.focus).into());
         if matches!(&*op.f, "move" | "count") {
             self.open.insert(ask.process, (ask.node, op.clone()));
         }

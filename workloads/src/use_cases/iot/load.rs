@@ -2,7 +2,7 @@
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::Threshold;
-use ordeal_core::{Ask, Event, EventKind, Generator, Next, Op, Plan, Rng, Turn};
+use ordeal_core::{Ask, Event, EventKind, Focus, Generator, Next, Op, Plan, Rng, Turn};
 use serde_json::Value;
 
 use super::op::{self, IotOp};
@@ -88,10 +88,10 @@ impl Load {
         }
     }
 
-    fn ask(&mut self, draw: u64) -> IotOp {
+    fn ask(&mut self, draw: u64, focus: Focus) -> IotOp {
         let consumer = self.rng.below(CONSUMERS as u64) as usize;
         if draw < READS {
-            IotOp::Read { machine: machine(self.machines.next(&mut self.rng)) }
+            IotOp::Read { machine: machine(self.machines.next(&mut self.rng, focus)) }
         } else if draw < READS + EVENT_POLLS {
             IotOp::PollEvents { consumer, from: self.events_from[consumer] }
         } else if draw < READS + EVENT_POLLS + EVENT_STREAMS {
@@ -101,14 +101,14 @@ impl Load {
         }
     }
 
-    fn draw_change(&mut self, draw: u64) -> IotOp {
+    fn draw_change(&mut self, draw: u64, focus: Focus) -> IotOp {
         let change = match self.rng.below(10) {
             _ if draw < RESETS => Change::Reset,
             band if band < CALM_OF_TEN => Change::Reading(Band::Calm),
             band if band < CALM_OF_TEN + HALT_OF_TEN => Change::Reading(Band::Halt),
             _ => Change::Reading(Band::Alert),
         };
-        let machine = machine(self.machines.next(&mut self.rng));
+        let machine = machine(self.machines.next(&mut self.rng, focus));
         self.change(machine, change)
     }
 
@@ -146,8 +146,8 @@ impl Generator for Load {
         let changes = if self.readers.must_read(ask) { 0 } else { RESETS + READINGS };
         let draw = self.rng.below(self.reads + changes);
         let op = match draw.checked_sub(self.reads) {
-            None => self.ask(draw),
-            Some(draw) => self.draw_change(draw),
+            None => self.ask(draw, ask.focus),
+            Some(draw) => self.draw_change(draw, ask.focus),
         };
         Next::Op(op.into())
     }

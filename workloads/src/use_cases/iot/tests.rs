@@ -12,7 +12,7 @@ fn plan() -> Plan {
 }
 
 fn ask(thread: usize) -> Ask {
-    Ask { process: thread as u64, thread, node: thread % 3 }
+    Ask { process: thread as u64, thread, node: thread % 3, ..Ask::default() }
 }
 
 fn draw(load: &mut dyn Generator, thread: usize) -> IotOp {

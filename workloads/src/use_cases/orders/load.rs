@@ -114,7 +114,7 @@ impl Load {
         }
     }
 
-    fn draw(&mut self) -> OrderOp {
+    fn draw(&mut self, focus: Focus) -> OrderOp {
         if !self.has_asked_for_window {
             self.has_asked_for_window = true;
             return OrderOp::Status;
@@ -123,36 +123,36 @@ impl Load {
             self.refusals = 0;
         } else if self.real_ms > BURST_EVERY_MS && self.refusals < BURST_REFUSALS && self.rng.chance(0.7) {
             let ahead = self.window_ms * BURST_AHEAD / 100;
-            return OrderOp::Send(self.new_order(FASTEST, ahead));
+            return OrderOp::Send(self.new_order(FASTEST, ahead, focus));
         }
         if let Some(arrived) = self.on_their_way.first_entry().filter(|entry| entry.key().0 <= self.now_ms) {
             return OrderOp::Send(arrived.remove());
         }
         if self.rng.below(100) < EVENTS {
-            let event = self.new_event();
+            let event = self.new_event(focus);
             let delay_ms = self.delay_ms();
             if delay_ms == 0 {
                 return OrderOp::Send(event);
             }
             self.depart(event, delay_ms);
         }
-        self.draw_read()
+        self.draw_read(focus)
     }
 
-    fn draw_read(&mut self) -> OrderOp {
+    fn draw_read(&mut self, focus: Focus) -> OrderOp {
         match self.rng.below(10) {
             0..4 if !self.orders.is_empty() => {
                 let (sku, id) = self.orders[self.rng.below(self.orders.len() as u64) as usize].clone();
                 OrderOp::Order(sku, id)
             }
-            0..7 => OrderOp::Stock(self.sku()),
+            0..7 => OrderOp::Stock(self.sku(focus)),
             7..9 => OrderOp::Processed(self.seen.saturating_sub(REREAD_POSITIONS)),
             _ => OrderOp::Status,
         }
     }
 
-    fn sku(&mut self) -> String {
-        if Focus::current() != Focus::SameKey {
+    fn sku(&mut self, focus: Focus) -> String {
+        if focus != Focus::SameKey {
             self.last_sku = self.rng.below(self.skus);
         }
         sku_name(self.last_sku)
@@ -174,12 +174,12 @@ impl Load {
         self.on_their_way.insert((self.now_ms + delay_ms, self.departures), event);
     }
 
-    fn new_event(&mut self) -> Event {
+    fn new_event(&mut self, focus: Focus) -> Event {
         let source = self.rng.below(AHEAD.len() as u64) as usize;
         match self.rng.below(100) {
-            0..PROMOTIONS => self.new_promotion(source),
-            draw if draw < PROMOTIONS + MOVEMENTS => self.new_movement(source),
-            _ => self.new_order(source, 0),
+            0..PROMOTIONS => self.new_promotion(source, focus),
+            draw if draw < PROMOTIONS + MOVEMENTS => self.new_movement(source, focus),
+            _ => self.new_order(source, 0, focus),
         }
     }
 
@@ -200,8 +200,8 @@ impl Load {
         Event { id, source: format!("s{}", source + 1), timestamp, depends_on: Vec::new(), what }
     }
 
-    fn new_promotion(&mut self, source: usize) -> Event {
-        let (sku, timestamp) = (self.sku(), self.clock_of(source));
+    fn new_promotion(&mut self, source: usize, focus: Focus) -> Event {
+        let (sku, timestamp) = (self.sku(focus), self.clock_of(source));
         let from = timestamp + self.rng.below(self.window_ms / 4 + 1);
         let until = from + self.rng.between(self.window_ms / 5, self.window_ms * 2).max(1);
         let percent = self.rng.between(1, 9) * 10;
@@ -215,15 +215,15 @@ impl Load {
         event
     }
 
-    fn new_movement(&mut self, source: usize) -> Event {
-        let (sku, timestamp) = (self.sku(), self.clock_of(source));
+    fn new_movement(&mut self, source: usize, focus: Focus) -> Event {
+        let (sku, timestamp) = (self.sku(focus), self.clock_of(source));
         let out = self.rng.chance(0.15);
         let delta = if out { -(self.rng.between(1, 4) as i64) } else { self.rng.between(2, 14) as i64 };
         self.event('k', source, timestamp, What::Stock { sku, delta })
     }
 
-    fn new_order(&mut self, source: usize, ahead_ms: u64) -> Event {
-        let (sku, mut timestamp) = (self.sku(), self.clock_of(source) + ahead_ms);
+    fn new_order(&mut self, source: usize, ahead_ms: u64, focus: Focus) -> Event {
+        let (sku, mut timestamp) = (self.sku(focus), self.clock_of(source) + ahead_ms);
         let (quantity, price) = (self.rng.between(1, 4), self.rng.between(100, 9_999));
         if self.rng.chance(AT_AN_EDGE) {
             timestamp = self.edge_near(&sku, timestamp).unwrap_or(timestamp);
@@ -269,7 +269,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let op = self.draw();
+        let op = self.draw(ask.focus);
         if let OrderOp::Send(event) = &op {
             self.open.insert(ask.process, event.clone());
         }

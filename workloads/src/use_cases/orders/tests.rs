@@ -15,7 +15,7 @@ fn plan() -> Plan {
 fn operations(workload: &dyn Workload, plan: &Plan) -> Vec<Op> {
     let mut load = workload.generator(plan);
     let draw = |n: u64| {
-        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!("no operation") };
+        let Next::Op(op) = load.next(Ask::default()) else { panic!("no operation") };
         let mut completion = event_of(&op, EventKind::Ok, json!({"status": "accepted", "window_ms": 60_000}));
         completion.time = n * 5_000_000;
         load.observe(&completion);

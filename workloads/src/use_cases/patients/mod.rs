@@ -192,7 +192,7 @@ fn load(plan: &Plan, has_archive: bool) -> impl Generator + use<> {
     // The number of entries and summaries written; each is unique in a run.
     let mut written = 0_u64;
     Drawn(move |ask| {
-        let patient = format!("p{}", patients.next(&mut rng));
+        let patient = format!("p{}", patients.next(&mut rng, ask.focus));
         let reads = ENTRY_READS + SUMMARY_READS;
         let writes = if readers.must_read(ask) { 0 } else { APPENDS + SUMMARY_WRITES };
         let draw = rng.below(reads + writes);

@@ -93,7 +93,7 @@ impl Generator for Load {
                 .take_due(ask.node)
                 .map_or(Next::Pending, |of| Next::Op(ScoreOp::Read.on(of)));
         }
-        let of = match_name(self.keys.next(&mut self.rng));
+        let of = match_name(self.keys.next(&mut self.rng, ask.focus));
         if self.readers.must_read(ask) {
             let scored = self.scored.as_ref().filter(|_| self.rng.chance(READ_BACK_PROBABILITY));
             return Next::Op(ScoreOp::Read.on(scored.cloned().unwrap_or(of)));
@@ -149,7 +149,7 @@ mod tests {
             let mut load = Load::new(&Plan { promise, ..Plan::nothing("scores", "memory") });
             let mut sent = 0;
             for _ in 0..500 {
-                if let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 })
+                if let Next::Op(op) = load.next(Ask::default())
                     && op.f == "goal"
                 {
                     sent += 1;
@@ -165,7 +165,7 @@ mod tests {
         let mut load = Load::new(&Plan { keys: 1, nodes: 2, ..Plan::nothing("scores", "memory") });
         let mut last = 0;
         for _ in 0..500 {
-            let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!("it ended") };
+            let Next::Op(op) = load.next(Ask::default()) else { panic!("it ended") };
             if let Ok((_, ScoreOp::Goal(Score(home, away, _)))) = ScoreOp::read(&op) {
                 assert_eq!(home + away, last + 1);
                 last += 1;

@@ -77,7 +77,7 @@ mod tests {
         };
         for (time, due) in [(STALL_NS / 2, None), (2 * STALL_NS, Some("m1"))] {
             let mut watchers = Watchers::default();
-            watchers.begin(Ask { process: 0, thread: 0, node: 2 });
+            watchers.begin(Ask { process: 0, thread: 0, node: 2, ..Ask::default() });
             watchers.observe(&ok("read"));
             watchers.observe(&Event { time, ..ok("goal") });
             assert_eq!(watchers.take_due(1), None);

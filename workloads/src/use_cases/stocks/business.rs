@@ -68,7 +68,7 @@ impl Workload for Business {
         let mut readers = Readers::new(plan, plan.nodes);
         let mut updates = 0;
         let load = Drawn(move |ask| {
-            let symbol = symbol_name(symbols.next(&mut rng));
+            let symbol = symbol_name(symbols.next(&mut rng, ask.focus));
             if readers.must_read(ask) || !rng.chance(UPDATE_PROBABILITY) {
                 return PriceOp::Read.on(symbol);
             }

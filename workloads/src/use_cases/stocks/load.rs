@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_core::{Ask, EndState, Event, EventKind, Generator, HttpStatus, Key, Next, Op, Plan, Rng, Turn};
+use ordeal_core::{
+    Ask, EndState, Event, EventKind, Focus, Generator, HttpStatus, Key, Next, Op, Plan, Rng, Turn,
+};
 
 use super::coordinators::{Undeclared, declared};
 use super::op::{StockOp, nth_price, symbol_name, two_numbers};
@@ -68,8 +70,8 @@ impl Load {
     }
 
     /// A random symbol; sometimes one that the node holds, or may believe to hold.
-    fn symbol(&mut self, node: usize) -> String {
-        let symbol = symbol_name(self.symbols.next(&mut self.rng));
+    fn symbol(&mut self, node: usize, focus: Focus) -> String {
+        let symbol = symbol_name(self.symbols.next(&mut self.rng, focus));
         let is_its = |known: &Known| known.grants.contains_key(&node);
         if self.known.get(&symbol).is_some_and(is_its) || !self.rng.chance(USE_HELD_SYMBOL) {
             return symbol;
@@ -114,7 +116,7 @@ impl Generator for Load {
             return Next::Pending;
         }
         let writes = !coordinator && !self.readers.must_read(ask);
-        let symbol = self.symbol(ask.node);
+        let symbol = self.symbol(ask.node, ask.focus);
         let asked = if coordinator || self.rng.chance(LOOKUP_PROBABILITY) {
             StockOp::Lookup
         } else if !writes {

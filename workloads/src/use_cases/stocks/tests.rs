@@ -15,7 +15,7 @@ fn plan(promises: &[(&str, &str)]) -> Plan {
 }
 
 fn next(generator: &mut dyn Generator, node: usize) -> Option<Op> {
-    match generator.next(Ask { process: 0, thread: node, node }) {
+    match generator.next(Ask { process: 0, thread: node, node, ..Ask::default() }) {
         Next::Op(op) => Some(op),
         Next::Pending | Next::Exhausted => None,
     }

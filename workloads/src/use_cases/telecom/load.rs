@@ -59,13 +59,13 @@ impl Load {
         Load { customers: Customers::of_business(plan), has_shards: false, ..Load::new(plan) }
     }
 
-    fn draw(&mut self, writes: bool) -> TelecomOp {
+    fn draw(&mut self, writes: bool, focus: Focus) -> TelecomOp {
         let draw = self.rng.below(100);
         let queued_min = if self.has_shards { QUEUED_RESENDS_MIN } else { 0 };
         match draw {
             _ if self.has_shards && draw < ROUTING => TelecomOp::Routing,
             _ if self.has_shards && draw < ROUTING + LOADS => TelecomOp::Load,
-            _ if writes && draw < ROUTING + LOADS + PUTS => self.put(),
+            _ if writes && draw < ROUTING + LOADS + PUTS => self.put(focus),
             _ if writes && draw < ROUTING + LOADS + PUTS + RESENDS && self.again.len() > queued_min => {
                 self.again.pop_front().unwrap_or(TelecomOp::Routing)
             }
@@ -73,11 +73,11 @@ impl Load {
         }
     }
 
-    fn put(&mut self) -> TelecomOp {
+    fn put(&mut self, focus: Focus) -> TelecomOp {
         self.requests += 1;
         let cost = self.rng.below(COST_MAX + 1);
         let customer = match self.last_caller.take() {
-            Some(last) if Focus::current() == Focus::SameKey => last,
+            Some(last) if focus == Focus::SameKey => last,
             _ => self.customers.draw(&mut self.rng),
         };
         self.last_caller = Some(customer.clone());
@@ -87,7 +87,7 @@ impl Load {
 
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
-        let op: Op = self.draw(!only_reads(ask, self.nodes)).into();
+        let op: Op = self.draw(!only_reads(ask, self.nodes), ask.focus).into();
         if self.may_resend && op.f == "put" {
             self.open.insert(ask.process, op.clone());
         }

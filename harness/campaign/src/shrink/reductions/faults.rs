@@ -14,7 +14,7 @@ pub(super) fn in_words(fault: &FaultStep) -> String {
 
 /// Whether the fault may hit the node that has just acknowledged a write instead of its own: it stops or suspends
 /// selected nodes, and has no lasting effect on them.
-pub(crate) fn can_aim_at_a_write(fault: &FaultStep, registry: Registry) -> bool {
+pub fn can_aim_at_a_write(fault: &FaultStep, registry: Registry) -> bool {
     let effects = registry.effects(fault);
     registry.selection(fault).is_some()
         && effects.has_any(&[Effect::Stopped, Effect::Suspended])
@@ -46,7 +46,8 @@ pub fn end_load_at(plan: &mut Plan, load_ms: u64) {
     end_load(plan, load_ms, Registry::BUILT_IN);
 }
 
-pub(crate) fn end_load(plan: &mut Plan, load_ms: u64, registry: Registry) {
+/// Ends the load of a plan at this time, and its faults with it.
+pub fn end_load(plan: &mut Plan, load_ms: u64, registry: Registry) {
     plan.duration_ms = load_ms;
     let later: Vec<FaultStep> = plan.faults.extract_if(.., |fault| fault.at_ms >= load_ms).collect();
     plan.faults.iter_mut().for_each(|fault| fault.for_ms = fault.for_ms.min(load_ms - fault.at_ms));
@@ -59,7 +60,7 @@ pub(crate) fn end_load(plan: &mut Plan, load_ms: u64, registry: Registry) {
 
 /// Moves faults to earlier times so that no gap before or between them is longer than this. Overlapping faults keep
 /// their overlap, and the time after the last fault stays.
-pub(crate) fn close_gaps(plan: &mut Plan, gap_ms: u64) {
+pub fn close_gaps(plan: &mut Plan, gap_ms: u64) {
     sort_by_number(&mut plan.faults, |fault| fault.at_ms);
     let (mut quiet_since_ms, mut earlier_by_ms) = (0, 0);
     for fault in &mut plan.faults {

@@ -23,7 +23,7 @@ pub(super) async fn play(mut config: RunConfig) -> Result<Summary, RunError> {
     let context = Arc::default();
     let mut steps = Vec::new();
     for clause in ordeal_nemesis::parse(FAULTS).unwrap() {
-        let fault = (clause.kind.build)(&context);
+        let fault = clause.kind.build(&context);
         let args = fault.read(clause.words, &mut Rng::new(1), config.plan.nodes, false).unwrap();
         steps.push(FaultStep {
             at_ms: 0,
@@ -32,7 +32,7 @@ pub(super) async fn play(mut config: RunConfig) -> Result<Summary, RunError> {
             args,
             trigger: None,
         });
-        config.faults.push(fault.into());
+        config.faults.push(Arc::new(fault));
     }
     let cluster = Arc::new(LiveCluster::create(config).await?);
     cluster.start().await?;

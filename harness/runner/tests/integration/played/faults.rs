@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use ordeal_core::{
-    BoxFuture, Cluster, Decision, EventKind, Fault, FaultStep, Observation, Order, Probe, Rng, Scheduler,
-    Words,
+    Aimed, Arming, BoxFuture, Cluster, Decision, EventKind, FaultFuture, FaultProfile, FaultStep, Lock,
+    Nemesis, Observation, Order, Probe, Scheduler, SetupStage, Step,
 };
 use ordeal_runner::Progress;
 use serde_json::json;
@@ -94,9 +94,9 @@ impl Scheduler for Reactive {
 }
 
 /// The faults with these names. With [`triggered_steps`], the load ends when all but the impossible one were injected.
-pub(super) fn test_faults(names: &[&'static str], progress: &Arc<Progress>) -> Vec<Arc<dyn Fault>> {
+pub(super) fn test_faults(names: &[&'static str], progress: &Arc<Progress>) -> Vec<Arc<dyn Nemesis>> {
     let left = Arc::new(Mutex::new(BTreeSet::from(["pause", "loss", "partition", RESTART])));
-    let fault = |&name: &&'static str| -> Arc<dyn Fault> {
+    let fault = |&name: &&'static str| -> Arc<dyn Nemesis> {
         Arc::new(TestFault { name, left: Arc::clone(&left), progress: Arc::clone(progress) })
     };
     names.iter().map(fault).collect()
@@ -111,31 +111,38 @@ struct TestFault {
     progress: Arc<Progress>,
 }
 
-impl Fault for TestFault {
-    fn name(&self) -> &'static str {
-        self.name
+impl Nemesis for TestFault {
+    fn profile(&self) -> FaultProfile {
+        FaultProfile { name: self.name, lasts: true, needs_switch: false }
     }
 
-    fn about(&self) -> &'static str {
-        "exists only in these tests"
+    fn set_up<'a>(&'a self, _: &'a dyn Cluster, _: SetupStage) -> FaultFuture<'a, ()> {
+        Box::pin(async { Ok(()) })
     }
 
-    fn draw(&self, _: &mut Rng, _: usize, _: bool) -> serde_json::Value {
-        serde_json::Value::Null
+    fn aim<'a>(&'a self, _: &'a dyn Cluster, step: &'a Step) -> FaultFuture<'a, Aimed> {
+        let aimed = Aimed {
+            step: step.clone(),
+            locks: vec![Lock::cluster(self.name)],
+            effects: Vec::new(),
+            targets: Vec::new(),
+        };
+        Box::pin(async { Ok(aimed) })
     }
 
-    fn read(&self, _: Words, _: &mut Rng, _: usize, _: bool) -> Result<serde_json::Value, String> {
-        Err("never asked for by name".to_owned())
+    fn another(&self) -> Option<Arc<dyn Nemesis>> {
+        None
     }
 
     fn inject<'a>(
         &'a self,
         cluster: &'a dyn Cluster,
-        _: &'a FaultStep,
-    ) -> BoxFuture<'a, Result<serde_json::Value, String>> {
+        _: &'a Step,
+        _: Option<Arc<Arming>>,
+    ) -> FaultFuture<'a, serde_json::Value> {
         Box::pin(async move {
             if self.name == JOINING {
-                return join(cluster).await;
+                return Ok(join(cluster).await?);
             }
             if self.name == RESTART {
                 cluster.expect_death(1);
@@ -144,7 +151,7 @@ impl Fault for TestFault {
                 cluster.gone(1).await;
                 cluster.start(1).await?;
             }
-            let node = cluster.trigger_node().ok_or("no trigger")?;
+            let node = cluster.trigger_node().ok_or("no trigger".to_owned())?;
             let mut left = self.left.lock().unwrap();
             left.remove(self.name);
             if left.is_empty() {
@@ -158,7 +165,7 @@ impl Fault for TestFault {
         Box::pin(async { Probe { proved: true, seen: serde_json::Value::Null } })
     }
 
-    fn heal<'a>(&'a self, _: &'a dyn Cluster) -> BoxFuture<'a, Result<Probe, String>> {
+    fn heal<'a>(&'a self, _: &'a dyn Cluster) -> FaultFuture<'a, Probe> {
         Box::pin(async { Ok(Probe { proved: true, seen: serde_json::Value::Null }) })
     }
 }

@@ -81,7 +81,7 @@ fn without_idempotency_keys_not_even_an_opening_is_sent_twice() {
     let mut load = Business.generator(&plan);
     let mut sent = HashSet::new();
     for turn in 0..300 {
-        let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!() };
+        let Next::Op(op) = load.next(Ask::default()) else { panic!() };
         assert!(!Business.mutates(&op.f) || sent.insert(op.value.to_string()), "{op:?}");
         // No opening is acknowledged, and the first ones have no effect.
         let kind = if op.f == "open" { EventKind::Info } else { EventKind::Ok };
@@ -98,7 +98,7 @@ fn transfers_keep_competing_for_funds() {
     let mut balances = HashMap::from(["a0", "a1"].map(|id| (id.to_owned(), OPENING)));
     let mut earlier = balances.clone();
     let mut late_contests = 0;
-    let ask = Ask { process: 0, thread: 0, node: 0 };
+    let ask = Ask::default();
     let mut racing = Vec::new();
     for turn in 0..2_000 {
         let op = racing.pop().unwrap_or_else(|| {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use ordeal_core::{Ask, Generator, Next, Plan, Rng};
+use ordeal_core::{Ask, Focus, Generator, Next, Plan, Rng};
 
 use crate::load::draw::{Keys, only_reads};
 use crate::promises::has_idempotency_keys;
@@ -53,7 +53,7 @@ impl Load {
         self.recent.get(self.rng.below(self.recent.len().max(1) as u64) as usize).cloned()
     }
 
-    fn read(&mut self) -> OrderOp {
+    fn read(&mut self, focus: Focus) -> OrderOp {
         if self.unread.len() > UNREAD_MAX
             && let Some(read) = self.unread.pop_front()
         {
@@ -61,11 +61,11 @@ impl Load {
         }
         match self.any_recent() {
             Some(Event { id, what: What::Order { sku, .. }, .. }) => OrderOp::Order(sku, id),
-            _ => OrderOp::Stock(sku_name(self.skus.next(&mut self.rng))),
+            _ => OrderOp::Stock(sku_name(self.skus.next(&mut self.rng, focus))),
         }
     }
 
-    fn event(&mut self) -> Event {
+    fn event(&mut self, focus: Focus) -> Event {
         if self.may_resend
             && self.rng.chance(RESEND_PROBABILITY)
             && let Some(event) = self.any_recent()
@@ -73,7 +73,7 @@ impl Load {
             return event;
         }
         let rng = &mut self.rng;
-        let sku = sku_name(self.skus.next(rng));
+        let sku = sku_name(self.skus.next(rng, focus));
         let timestamp = EPOCH_MS + self.now_ms / TICK_MS * TICK_MS;
         let (prefix, what) = match rng.below(100) {
             0..15 => {
@@ -106,7 +106,11 @@ impl Load {
 impl Generator for Load {
     fn next(&mut self, ask: Ask) -> Next {
         let must_read = only_reads(ask, self.nodes) || self.unread.len() > 2 * UNREAD_MAX;
-        let op = if must_read || self.rng.chance(0.25) { self.read() } else { OrderOp::Send(self.event()) };
+        let op = if must_read || self.rng.chance(0.25) {
+            self.read(ask.focus)
+        } else {
+            OrderOp::Send(self.event(ask.focus))
+        };
         Next::Op(op.into())
     }
 

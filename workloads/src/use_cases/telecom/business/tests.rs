@@ -49,7 +49,7 @@ fn calls_are_only_sent_again_with_idempotency_keys() {
         plan.promise.insert("idempotency-keys".into(), has_keys.to_string());
         let mut load = Business.generator(&plan);
         let has_resent = (0..500).any(|_| {
-            let Next::Op(op) = load.next(Ask { process: 0, thread: 0, node: 0 }) else { panic!() };
+            let Next::Op(op) = load.next(Ask::default()) else { panic!() };
             assert!(Business.functions().contains(&&*op.f));
             load.observe(&event_of(&op, EventKind::Ok, Value::Null));
             op.f == "put-again"

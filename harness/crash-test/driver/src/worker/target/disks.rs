@@ -6,12 +6,12 @@ use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::{Container, DiskModel, Fault, names};
+use ordeal_core::{Container, DiskModel, names};
 use ordeal_engine::error::{Context, Error, Result};
-use ordeal_nemesis::FaultContext;
 use ordeal_nemesis::disk::{
     self, CallFault, FileCall, Files, Losses, Observers, Probe, Recorder, Recording, Replay,
 };
+use ordeal_nemesis::{Fault, FaultContext};
 use ordeal_runner::{Journal, LiveCluster, RunConfig, RunDir};
 
 use crate::protocol::recording::CLUSTER_BYTES_MAX;
@@ -46,7 +46,7 @@ impl RecordedDisks {
         disk::observe(&context.disks, observers);
         for kind in [POWER_LOSS, KILL].into_iter().filter_map(ordeal_nemesis::find) {
             let refused = |why| Error::Aborted(format!("file calls cannot be recorded here: {why}"));
-            let fault: Arc<dyn Fault> = kind.usable(&context, config.plan.nodes).map_err(refused)?;
+            let fault: Arc<Fault> = kind.usable(&context, config.plan.nodes).map_err(refused)?;
             config.faults.push(fault);
         }
         Ok(RecordedDisks { recorder, probe, context, clock })

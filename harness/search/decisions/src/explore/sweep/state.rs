@@ -8,10 +8,10 @@ use super::phase::Phase;
 use super::point::Point;
 use super::recording::{Recording, Trace};
 use super::trial::{Injection, Trial, TrialOutcome};
-use crate::Shard;
 use crate::explore::events::Event;
 use crate::explore::lesson::Lesson;
 use crate::explore::system::Space;
+use ordeal_campaign::Shard;
 
 /// A trial is given up when its fault has missed so often.
 const MISSES_MAX: u32 = 2;
@@ -48,7 +48,7 @@ impl Attempts {
 
 /// The state of the sweep of one search, or of one part of it.
 #[derive(Debug, Default)]
-pub(in crate::search::explore) struct Sweep {
+pub(in crate::explore) struct Sweep {
     /// All phases, the ordinary ones first.
     pub(super) phases: Vec<Phase>,
     /// Those in which this part of the search injects faults. Two passages rarely show the same classes, so parts that
@@ -67,14 +67,14 @@ pub(in crate::search::explore) struct Sweep {
 }
 
 impl Sweep {
-    pub(in crate::search::explore) fn new(space: &Space, shard: Option<Shard>) -> Self {
+    pub(in crate::explore) fn new(space: &Space, shard: Option<Shard>) -> Self {
         let phases = Phase::all(space);
         let own = (0..).zip(&phases).filter(|(place, _)| shard.is_none_or(|shard| shard.has(*place)));
         Sweep { own_phases: own.map(|(_, phase)| phase.clone()).collect(), phases, ..Sweep::default() }
     }
 
     /// Notes that a run with these trials will be made.
-    pub(in crate::search::explore) fn begin_run(&mut self, trials: &[(Trial, TrialOutcome)]) {
+    pub(in crate::explore) fn begin_run(&mut self, trials: &[(Trial, TrialOutcome)]) {
         for (trial, _) in trials {
             self.attempts.entry(trial.clone()).or_default().pending += 1;
         }
@@ -82,7 +82,7 @@ impl Sweep {
     }
 
     /// Notes what became of the trials of a run.
-    pub(in crate::search::explore) fn end_run(&mut self, lesson: &Lesson) {
+    pub(in crate::explore) fn end_run(&mut self, lesson: &Lesson) {
         for (trial, outcome) in &lesson.trials {
             self.end_trial(trial, outcome);
         }
@@ -206,13 +206,13 @@ impl Sweep {
     }
 
     /// The events that it has seen.
-    pub(in crate::search::explore) fn events(&self) -> BTreeSet<Event> {
+    pub(in crate::explore) fn events(&self) -> BTreeSet<Event> {
         let recorded = self.recordings.values().flat_map(|recording| &recording.events).cloned();
         recorded.chain(self.classes.values().flatten().map(event_of)).collect()
     }
 
     /// The number of events at which a fault was aimed.
-    pub(in crate::search::explore) fn events_aimed_at(&self) -> usize {
+    pub(in crate::explore) fn events_aimed_at(&self) -> usize {
         let points = self.attempts.keys().filter_map(|trial| trial.fault.as_ref()).map(|(point, _)| point);
         let mut events = BTreeSet::from_iter(points.filter_map(Point::event));
         for (phase, classes) in &self.classes {

@@ -4,7 +4,7 @@ use ordeal_core::Plan;
 use ordeal_core::sorting::sort_by_number;
 use serde_json::{Value, json};
 
-use crate::Share;
+use ordeal_campaign::Share;
 
 /// A run with an anomaly.
 #[derive(Clone, Debug, PartialEq, Eq)]

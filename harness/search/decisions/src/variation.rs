@@ -6,7 +6,7 @@
 use ordeal_core::{Effect, FaultStep, Plan, Rng};
 use ordeal_nemesis::{Registry, Selection};
 
-use crate::shrink::{can_aim_at_a_write, close_gaps, end_load};
+use ordeal_campaign::{can_aim_at_a_write, close_gaps, end_load};
 
 /// Durations of the load. Starting and stopping a system takes some seconds, so much shorter runs would find less per
 /// hour.

@@ -21,8 +21,8 @@ const BATCH_MAX: usize = 5;
 
 /// The trials of one run.
 #[derive(Clone, Debug, Default)]
-pub(in crate::search::explore) struct Batch {
-    pub(in crate::search::explore) trials: Vec<Trial>,
+pub(in crate::explore) struct Batch {
+    pub(in crate::explore) trials: Vec<Trial>,
     /// The actions that run in each epilogue.
     epilogue_actions: Vec<String>,
     /// What each trial at classes waits for.
@@ -47,12 +47,12 @@ impl Batch {
     }
 
     /// The option that its cluster has besides the smallest thresholds.
-    pub(in crate::search::explore) fn large_data(&self) -> Option<&LargeData> {
+    pub(in crate::explore) fn large_data(&self) -> Option<&LargeData> {
         self.trials.first()?.phase.large_data.as_ref()
     }
 
     /// The kinds of fault that its trials use.
-    pub(in crate::search::explore) fn kinds(&self, space: &Space) -> Vec<FaultKind> {
+    pub(in crate::explore) fn kinds(&self, space: &Space) -> Vec<FaultKind> {
         let mut used = vec![Absence::Stopped.kind(space)];
         for trial in &self.trials {
             used.push(trial.main_kind(space));
@@ -76,7 +76,7 @@ impl Batch {
     }
 
     /// What became of each trial.
-    pub(in crate::search::explore) fn outcomes(&self, feedback: &RunFeedback) -> Vec<(Trial, TrialOutcome)> {
+    pub(in crate::explore) fn outcomes(&self, feedback: &RunFeedback) -> Vec<(Trial, TrialOutcome)> {
         let outcome = |(trial, scenario): (&Trial, u32)| {
             let outcome = feedback.trials.get(&scenario).cloned().unwrap_or(TrialOutcome::Omitted);
             let trace = match outcome {
@@ -92,7 +92,7 @@ impl Batch {
     }
 
     /// The trials that repeat what came last before a new violation. There are none if that is all that the run has done.
-    pub(in crate::search::explore) fn last_strikes(&self, feedback: &RunFeedback) -> Vec<Trial> {
+    pub(in crate::explore) fn last_strikes(&self, feedback: &RunFeedback) -> Vec<Trial> {
         let Some(NewFailure { scenario: last, strikes }) = feedback.new_failure else { return Vec::new() };
         let mut trials = Vec::new();
         for (trial, scenario) in self.trials.iter().zip(1..=last) {
@@ -113,7 +113,7 @@ impl Batch {
     }
 
     /// Gives each trial a scenario.
-    pub(in crate::search::explore) fn lay_out(&self, layout: &mut Layout<'_>, space: &Space) -> Option<()> {
+    pub(in crate::explore) fn lay_out(&self, layout: &mut Layout<'_>, space: &Space) -> Option<()> {
         for series in self.trials.chunk_by(share_an_epilogue) {
             for (place, trial) in series.iter().enumerate() {
                 let mut scenario = Scenario::begin(layout, space, trial, self.wanted.get(trial), place > 0);

@@ -43,7 +43,8 @@ use self::sweep::{Batch, Sweep, SweepProgress};
 pub use self::system::{Choices, Space};
 pub use self::tactic::Tactic;
 use super::variation;
-use crate::{Shard, Variation};
+use crate::Variation;
+use ordeal_campaign::Shard;
 
 /// The tactics besides the sweep and the walk, in the order of their first runs, and how often each is drawn later.
 const OTHER_TACTICS: [(Tactic, usize); 4] =

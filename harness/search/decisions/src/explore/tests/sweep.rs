@@ -5,9 +5,9 @@ use ordeal_nemesis::disk::{CallClass, CallKind};
 use serde_json::{Value, json};
 
 use super::simulated::{Run, explorer, label, mark, search, search_failing, search_one, space, step, steps};
-use crate::Shard;
 use crate::explore::sweep::TrialOutcome;
 use crate::explore::{Explorer, FaultKind, Space, Tactic};
+use ordeal_campaign::Shard;
 
 fn injections(runs: &[Run]) -> impl Iterator<Item = &FaultStep> {
     steps(runs).filter(|step| mark(step).part == Some(TrialPart::Injection))

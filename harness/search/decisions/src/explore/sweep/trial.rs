@@ -17,7 +17,7 @@ pub(super) const PARTS_OF_RUN: u64 = 6;
 /// One passage of a node through a phase, with a fault at one point or without any. For a fault at new classes, the
 /// passage is repeated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::search::explore) struct Trial {
+pub(in crate::explore) struct Trial {
     pub(super) phase: Phase,
     /// Without a fault, the phase is recorded.
     pub(super) fault: Option<(Point, Injection)>,

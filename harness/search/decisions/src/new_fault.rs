@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::explore::{Explorer, FaultKind, Space};
-use crate::{Moment, Next, Outcome, Settings, Shrinker};
+use ordeal_campaign::{Moment, Next, Outcome, Settings, Shrinker};
 
 struct Shred;
 
@@ -63,13 +63,12 @@ impl Injection for Shredded {
     }
 }
 
-const ENTRY: Entry = Entry { fault: &Shred, build: |context| public_fault(&Shred, context) };
-const REGISTRY: Registry = Registry { extra: &[ENTRY] };
+const REGISTRY: Registry = Registry { extra: &[&Shred] };
 const NODES: usize = 7;
 
 /// The plans of a search among `kill` and `shred` that have the latter.
 fn searched() -> Vec<Plan> {
-    static SHRED: std::sync::LazyLock<Kind> = std::sync::LazyLock::new(|| ENTRY.kind());
+    static SHRED: std::sync::LazyLock<Kind> = std::sync::LazyLock::new(|| Kind::of(&Shred));
     let kind = |name| {
         let mut kind = FaultKind::named(name, REGISTRY);
         kind.is_free = true;
@@ -84,10 +83,10 @@ fn searched() -> Vec<Plan> {
             let kind = find(name).unwrap_or(&SHRED);
             let clause =
                 Clause { kind, words: Words::default(), when: When::Drawn, trigger: None, by_name: true };
-            (clause, (kind.build)(&Arc::default()))
+            (clause, kind.build(&Arc::default()))
         };
         let clauses: Vec<_> = fault_kinds.iter().map(clause).collect();
-        let asked: Vec<_> = clauses.iter().map(|(clause, fault)| Asked { clause, fault: &**fault }).collect();
+        let asked: Vec<_> = clauses.iter().map(|(clause, fault)| Asked { clause, fault }).collect();
         let duration_ms = proposal.drawn_ms;
         let setting = Setting { duration_ms, seed, nodes: NODES, joining: 0, has_primary: false };
         let faults = schedule(&asked, setting).unwrap();
@@ -121,7 +120,7 @@ fn it_is_shrunk_to_one_injection_into_the_node_that_matters() {
     let mut shrinker = Shrinker::with(
         plan,
         seen,
-        crate::shrink::Clues::default(),
+        ordeal_campaign::Clues::default(),
         Settings { bound: 0.5, measured: 4 },
         REGISTRY,
     );

@@ -10,8 +10,8 @@ use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{DiskModel, Effect};
 use serde::{Deserialize, Serialize};
 
-use crate::symptom::{Impact, KEPT_RUNS, Symptom};
 use crate::{Example, Failures, Violations};
+use ordeal_campaign::{Impact, KEPT_RUNS, Symptom};
 
 /// The most fatal lines of one anomaly that are told apart.
 const LINES_MAX: usize = 10;

@@ -81,7 +81,7 @@ struct RankedTrial {
 /// The trials for the next run, or `None` if none is due now.
 ///
 /// `effective` has the kinds of fault and the actions that have taken effect, and `dropped` those that never do.
-pub(in crate::search::explore) fn next_batch(
+pub(in crate::explore) fn next_batch(
     sweep: &Sweep,
     space: &Space,
     effective: &BTreeSet<String>,

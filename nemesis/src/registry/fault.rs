@@ -1,11 +1,11 @@
-//! A built-in fault in one run, as the runner calls it. It does what all faults share: it follows the marks of a step,
+//! A fault in one run: the planner draws its steps, and the runner injects them. It does what all faults share: it follows the marks of a step,
 //! finds its nodes, and names its locks.
 
 use std::sync::Arc;
 
 use ordeal_core::{
-    Aimed, Arming, BoxFuture, CallSequence, Cluster, Effect, FaultFuture, FaultProfile, Lock, Machine,
-    Nemesis, Probe, SetupStage, Step,
+    Aimed, Arming, BoxFuture, CallSequence, Cluster, Effect, FaultFuture, FaultProfile, FaultStep, Lock,
+    Machine, Marks, Nemesis, Probe, Rng, SetupStage, Step, Words,
 };
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -17,11 +17,12 @@ use crate::fault::kinds::{Feature, Group, Spec, Targets};
 use crate::fault::marks;
 use crate::fault::minority::Held;
 use crate::fault::selection::{self, Selection};
-use crate::fault::typed::{FaultError, Need, Request, Site};
+use crate::fault::typed::{Draw, FaultError, Need, Request, Site, Turn};
 use crate::kernel::incarnations::check_examinable;
 use crate::registry::erased::{AnyFault, AnyInjection};
 
-pub(crate) struct Instance {
+/// A kind of fault in one run. It serves one injection at a time.
+pub struct Fault {
     fault: &'static dyn AnyFault,
     spec: Spec,
     context: Arc<FaultContext>,
@@ -37,10 +38,89 @@ struct LastInjection {
     held: Held,
 }
 
-impl Instance {
+impl Fault {
     pub(crate) fn new(fault: &'static dyn AnyFault, context: &Arc<FaultContext>, in_force: InForce) -> Self {
         let last = LastInjection { injection: fault.injection(), is_healed: false, held: Held::default() };
-        Instance { fault, spec: fault.spec(), context: Arc::clone(context), in_force, last: Mutex::new(last) }
+        Fault { fault, spec: fault.spec(), context: Arc::clone(context), in_force, last: Mutex::new(last) }
+    }
+
+    /// Its name on the command line and in plans.
+    pub fn name(&self) -> &'static str {
+        self.spec.name
+    }
+
+    /// Why this machine or a cluster of this size does not support it, with the remedy.
+    pub fn unavailable(&self, nodes: usize) -> Option<&str> {
+        let machine = &self.context.machine;
+        let missing = match self.spec.group {
+            Group::Link => machine.no_switch.as_deref(),
+            Group::Clock => machine.no_skew.as_deref(),
+            Group::Disk => machine.no_fuse.as_deref(),
+            _ => None,
+        };
+        self.fault.unavailable(&self.context, nodes).or(missing)
+    }
+
+    fn source<'a>(&'a self, rng: &'a mut Rng, nodes: usize, has_primary: bool) -> Draw<'a> {
+        Draw {
+            rng,
+            nodes,
+            has_primary,
+            context: &self.context,
+            is_damaging: self.spec.has(Effect::DataDamaged),
+        }
+    }
+
+    /// The complete schedule of a fault that plans its own injections; `None` if they are drawn one by one.
+    pub(crate) fn course(
+        &self,
+        words: Words,
+        rng: &mut Rng,
+        duration_ms: u64,
+        nodes: usize,
+    ) -> Result<Option<Vec<FaultStep>>, String> {
+        let turns = self.fault.course(words, &mut self.source(rng, nodes, false), duration_ms)?;
+        let step = |Turn { at_ms, for_ms, args }| FaultStep {
+            at_ms,
+            for_ms,
+            fault: self.name().to_owned(),
+            args,
+            trigger: None,
+        };
+        Ok(turns.map(|turns| turns.into_iter().map(step).collect()))
+    }
+
+    /// Draws the arguments of one injection at random. `has_primary`: whether the target can name its primary.
+    pub fn draw(&self, rng: &mut Rng, nodes: usize, has_primary: bool) -> Value {
+        self.fault.draw(&mut self.source(rng, nodes, has_primary))
+    }
+
+    /// Parses the arguments in parentheses after its name, and draws what they leave open.
+    ///
+    /// # Errors
+    /// The argument that is wrong, and what is expected.
+    pub fn read(
+        &self,
+        words: Words,
+        rng: &mut Rng,
+        nodes: usize,
+        has_primary: bool,
+    ) -> Result<Value, String> {
+        Ok(self.fault.read(words, &mut self.source(rng, nodes, has_primary))?)
+    }
+
+    /// Checks arguments, which users may have edited, for a cluster of this size.
+    ///
+    /// # Errors
+    /// Why their injection would always fail.
+    pub fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
+        Marks::parse(args).map_err(|error| error.to_string())?;
+        Ok(self.fault.check_step(&Step::untimed(self.name(), args), &self.context, nodes)?)
+    }
+
+    /// What an injection with these arguments does to its nodes or links.
+    pub fn effects(&self, args: &Value) -> Vec<Effect> {
+        self.fault.effects(&Step::untimed(self.name(), args).args)
     }
 
     fn site<'a>(&'a self, cluster: &'a dyn Cluster) -> Site<'a> {
@@ -86,7 +166,7 @@ impl Instance {
     }
 }
 
-impl Nemesis for Instance {
+impl Nemesis for Fault {
     fn profile(&self) -> FaultProfile {
         let Machine { iptables_restore, no_switch, .. } = &self.context.machine;
         let needs_switch = match self.spec.group {
@@ -192,7 +272,7 @@ impl Nemesis for Instance {
     }
 
     fn another(&self) -> Option<Arc<dyn Nemesis>> {
-        let another = || Arc::new(Instance::new(self.fault, &self.context, self.in_force.another())) as _;
+        let another = || Arc::new(Fault::new(self.fault, &self.context, self.in_force.another())) as _;
         self.spec.queue.is_none().then(another)
     }
 

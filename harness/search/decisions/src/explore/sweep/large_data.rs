@@ -14,9 +14,9 @@ const UNITS: [(&[&str], u64); 4] = [
 
 /// An option of the target with a large value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::search::explore) struct LargeData {
-    pub(in crate::search::explore) option: String,
-    pub(in crate::search::explore) value: String,
+pub(in crate::explore) struct LargeData {
+    pub(in crate::explore) option: String,
+    pub(in crate::explore) value: String,
 }
 
 /// The largest number or size of each option that is not a threshold. Such an option has none below its default.

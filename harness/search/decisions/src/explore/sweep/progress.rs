@@ -89,7 +89,7 @@ impl PhaseProgress {
 }
 
 impl SweepProgress {
-    pub(in crate::search::explore) fn of(sweep: &Sweep, space: &Space) -> Self {
+    pub(in crate::explore) fn of(sweep: &Sweep, space: &Space) -> Self {
         let unrecorded = sweep.phases.iter().filter(|phase| !sweep.recordings.contains_key(phase));
         let overlaps = BTreeSet::from_iter(list_overlaps(sweep, space).into_iter().map(|it| it.trial));
         let attempts = overlaps.iter().map(|trial| sweep.attempts_of(trial));
