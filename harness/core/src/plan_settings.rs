@@ -83,7 +83,6 @@ impl FaultStep {
     /// # Errors
     /// The one that is wrong, and what is expected.
     pub fn check_conditions(&self, has_primary: bool) -> Result<(), String> {
-        // A foreign fault may use the names of the other marks for its own arguments.
         let args = &self.args;
         let marks = json!({ "after": args["after"], "until": args["until"], "scenario": args["scenario"] });
         Marks::parse(&marks).and_then(|marks| marks.check_conditions(has_primary)).map_err(|e| e.to_string())

@@ -24,7 +24,7 @@ pub struct Step {
     pub trigger: Option<Trigger>,
     /// What schedules and searches have added.
     pub marks: Marks,
-    /// The marks as they were written. Histories quote them, and a foreign fault may have arguments of the same names.
+    /// The marks as they were written. Histories quote them.
     pub(crate) spelling: Vec<(String, Value)>,
 }
 

@@ -109,6 +109,12 @@ pub fn learn_given(secret: &str, is_credential: bool) {
     }
 }
 
+/// Masks each token in the value of a header `Cookie`, which a service takes apart.
+pub fn learn_cookies(header: &str) {
+    let values = header.split(';').filter_map(|pair| Some(pair.split_once('=')?.1.trim().trim_matches('"')));
+    values.filter(|value| is_token(value)).for_each(|value| learn(value, Reach::Everywhere));
+}
+
 /// Lets the children that are forked from now on hand back what they learn, even if they are killed.
 ///
 /// # Errors

@@ -33,7 +33,7 @@ pub struct Listed {
     pub has_logs: bool,
 }
 
-/// How the index's cache stores one. That is no part of the public API.
+/// How the index's cache stores one.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Listed")]
 struct Cached {

@@ -33,7 +33,7 @@ pub(crate) fn check(marks: &Marks, spec: &Spec, nodes: usize) -> Result<(), Args
     Ok(lists.try_for_each(|list| selection::checked(list, nodes).map(drop))?)
 }
 
-/// Stores only the marks about nodes: a foreign fault may have set others itself.
+/// Stores the marks about nodes, and leaves the others as they are.
 pub(crate) fn store_nodes(marks: &Marks, args: &mut Value) {
     let Marks { pick, among, minority, .. } = marks.clone();
     Marks { pick, among, minority, ..Marks::of(args) }.store(args);

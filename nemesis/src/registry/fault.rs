@@ -1,5 +1,5 @@
-//! A fault in one run: the planner draws its steps, and the runner injects them. It does what all faults share: it follows the marks of a step,
-//! finds its nodes, and names its locks.
+//! A fault in one run: the planner draws its steps, and the runner injects them. It does what all faults
+//! share: it follows the marks of a step, finds its nodes, and names its locks.
 
 use std::sync::Arc;
 

@@ -15,6 +15,9 @@ impl Manifest {
             let token = value.split_once(' ').filter(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
             let token = token.map_or(&**value, |(_, token)| token);
             secrets::learn_given(token, Naming::of(name) != Naming::Ordinary);
+            if name.eq_ignore_ascii_case("cookie") {
+                secrets::learn_cookies(value);
+            }
             let named = NamedValue { value: token.to_owned(), is_secret: !secrets::is_short(token) };
             secrets::add([(name.clone(), named)].into());
         }

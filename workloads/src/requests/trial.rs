@@ -312,20 +312,29 @@ fn answer(end: &Event, key: &str) -> (Option<u16>, Value) {
     let status = end.value["status"].as_u64().and_then(|status| status.try_into().ok());
     let body = match recorded_body(&end.value) {
         Value::String(text) if exact::number_in(&text).is_none() => {
-            let is_markup = text.trim_start().starts_with('<');
-            // A token or an id then hides only its own tag.
-            let parts = |line: &str| {
-                if is_markup {
-                    numbered("part", line.split_inclusive('>').map(Value::from))
-                } else {
-                    line.into()
-                }
-            };
-            numbered("line", text.lines().map(parts))
+            if text.trim_start().starts_with('<') {
+                page(&text)
+            } else {
+                numbered("line", text.lines().map(Value::from))
+            }
         }
         other => other,
     };
     (status, general(body, key))
+}
+
+/// The tags of a page by their names, each with the lines up to the next tag. So a token or an id hides only its own tag,
+/// and a block of varying length only the later tags with its names.
+fn page(text: &str) -> Value {
+    let mut tags = BTreeMap::<&str, Vec<Value>>::new();
+    for tag in text.split('<').skip(1) {
+        let name = tag.split(|c: char| !c.is_ascii_alphanumeric() && c != '/').next().unwrap_or_default();
+        let parts = (1..)
+            .zip(tag.split(['>', '\n']).map(str::trim))
+            .filter(|(_, part)| !part.is_empty() && *part != name);
+        tags.entry(name).or_default().push(parts.map(|(at, part)| (format!("part {at}"), part)).collect());
+    }
+    tags.into_iter().map(|(name, all)| (name, numbered("tag", all.into_iter()))).collect()
 }
 
 fn numbered(noun: &str, items: impl Iterator<Item = Value>) -> Value {

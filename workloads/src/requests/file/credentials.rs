@@ -77,6 +77,12 @@ impl Credentials {
         request.body = self.hide_fields(&request.body, once);
         for (name, value) in &mut request.headers {
             *value = self.hide_header(name, value);
+            for part in value.iter().filter(|_| name.eq_ignore_ascii_case("cookie")) {
+                if let Part::Secret(secret) = part.source() {
+                    secrets::learn_cookies(&self.values[secret]);
+                    secrets::learn_cookies(&Encoding::FromPercent.apply(&self.values[secret]));
+                }
+            }
         }
     }
 

@@ -115,13 +115,16 @@ pub(in crate::requests) fn address(file: &RequestFile, write: &Request, differs:
         differs(part)
             && source.is_some_and(|it| it.is_keyed && it.method == write.method && it.url == write.url)
     };
-    if parts.iter().any(is_created) || write.parts().any(continues_session) {
-        return Address::Keyed;
-    }
     // These methods act on what their URL names. If the service has ids in its paths, a key in the body is only a value.
     let is_only_a_value = write.method != "POST"
         && !write.url.iter().any(differs)
         && reads.iter().all(|read| read.iter().any(|segment| segment.contains(KEY)));
+    let is_of_collection = reads.iter().any(|read| read.starts_with(&path));
+    if parts.iter().any(is_created) && (!is_only_a_value || is_of_collection)
+        || write.parts().any(continues_session)
+    {
+        return Address::Keyed;
+    }
     if is_keyed(file, write, differs) && !is_only_a_value { Address::Keyed } else { Address::Implicit }
 }
 

@@ -174,6 +174,7 @@ fn a_key_that_is_only_a_value_names_no_object() {
     };
     for write in [
         "PATCH /users/alice\n\n{\"name\": \"{{key}}\"}",
+        "PUT /users/alice\n\n{\"team\": {{make.response.body.id}}}",
         "POST /notes/update\n\n{\"title\": \"{{key}}\", \"id\": 1}",
         "DELETE /notes?id=1&by={{key}}",
         "PUT /notes\n\n{\"id\": 1, \"folder\": {{make.response.body.id}}}",

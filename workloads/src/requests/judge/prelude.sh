@@ -109,12 +109,19 @@ values() {
         { show($0) }' | decode '\\u[0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f][0-9A-Fa-f]|\\["\\/]'
 }
 
-# lines NAME: prints each line of an answer after its path, such as `.line 7`, and each tag, such as `.line 7.part 2`.
+# lines NAME: prints each line of an answer after its path, such as `.line 7`, and each tag, such as `.p.tag 7.part 2`.
 lines() {
-    tr -d '\r' <"$dir/$1.body" | awk -F '>' '{
-        print ".line " NR "=" $0
-        for (at = 1; at <= NF; at++) if (at < NF || $at != "") print ".line " NR ".part " at "=" $at (at < NF ? ">" : "")
+    tr -d '\r' <"$dir/$1.body" | awk '{ print ".line " NR "=" $0 }'
+    tr -d '\r' <"$dir/$1.body" | awk -v RS='<' 'NR > 1 {
+        name = $0; sub(/[^A-Za-z0-9\/].*/, "", name); tags[name]++
+        for (at = split($0, parts, /[>\n]/); at > 0; at--) print "." name ".tag " tags[name] ".part " at "=" parts[at]
     }'
+}
+
+# shape NAME: prints the names and flags at the top of a JSON object. They tell a result from a refusal with status 200.
+shape() {
+    values "$1" | sed -nE "s/$key//g; s/$dates//g; s/^(\.[^.=0-9][^.=]*)(=(true|false|null)\$)?.*/\1\2/p" | sort -u | tr -d '\n'
+    echo " $1"
 }
 
 field() { values "$1" | start="$2=" awk 'index($0, ENVIRON["start"]) == 1 { print substr($0, length(ENVIRON["start"]) + 1); exit }'; }

@@ -135,8 +135,7 @@ impl<'a, 't> Script<'a, 't> {
                 Kind::Once => {
                     format!(r#"; grep -qE '409|412|400|422' "$dir/{name}.status" || succeeded {name}"#)
                 }
-                Kind::Read => format!("; answered {name}"),
-                Kind::Write => String::new(),
+                Kind::Read | Kind::Write => format!("; answered {name}"),
             };
             format!("    {}{check}\n", send(file, step, &name))
         };
@@ -178,7 +177,7 @@ impl<'a, 't> Script<'a, 't> {
         let replay = self.spec.samples(order).first().and_then(|it| it.trial.writes.first());
         for (place, step) in order.writes.iter().enumerate() {
             let label = LABELS[self.scenario.writes.iter().position(|it| it == step).unwrap_or(0)];
-            commands.extend([label.to_owned(), self.settle()]);
+            commands.extend([label.to_owned(), format!(r#"shape {label} >>"$dir/shapes""#), self.settle()]);
             if place == 0 && replay.is_some_and(Exchange::is_success) {
                 commands.push(format!("succeeded {label}"));
             }
@@ -186,7 +185,25 @@ impl<'a, 't> Script<'a, 't> {
         format!("    {}; result\n", commands.join("; "))
     }
 
+    /// The commands that skip a try if a write is answered otherwise than in the orders, as it was not in the race.
+    fn shape_checks(&self) -> String {
+        let replays =
+            Vec::from_iter(self.case.orders().into_iter().flat_map(|order| self.spec.samples(&order)));
+        let is_usual = |own: &Exchange| {
+            own.is_success()
+                && replays
+                    .iter()
+                    .flat_map(|it| &it.trial.writes)
+                    .any(|it| it.step == own.step && it.form == own.form)
+        };
+        let labels = LABELS.iter().enumerate().filter(|(at, _)| self.write(*at).is_some_and(is_usual));
+        labels
+            .map(|(_, label)| format!("    grep -aqxF -- \"$(shape {label})\" \"$dir/shapes\" || continue\n"))
+            .collect()
+    }
+
     fn main(&self) -> String {
+        let shape_checks = self.shape_checks();
         let orders = String::from_iter(self.case.orders().iter().map(|order| self.order(order)));
         let tries = match self.proof {
             Proof::Recurred { wrong, tries, .. } => TRIES_MIN.max(EXPECTED_FAILURES * tries / wrong.max(1)),
@@ -217,18 +234,21 @@ if [ "$(in_order)" != "$orders" ]; then
     exit 3
 fi
 {doubt}
+refusals=0
 for try in $(seq {tries}); do
     prepare
     if [ $((try % 2)) = 1 ]; then at_once {race} 0; else at_once {race} {delay:.4}; fi
     if [ "$(outcome first) $(outcome second)" != '{first} {second}' ]; then
         ! grep -q 500 "$dir/first.status" "$dir/second.status" || doubt='a write got the status 500'
+        [ "$(outcome first)$(outcome second)" != refusedrefused ] || refusals=$((refusals + 1))
         continue
     fi
-    got=$(result) || exit 2
+{shape_checks}    got=$(result) || exit 2
     printf '%s\n' "$orders" | grep -aqxF -- "$got" && continue
     printf 'At once, in try %s, on the key %s:\n%s\n' "$try" "$key" "$got"
     exit 1
 done
+[ $((2 * refusals)) -le "$try" ] || doubt='both writes were refused in most tries'
 if [ -n "$doubt" ]; then
     echo "This script cannot tell whether the race is gone, because $doubt. Run Ordeal again."
     exit 3
@@ -243,9 +263,13 @@ fn dotted(path: &[String]) -> String {
     String::from_iter(path.iter().map(|step| format!(".{step}")))
 }
 
-/// The name of the files with the answer to a request.
 fn name(file: &RequestFile, request: usize) -> String {
-    word(&file.requests[request].name)
+    answer_name(&file.requests[request].name)
+}
+
+/// The name of the files with the answer to a request.
+fn answer_name(request: &str) -> String {
+    word(request) + if LABELS.contains(&request) { "_" } else { "" }
 }
 
 /// A name without anything that a shell would read. That of a recorded run may be any text.
@@ -305,12 +329,12 @@ fn shell_word(file: &RequestFile, step: Step, part: &Part) -> String {
         }
         Part::Answer(it) => match &it.place {
             Place::Body(path) if path.is_empty() => {
-                format!(r#"sed 's/^"//; s/"$//' "$dir/{}.body""#, word(&it.request))
+                format!(r#"sed 's/^"//; s/"$//' "$dir/{}.body""#, answer_name(&it.request))
             }
-            Place::Body(path) => format!("field {} {}", word(&it.request), quoted(&dotted(path))),
-            Place::Header(name) => format!("header {} {}", word(&it.request), quoted(name)),
-            Place::Cookie(name) => format!("cookie {} {}", word(&it.request), quoted(name)),
-            Place::Form(name) => format!("form {} {}", word(&it.request), quoted(name)),
+            Place::Body(path) => format!("field {} {}", answer_name(&it.request), quoted(&dotted(path))),
+            Place::Header(name) => format!("header {} {}", answer_name(&it.request), quoted(name)),
+            Place::Cookie(name) => format!("cookie {} {}", answer_name(&it.request), quoted(name)),
+            Place::Form(name) => format!("form {} {}", answer_name(&it.request), quoted(name)),
             // The script has ended before.
             Place::Query(_) => "false".to_owned(),
         },

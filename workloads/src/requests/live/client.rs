@@ -192,7 +192,7 @@ impl RequestClient {
             })?;
         let unreadable = |why| Failure::Unknown(HttpError::NoAnswer(why).to_string());
         let body = unpacked(body, &headers).map_err(unreadable)?;
-        let text = String::from_utf8_lossy(&body);
+        let text = String::from_utf8_lossy(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&body));
         let bytes = text.len();
         // Without a length, the death of a server looks like the end of its answer.
         let may_be_cut = !has_length(&headers) && !matches!(status, 204 | 304);

@@ -30,10 +30,12 @@ pub(super) fn job(session: &Session, reads: &[usize], writes: &[usize]) -> Job {
     let mut actions =
         Vec::from_iter(lead.iter().map(|step| send(Role::Lead, step.request, step.n)).chain(probes()));
     // One write may need another, and a third may undo that.
-    let pairs =
-        writes.iter().flat_map(|first| writes.iter().map(move |second| [first, second])).take(PAIRS_MAX);
-    for &write in writes.iter().chain(pairs.flatten()) {
-        actions.extend([send(Role::Aside, write, 1)].into_iter().chain(probes()));
+    let pairs = writes
+        .iter()
+        .flat_map(|first| writes.iter().map(move |second| [first, second].into_iter().zip(tour::RACE_NS)))
+        .take(PAIRS_MAX);
+    for (&write, n) in writes.iter().map(|write| (write, 1)).chain(pairs.flatten()) {
+        actions.extend([send(Role::Aside, write, n)].into_iter().chain(probes()));
     }
     Job::new(session.fresh_key(), Purpose::Proof, actions)
 }

@@ -10,7 +10,7 @@ use crate::requests::judge::spec::Specification;
 use crate::requests::trial::{Sequence, Step};
 
 /// The `{{n}}` of the two writes of a race. The writes before it count from 1.
-const RACE_NS: [u32; 2] = [10, 20];
+pub(super) const RACE_NS: [u32; 2] = [10, 20];
 /// The most writes before a race, besides those that lead up to a limit.
 const PREFIX_MAX: usize = 3;
 /// The highest limit on the repeats of a write that is found.

@@ -14,12 +14,13 @@ import threading
 import time
 from contextlib import nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs, quote
+from urllib.parse import parse_qs, quote, unquote
 
 TRAITS = sys.argv[1].split(",")
 NOTES = {"1": [7]}
 IDS = itertools.count(10**24 if "long-ids" in TRAITS else 2)
 READS = itertools.count()
+WRITES = itertools.count()
 LOCK = threading.Lock()
 TOKEN = "MARK+issued/Token=="
 CSRF = "MARK+csrf/Token=="
@@ -29,7 +30,9 @@ print("started with", TOKEN, dict(os.environ), sys.argv, flush=True)
 def shown(note):
     total = sum(note)
     if "page" in TRAITS:
-        return f'<html>\n<input name="csrf" value="MARK{os.urandom(4).hex()}1"><p>Total: {total}</p>\n</html>'
+        tips = "<li>A tip</li>\n" * (os.urandom(1)[0] % 3)
+        token = f'<input name="csrf" value="MARK{os.urandom(4).hex()}1">'
+        return f"<html>\n<title>{len(note) > 0}</title>\n{tips}<p>Total: {total}{token}</p>\n</html>"
     forms = {
         "number": total,
         "large": {"text": "x" * 300_000, "total": total},
@@ -51,6 +54,7 @@ class Handler(BaseHTTPRequestHandler):
     def route(self, body):
         path = self.path.split("?")[0].split("/")
         cookies = dict(re.findall(r"([\w-]+)=([^;]*)", self.headers["Cookie"] or ""))
+        print("cookies", [unquote(it) for it in cookies.values()], file=sys.stderr, flush=True)
         if path[1] == "form":
             page = f'<form><input value="{CSRF.replace("+", "&#43;")}" type=hidden name="authenticity_token"></form>'
             return 200, page, [f"XSRF-TOKEN={quote(CSRF, safe='')}; Path=/; Secure"]
@@ -80,12 +84,23 @@ class Handler(BaseHTTPRequestHandler):
                 threading.Event().wait()
             if path[-1] == "receipt":
                 return (200, str(sum(NOTES[name])), []) if NOTES[name] and name != "1" else (404, "{}", [])
-            return 200, shown(NOTES[name]), []
+            if path[-1] == "bonus":
+                return 200, str(sum(n for n in NOTES[name] if n >= 10)), []
+            return 200, "\ufeff" * ("bom" in TRAITS) + shown(NOTES[name]), []
+        if "throttled" in TRAITS:
+            arrival = next(WRITES)
+            time.sleep(0.2)
+            if next(WRITES) != arrival + 1:
+                return 429, "{}", []
+        if "soft" in TRAITS and "racy" not in TRAITS and LOCK.locked():
+            return 200, '{"errors": ["conflict"]}', []
         with nullcontext() if "racy" in TRAITS else LOCK:
             before = NOTES[name]
             # Long enough for a rival on a busy machine.
             time.sleep(0.02 if "racy" in TRAITS else 0.005)
             NOTES[name] = [*before, int(self.path.partition("n=")[2].split("&")[0] or 1)]
+        if "soft" in TRAITS:
+            return 200, '{"data": 1}', []
         return 201 if "created" in TRAITS else 204, "", []
 
     def do_GET(self):

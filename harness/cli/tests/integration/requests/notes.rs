@@ -69,11 +69,14 @@ fn a_race_is_not_hidden_by_a_large_page_or_by_a_read_that_needs_a_write() {
     beside(&folder(NOTES), "large,racy", "$audit").exits(1);
     let receipt = format!("{NOTES}### receipt\nGET /mine/receipt");
     beside(&folder(&receipt), "mine,coarse,racy", "$audit").exits(1).prints("receipt → ");
+    let bonus = format!("{NOTES}### bonus\nGET /mine/bonus");
+    beside(&folder(&bonus), "mine,coarse,racy", "$audit").exits(1).prints("bonus → ");
 }
 
 #[test]
 fn a_service_that_is_picky_or_terse_is_valid() {
     beside(&folder(NOTES), "long-ids,gzip", "$audit").exits(0);
+    beside(&folder(NOTES), "bom,rows", "$audit").exits(0);
 }
 
 #[test]
@@ -91,6 +94,12 @@ fn the_script_sees_a_race_in_pages_numbers_and_lists() {
     for traits in ["page", "number", "list", "long-numbers", "token-field"] {
         check_script(NOTES, traits, 0);
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_script_accepts_a_fix_that_refuses_with_status_200() {
+    check_script(&NOTES.replace("### note", "### first").replace("{{note", "{{first"), "soft", 0);
 }
 
 #[test]
@@ -112,6 +121,7 @@ fn a_script_that_cannot_see_the_race_never_says_that_it_is_gone() {
     beside(&folder, "racy", script).exits(1);
     beside(&folder, "number,racy", "sh run/race-1.sh").exits(3).prints("sees no effect");
     beside(&folder, "racy,created", "sh run/race-1.sh").exits(1);
+    beside(&folder, "throttled,racy", "sh run/race-1.sh").exits(3).prints("refused in most tries");
     beside(&folder, "token,racy", "sh run/race-1.sh").exits(2).logs("got the status 401");
 }
 

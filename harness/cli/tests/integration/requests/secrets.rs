@@ -9,6 +9,7 @@ use crate::common::{Folder, Printed, is_in_use, wait_for};
 
 const REQUESTS: &str = r#"@base = {{$dotenv HOOK}}
 # @header Authorization: Bearer {{login.response.body.$.value}}
+# @header Cookie: shop=MARKfixedCookie1; remember=MARKfixed%2BCookie2
 # @header X-Customer: MARKfixedHeader
 # @header X-Short-Token: {{$dotenv SHORT}}
 # @header X-From: {{$processEnv FROM_PROCESS}} {{private}}
