@@ -151,6 +151,8 @@ pub(super) fn check(file: &RequestFile) -> Result<(), String> {
     let implicit_reads = of_kind(Kind::Read).filter(|it| !it.is_keyed && may_be_implicit(it));
     let implicit_paths = Vec::from_iter(implicit_reads.map(|it| segments(file, it, differs)));
     let mut unkeyed = Vec::new();
+    // Only the run can tell whether these name a key. If the file is refused anyway, the one message has them too.
+    let mut beside_reads = Vec::new();
     for request in &file.requests {
         let is_replacing_setup =
             request.kind == Kind::Setup && ["PUT", "PATCH", "DELETE"].contains(&&*request.method);
@@ -168,11 +170,13 @@ pub(super) fn check(file: &RequestFile) -> Result<(), String> {
             || !implicit_paths.iter().any(|read| is_near(request, &address, &path, read))
         {
             unkeyed.push(request);
+        } else if !implicit_paths.iter().any(|read| path.starts_with(read)) {
+            beside_reads.push(request);
         }
     }
     let has_read = of_kind(Kind::Read).any(|it| it.is_keyed) || !implicit_paths.is_empty();
     if !unkeyed.is_empty() || (!has_read && of_kind(Kind::Read).count() > 0) {
-        unkeyed.extend(of_kind(Kind::Read).filter(|_| !has_read));
+        unkeyed.extend(of_kind(Kind::Read).filter(|_| !has_read).chain(beside_reads));
         return Err(refusal(file, &unkeyed));
     }
     if of_kind(Kind::Write).count() == 0 {
