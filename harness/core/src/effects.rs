@@ -69,10 +69,10 @@ pub struct Effects {
 }
 
 impl Effects {
-    /// The field in which the result of [`crate::Fault::inject`] gives [`Effects::latency_us`].
+    /// The field in which the result of [`crate::Nemesis::inject`] gives [`Effects::latency_us`].
     pub const LATENCY_US: &str = "latency_us";
 
-    /// These effects on the nodes and links in `installed`, the result of [`crate::Fault::inject`].
+    /// These effects on the nodes and links in `installed`, the result of [`crate::Nemesis::inject`].
     pub fn new(effects: &[Effect], installed: &Value) -> Self {
         let installed = names::named(installed);
         let places = |effect: Effect| match effect {

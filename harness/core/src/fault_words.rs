@@ -24,7 +24,7 @@ pub enum Hit {
     ManyLinks(usize),
 }
 
-/// Describes an injection of this fault, from the data that [`crate::Fault::inject`] returned.
+/// Describes an injection of this fault, from the data that [`crate::Nemesis::inject`] returned.
 pub fn fault_in_words(fault: &str, installed: &Value) -> String {
     fault_in_words_with(fault, installed, &|nodes| nodes.join(" "))
 }

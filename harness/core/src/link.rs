@@ -26,7 +26,7 @@ pub trait Fabric: Send + Sync {
     /// several owners on one link combine.
     ///
     /// # Errors
-    /// If this network has no user-space switch: see [`crate::Fault::needs_switch`].
+    /// If this network has no user-space switch: see [`crate::FaultProfile::needs_switch`].
     fn set(&self, owner: &'static str, from: End, to: End, rule: LinkRule) -> Result<(), String>;
 
     /// Removes all rules of one owner, if there are any. Packets that are already delayed still arrive as planned.

@@ -138,7 +138,7 @@ impl FaultParser {
     fn step_of(&self, clause: &Clause) -> Result<FaultStep, PlanError> {
         let clause = &clause.on_request();
         let fault = self.kinds[clause.kind.name].clone().map_err(PlanError::Invalid)?;
-        let (asked, setting) = (Asked { clause, fault: &*fault }, setting(&self.plan, &*self.target));
+        let (asked, setting) = (Asked { clause, fault: &fault }, setting(&self.plan, &*self.target));
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
         let args = ordeal_nemesis::arguments(&asked, &mut rng, setting, &self.target.topology())
             .map_err(PlanError::Invalid)?;

@@ -53,7 +53,7 @@ impl PossibleFaults {
             match usable(clause.kind, context, plan, &**target) {
                 Ok(fault) => {
                     // A default fault may name a role that the target lacks.
-                    let alone = [Asked { clause, fault: &*fault }];
+                    let alone = [Asked { clause, fault: &fault }];
                     if !requested.are_defaults()
                         || ordeal_nemesis::schedule_with_roles(&alone, setting, &target.topology()).is_ok()
                     {
@@ -85,7 +85,7 @@ impl PossibleFaults {
     }
 
     pub(crate) fn asked(&self) -> Vec<Asked<'_>> {
-        self.faults.iter().map(|(clause, fault)| Asked { clause, fault: &**fault }).collect()
+        self.faults.iter().map(|(clause, fault)| Asked { clause, fault }).collect()
     }
 }
 

@@ -141,7 +141,7 @@ fn replace_faults(
         };
         plan.fault_kinds.push(name.to_owned());
         if !clause.words.is_empty() {
-            let asked = Asked { clause: &clause.on_request(), fault: &*fault };
+            let asked = Asked { clause: &clause.on_request(), fault: &fault };
             let args =
                 ordeal_nemesis::arguments(&asked, &mut rng, setting(plan, &**target), &target.topology());
             let args = args.map_err(wrong)?;

@@ -33,7 +33,7 @@ impl From<ArgsError> for FaultError {
     }
 }
 
-/// For the methods of [`ordeal_core::Fault`].
+/// For the methods of [`crate::Fault`].
 impl From<ArgsError> for String {
     fn from(error: ArgsError) -> Self {
         error.to_string()

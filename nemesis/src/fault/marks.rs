@@ -73,7 +73,7 @@ mod tests {
     fn edited_marks_are_checked() {
         let limit = |node: usize, most: usize| json!({ "minority": [{ "nodes": [node], "most": most }] });
         let kill = crate::registry::find("kill").unwrap();
-        let check = |args: Value| check(&Marks::parse(&args).map_err(|e| e.to_string())?, &kill, 3);
+        let check = |args: Value| check(&Marks::parse(&args).map_err(|e| e.to_string())?, kill, 3);
         assert!(check(json!({ "adaptive": true })).is_err() && check(json!({ "primaries": [0] })).is_err());
         assert_eq!(check(limit(2, 1)), Ok(()));
         for wrong in [json!({ "pick": "any" }), json!({ "among": [] }), limit(3, 1), limit(2, 0)] {

@@ -18,7 +18,7 @@ fn plan(text: &str, duration_ms: u64, seed: u64) -> Result<Vec<FaultStep>, Strin
         Arc::new(FaultContext { joining: 2, version: Some("1".to_owned()), ..FaultContext::default() });
     let faults: Vec<_> = clauses.iter().map(|clause| clause.kind.build(&context)).collect();
     let asked: Vec<Asked<'_>> =
-        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &*fault }).collect();
+        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault }).collect();
     schedule(&asked, Setting { duration_ms, seed, nodes: 5, joining: 2, has_primary: true })
 }
 
@@ -246,7 +246,7 @@ fn with_roles(text: &str, joining: usize, seed: u64) -> Vec<FaultStep> {
     let context = Arc::new(FaultContext { joining, ..FaultContext::default() });
     let faults: Vec<_> = clauses.iter().map(|clause| clause.kind.build(&context)).collect();
     let asked: Vec<Asked<'_>> =
-        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault: &*fault }).collect();
+        clauses.iter().zip(&faults).map(|(clause, fault)| Asked { clause, fault }).collect();
     let topology = Topology::new(vec![Role::new("api", 0..2), Role::new("db", 2..7)]);
     let setting = Setting { duration_ms: 30_000, seed, nodes: 7, joining, has_primary: true };
     let steps = schedule_at_pace(&asked, setting, &topology, Pace::Paced).unwrap();

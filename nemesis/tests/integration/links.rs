@@ -116,7 +116,7 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         assert!(!reorder.probe(&cluster).await.proved, "jitter reorders datagrams too");
         assert!(heal(&delay, &cluster).await.proved && heal(&reorder, &cluster).await.proved);
         for (fault, args) in &all {
-            let (_, probe) = inject(&**fault, &cluster, args.clone()).await.unwrap();
+            let (_, probe) = inject(fault, &cluster, args.clone()).await.unwrap();
             assert!(probe.proved, "{}", probe.seen);
         }
         assert!(inject(&partition, &cluster, one).await.unwrap().1.proved);
@@ -125,12 +125,12 @@ fn effects_of_other_faults_are_neither_claimed_nor_held_against_a_fault() {
         }
         assert!(heal(&partition, &cluster).await.proved, "some datagrams arrive despite the other faults");
         for (fault, _) in &all {
-            let probe = heal(&**fault, &cluster).await;
+            let probe = heal(fault, &cluster).await;
             // The effects of two faults with similar shares can't be distinguished.
             assert!(probe.proved || probe.seen["links"].is_null(), "{}", probe.seen);
         }
         for (fault, _) in &all {
-            assert!(heal(&**fault, &cluster).await.proved, "without other faults, healing is proved");
+            assert!(heal(fault, &cluster).await.proved, "without other faults, healing is proved");
         }
     });
 }

@@ -188,7 +188,7 @@ fn a_rolling_restart_restarts_one_node_after_another() {
         assert!(!probe.proved && installed["turns"][0]["already_down"] == true, "{installed}");
         assert!(cluster.init_pid(0).is_none());
         for fault in [&kill, &fault, &fault] {
-            assert!(heal(&*fault, &cluster).await.proved);
+            assert!(heal(fault, &cluster).await.proved);
         }
     });
 }

@@ -121,7 +121,7 @@ async fn try_all(
         let Ok(fault) = &trial.fault else { continue };
         tracing::info!(fault = fault.name(), done, of = order.len(), "trying");
         let words = trial.clause.words.clone();
-        let tried = try_one(&**fault, words, rng, (live, cluster), in_real_time(READY)).await;
+        let tried = try_one(fault, words, rng, (live, cluster), in_real_time(READY)).await;
         if let Some(why) = &tried.failed {
             complain(&format!("{}: {why}", fault.name()));
         }

@@ -179,7 +179,7 @@ impl Prepared {
                 let tried = tokio::select! {
                     biased;
                     never = watch_for_stalls(&mut has_stalled) => match never {},
-                    tried = try_one(&**fault, words.clone(), rng, (live, cluster), PATIENCE) => tried,
+                    tried = try_one(fault, words.clone(), rng, (live, cluster), PATIENCE) => tried,
                 };
                 let Some(why) = tried.failed else { break };
                 failures += usize::from(!has_stalled);

@@ -291,9 +291,9 @@ impl Trials {
 
 /// The output of an operation. A large body is recorded as text, which takes far less memory wherever a history is read.
 /// So is one with a number that other readers would round.
-pub(super) fn recorded(status: u16, body: Value) -> Value {
-    let text = exact::text(&body);
-    if exact::is_plain(&body) && (body.is_string() || text.len() <= STRUCTURED_BYTES_MAX) {
+pub(super) fn recorded(status: u16, body: &Value) -> Value {
+    let text = exact::text(body);
+    if exact::is_plain(body) && (body.is_string() || text.len() <= STRUCTURED_BYTES_MAX) {
         json!({ "status": status, "body": body })
     } else {
         json!({ "status": status, "json": text })

@@ -74,7 +74,7 @@ impl<'a> Script<'a> {
             None => wanted.clone(),
         };
         let fault = build(clause.kind).map_err(unavailable)?;
-        let asked = Asked { clause: &clause.on_request(), fault: &*fault };
+        let asked = Asked { clause: &clause.on_request(), fault: &fault };
         match arguments(&asked, &mut self.rng, *setting, topology) {
             Ok(args) => {
                 Ok(FaultStep { at_ms: 0, for_ms: 0, fault: fault.name().to_owned(), args, trigger: None })

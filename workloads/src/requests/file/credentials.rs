@@ -178,7 +178,7 @@ fn fields(text: &str) -> Vec<(String, Range<usize>)> {
                 (Some(value), ..) => found.push((name.to_owned(), value.range())),
                 // Such a number is a count.
                 (.., Some(number)) if !name.ends_with("okens") => {
-                    found.push((name.to_owned(), number.range()))
+                    found.push((name.to_owned(), number.range()));
                 }
                 _ => {}
             }

@@ -74,7 +74,7 @@ impl Variables<'_> {
             match syntax {
                 _ if is_encoded => push_text(&mut template, &Encoding::Percent.apply(before)),
                 Syntax::Form => {
-                    push_text(&mut template, &utf8_percent_encode(before, NOT_IN_URL).to_string())
+                    push_text(&mut template, &utf8_percent_encode(before, NOT_IN_URL).to_string());
                 }
                 _ => push_text(&mut template, before),
             }

@@ -155,7 +155,7 @@ impl<'a, 't> Script<'a, 't> {
             let label = self.scenario.writes.iter().position(|it| it == step).map(|at| LABELS[at].to_owned());
             let _ = write!(text, "\n    show {}", label.unwrap_or(name(file, step.request)));
             paths.iter().for_each(|path| {
-                text += &format!(" {}", quoted(&dotted(path).replace(char::is_control, "")))
+                text += &format!(" {}", quoted(&dotted(path).replace(char::is_control, "")));
             });
         }
         text + "\n    echo\n}\n"

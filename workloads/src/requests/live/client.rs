@@ -69,7 +69,7 @@ impl Client for RequestClient {
             match effect {
                 _ if !is_decision(status) => Failure::Unknown(self.quote(&answer, &key)).outcome(effect),
                 Effect::Mutation if status >= 400 => Outcome::Fail(self.quote(&answer, &key)),
-                _ => Outcome::Ok(recorded(status, self.masked(&answer, &key))),
+                _ => Outcome::Ok(recorded(status, &self.masked(&answer, &key))),
             }
         })
     }
