@@ -293,7 +293,7 @@ impl Trials {
 /// So is one with a number that other readers would round.
 pub(super) fn recorded(status: u16, body: &Value) -> Value {
     let text = exact::text(body);
-    if exact::is_plain(body) && (body.is_string() || text.len() <= STRUCTURED_BYTES_MAX) {
+    if (body.is_string() || text.len() <= STRUCTURED_BYTES_MAX) && exact::is_plain(body) {
         json!({ "status": status, "body": body })
     } else {
         json!({ "status": status, "json": text })
