@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Plan, Settings};
 use serde::{Deserialize, Serialize};
 
 /// What a worker is to do besides following its plan.
@@ -30,28 +29,11 @@ impl FaultShare {
     /// The share of a worker that is alone.
     pub const ALL: FaultShare = FaultShare { part: 1, parts: 1, tried: BTreeSet::new() };
 
-    /// The share of a worker with this plan and this order. Plans of earlier releases have it among their settings.
-    pub fn of(plan: &Plan, order: Option<&Order>) -> FaultShare {
-        if let Some(Order::TryOnly(share)) = order {
-            return share.clone();
+    /// The share of a worker with this order.
+    pub fn of(order: Option<&Order>) -> FaultShare {
+        match order {
+            Some(Order::TryOnly(share)) => share.clone(),
+            _ => FaultShare::ALL,
         }
-        let settings = Settings::of(plan);
-        let (part, parts) = settings.suite_part.unwrap_or((1, 1));
-        FaultShare { part, parts, tried: settings.suite_done.unwrap_or_default() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_plan_of_an_earlier_release_keeps_its_share() {
-        let mut plan = Plan::nothing("command", "stack");
-        assert_eq!(FaultShare::of(&plan, None), FaultShare::ALL);
-        plan.promise.insert("suite-part".to_owned(), "2/3".to_owned());
-        plan.promise.insert("suite-done".to_owned(), "[7,9]".to_owned());
-        assert_eq!(FaultShare::of(&plan, None), FaultShare { part: 2, parts: 3, tried: [7, 9].into() });
-        assert_eq!(FaultShare::of(&plan, Some(&Order::TryOnly(FaultShare::ALL))), FaultShare::ALL);
     }
 }

@@ -8,6 +8,12 @@ pub struct Words {
     left: Vec<String>,
 }
 
+impl FromIterator<String> for Words {
+    fn from_iter<I: IntoIterator<Item = String>>(words: I) -> Self {
+        Words { left: words.into_iter().collect() }
+    }
+}
+
 impl Words {
     /// Splits a list at its commas.
     pub fn parse(text: &str) -> Self {

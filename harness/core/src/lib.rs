@@ -51,7 +51,6 @@ mod operator_status;
 mod pace;
 mod pages;
 mod plan;
-mod plan_settings;
 mod properties;
 mod race;
 mod reach;
@@ -69,6 +68,7 @@ pub mod speed;
 mod split;
 mod stages;
 mod step;
+pub mod stored;
 pub mod suite;
 mod target;
 mod test_event;
@@ -76,7 +76,6 @@ mod time_limit;
 mod timeline;
 mod topology;
 mod trigger;
-mod typed_plan;
 mod upsets;
 mod verdict;
 mod workload;
@@ -126,7 +125,7 @@ pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Ou
 pub use operator_status::{OperatorState, OperatorStatus};
 pub use pace::Condition;
 pub use pages::{begin_page, watch_pages};
-pub use plan::{Check, CheckTime, FaultStep, PLAN_VERSION, Plan, newer};
+pub use plan::{Check, CheckTime, PLAN_VERSION, Plan, newer};
 pub use properties::{Properties, Reads};
 pub use race::{RACE_PROBABILITY, Race, Turn};
 pub use reach::Reach;
@@ -138,10 +137,12 @@ pub use scheduler::{
     Decision, Expectation, FixedPlan, Observation, Order, PacedPlan, Scheduler, StepFacts, Wait, WriteOutage,
     outage_ms_min, scheduler_for, scheduler_with,
 };
-pub use settings::{Availability, Damage, SettingError, Settings, TIME_MS_MAX};
+pub use settings::{Availability, Damage, NamedSteps, SettingError, Settings, TIME_MS_MAX};
 pub use split::words;
-pub use stages::{BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageSpan};
-pub use step::{LONG_FAULT_MS, Step};
+pub use stages::{
+    BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, StageSpan, Stages,
+};
+pub use step::{FaultStep, LONG_FAULT_MS};
 pub use target::{
     Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, URL_TARGET, Versions,
 };
@@ -150,7 +151,6 @@ pub use time_limit::TimeLimit;
 pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
-pub use typed_plan::TypedPlan;
 pub use upsets::upset_nodes;
 pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
 pub use workload::{EndState, LaterProbes, PROBE_EVENT, ProbeHost, Probes, Promise, Workload};

@@ -39,27 +39,24 @@ macro_rules! marks {
         }
 
         impl Marks {
-            pub(super) const NAMES: &[&str] = &[$(stringify!($field)),*];
-
-            /// Reads the marks among stored arguments, which users may have edited.
-            ///
-            /// # Errors
-            /// The first that cannot be read.
-            pub fn parse(args: &Value) -> Result<Marks, MarkError> {
-                Ok(Marks { $($field: read(args, stringify!($field), $expected)?,)* })
+            /// Takes the marks out of arguments, which users may have edited.
+            pub(crate) fn take_from(args: &mut Value) -> Result<Marks, MarkError> {
+                let marks = Marks { $($field: read(args, stringify!($field), $expected)?,)* };
+                if let Some(fields) = args.as_object_mut() {
+                    $(fields.remove(stringify!($field));)*
+                }
+                Ok(marks)
             }
 
-            /// The same for a step that was accepted. A mark that cannot be read counts as not set.
+            /// The marks among the arguments that a history has recorded. One that cannot be read counts as not set.
             pub fn of(args: &Value) -> Marks {
                 Marks { $($field: read(args, stringify!($field), $expected).unwrap_or_default(),)* }
             }
 
-            /// Replaces the marks among stored arguments. One that is the same keeps its spelling.
-            pub fn store(&self, args: &mut Value) {
-                let stored = Marks::of(args);
-                $(if self.$field != stored.$field {
-                    let is_set = self.$field != <$type>::default();
-                    write(args, stringify!($field), is_set.then(|| json!(self.$field)));
+            /// Writes those that are set among these arguments.
+            pub(crate) fn add_to(&self, args: &mut Value) {
+                $(if self.$field != <$type>::default() && (args.is_object() || args.is_null()) {
+                    args[stringify!($field)] = json!(self.$field);
                 })*
             }
         }
@@ -128,13 +125,6 @@ pub struct MinorityLimit {
 }
 
 impl Marks {
-    /// Changes the marks among stored arguments.
-    pub fn edit(args: &mut Value, change: impl FnOnce(&mut Marks)) {
-        let mut marks = Marks::of(args);
-        change(&mut marks);
-        marks.store(args);
-    }
-
     /// Whether the step waits for the system, before it begins or ends.
     pub fn has_conditions(&self) -> bool {
         self.after.is_some() || self.until.is_some()
@@ -169,12 +159,4 @@ fn read<'a, T: Deserialize<'a> + Default>(
         Value::Array(_) | Value::Object(_) => MarkError::Malformed { name, expected, why },
         _ => MarkError::Unexpected { name, expected, found: found.clone() },
     })
-}
-
-fn write(args: &mut Value, name: &str, mark: Option<Value>) {
-    match (args, mark) {
-        (args @ (Value::Null | Value::Object(_)), Some(mark)) => args[name] = mark,
-        (Value::Object(fields), None) => _ = fields.remove(name),
-        _ => {}
-    }
 }

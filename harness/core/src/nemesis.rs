@@ -6,8 +6,7 @@ use serde_json::Value;
 
 use super::arming::Arming;
 use super::scenario::CallSequence;
-use super::step::Step;
-use crate::{BoxFuture, Cluster, Effect, Lock, Probe};
+use crate::{BoxFuture, Cluster, Effect, FaultStep, Lock, Probe};
 
 /// What a call to a fault returns.
 pub type FaultFuture<'a, T> = BoxFuture<'a, Result<T, FaultError>>;
@@ -21,14 +20,14 @@ pub trait Nemesis: Send + Sync {
     fn set_up<'a>(&'a self, cluster: &'a dyn Cluster, stage: SetupStage) -> FaultFuture<'a, ()>;
 
     /// Finds the target that a step selects now, and leaves the cluster as it is.
-    fn aim<'a>(&'a self, cluster: &'a dyn Cluster, step: &'a Step) -> FaultFuture<'a, Aimed>;
+    fn aim<'a>(&'a self, cluster: &'a dyn Cluster, step: &'a FaultStep) -> FaultFuture<'a, Aimed>;
 
     /// Injects a step, and returns what it did, for the history. A fault that waits for a point does so for half of the
     /// step's duration or, with `arming`, until it is disarmed. Must not be cancelled.
     fn inject<'a>(
         &'a self,
         cluster: &'a dyn Cluster,
-        step: &'a Step,
+        step: &'a FaultStep,
         arming: Option<Arc<Arming>>,
     ) -> FaultFuture<'a, Value>;
 
@@ -78,7 +77,7 @@ pub enum SetupStage {
 #[derive(Clone, Debug)]
 pub struct Aimed {
     /// Its step, with selections such as `primary` resolved to nodes.
-    pub step: Step,
+    pub step: FaultStep,
     /// What it holds until it is healed.
     pub locks: Vec<Lock>,
     /// What it does to its nodes or links.

@@ -1,15 +1,15 @@
 //! The plan: everything that a run is meant to do, as plain data that can be read, edited and repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::json;
 
-use crate::{Trigger, names};
+use crate::{FaultStep, SettingError, Settings, Stages, TimeLimit};
 
-/// The format version of `plan.json`. In version 1, the arguments of faults number nodes from 0; later versions name
-/// them.
-pub const PLAN_VERSION: u32 = 2;
+/// The format version of `plan.json`.
+pub const PLAN_VERSION: u32 = 3;
 
 /// The workload of a plan of `ordeal test`. The suite is its [load command](Plan::load_command).
 pub const SUITE: &str = "suite";
@@ -31,10 +31,12 @@ pub struct Plan {
     /// Settings of the target, e.g. `binary` or `read-mode`.
     #[serde(default)]
     pub options: BTreeMap<String, String>,
-    /// The guarantees of the system that the workload lets users configure, e.g. `level` or `lease-ms`, and
-    /// the settings that a run of any workload can have, e.g. `speed`.
+    /// The guarantees of the system that the workload lets users configure, e.g. `level` or `lease-ms`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promise: BTreeMap<String, String>,
+    /// The settings that a run of any workload can have.
+    #[serde(default, serialize_with = "only_those_set")]
+    pub settings: Settings,
     /// The number of initial members.
     pub nodes: usize,
     /// The number of nodes that can join during the run.
@@ -69,11 +71,22 @@ pub struct Plan {
     /// with the reason.
     #[serde(default)]
     pub faults_skipped: BTreeMap<String, String>,
+    /// The stages that the faults were planned in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stages: Option<Stages>,
     /// The schedule of faults.
     pub faults: Vec<FaultStep>,
     /// The user's own programs that check the system or the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<Check>,
+}
+
+fn only_those_set<S: Serializer>(settings: &Settings, to: S) -> Result<S::Ok, S::Error> {
+    let mut fields = json!(settings);
+    if let Some(fields) = fields.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    fields.serialize(to)
 }
 
 /// A program in any language that checks a system or a run.
@@ -113,6 +126,9 @@ impl Plan {
     /// The name of the promise that says which nodes answer: `all` or `primary`.
     pub const ANSWERS: &'static str = "answers";
 
+    /// The name of the promise that says for which faults of a load command the cluster is prepared.
+    pub const PREPARE: &'static str = "prepare";
+
     /// Whether nodes other than the primary refuse clients.
     pub fn only_primary_answers(&self) -> bool {
         self.promise.get(Plan::ANSWERS).is_some_and(|nodes| nodes == "primary")
@@ -124,29 +140,82 @@ impl Plan {
         self.checks.iter().find(|check| has_command && check.name == Plan::LOAD)
     }
 
-    /// Reads a plan of this version or an older one.
-    ///
-    /// # Errors
-    /// Why the plan cannot be read, in one sentence.
-    pub fn from_json(text: &str) -> Result<Plan, String> {
-        let value: Value = serde_json::from_str(text).map_err(|e| format!("not a plan: {e}"))?;
-        let version = value.get("version").and_then(Value::as_u64).unwrap_or(1);
-        if version > u64::from(PLAN_VERSION) {
-            return Err(newer("plan", version, PLAN_VERSION));
-        }
-        // Parsed from the text again, because its errors have line numbers.
-        let mut plan: Plan = serde_json::from_str(text).map_err(|e| format!("not a plan: {e}"))?;
-        plan.version = PLAN_VERSION;
-        plan.faults.iter_mut().for_each(|step| step.args = names::numbered(&step.args));
-        Ok(plan)
+    /// The contents of `plan.json`, which [`stored::plan`](crate::stored::plan()) reads.
+    pub fn to_json(&self) -> String {
+        // Cannot fail: the plan is plain data with string keys.
+        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
 
-    /// The contents of `plan.json`, in which nodes have names.
-    pub fn to_json(&self) -> String {
-        let mut plan = self.clone();
-        plan.faults.iter_mut().for_each(|step| step.args = names::named(&step.args));
-        // Cannot fail: the plan is plain data with string keys.
-        serde_json::to_string_pretty(&plan).unwrap_or_default() + "\n"
+    /// Applies `--promise NAME=TEXT`, which is a setting or else a promise for the workload.
+    ///
+    /// # Errors
+    /// If the text of a setting cannot be read.
+    pub fn set_promise(&mut self, name: &str, text: &str) -> Result<(), SettingError> {
+        if !self.settings.set(name, text)? {
+            self.promise.insert(name.to_owned(), text.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Removes what the planner has recorded about the stages, for a plan that gets other steps.
+    pub fn forget_stages(&mut self) {
+        self.stages = None;
+        self.settings.missing_groups = None;
+    }
+
+    /// How much faster than real time the run is. All its times are those that the system sees.
+    pub fn speed(&self) -> u32 {
+        self.settings.speed.unwrap_or(1)
+    }
+
+    /// Changes [`Plan::speed`].
+    pub fn set_speed(&mut self, factor: u32) {
+        self.settings.speed = (factor > 1).then_some(factor);
+    }
+
+    /// The timeout for all nodes to become ready, which is at least the promised time for recovery. It does not become
+    /// shorter in a faster run.
+    pub fn ready_timeout(&self) -> Duration {
+        let recovery_ms = self.settings.recovery_ms.unwrap_or(0);
+        Duration::from_millis(self.ready_timeout_ms.max(recovery_ms)).saturating_mul(self.speed())
+    }
+
+    /// How long a healed system gets to free its locks, and to be left with one primary. Neither shows any progress, so
+    /// without a promise it gets as long as a system that does.
+    pub fn recovery_wait(&self) -> Duration {
+        match self.settings.recovery_ms {
+            Some(ms) => Duration::from_millis(ms).saturating_mul(self.speed()),
+            None => TimeLimit::chosen(self.ready_timeout()).bound(),
+        }
+    }
+
+    /// The longest duration of the load with faults.
+    pub fn load_limit_ms(&self) -> u64 {
+        let extra_ms = if self.is_paced() { self.settings.extra_ms.unwrap_or(0) } else { 0 };
+        self.duration_ms.saturating_add(extra_ms)
+    }
+
+    /// How long after the healing this check may still fail, if it only has to hold eventually.
+    pub fn within_ms(&self, check: &Check) -> Option<u64> {
+        if check.when != CheckTime::Healed {
+            return None;
+        }
+        self.settings.within_ms.as_ref()?.get(&check.name).copied()
+    }
+
+    /// Lets the check of this name fail for this long after the healing.
+    pub fn set_within_ms(&mut self, check: &str, ms: u64) {
+        self.settings.within_ms.get_or_insert_default().insert(check.to_owned(), ms);
+    }
+
+    /// Whether its faults have conditions.
+    pub fn is_paced(&self) -> bool {
+        self.faults.iter().any(|step| step.marks.has_conditions()) || self.has_scenarios()
+    }
+
+    /// Whether its faults are steps of scenarios.
+    pub fn has_scenarios(&self) -> bool {
+        self.faults.iter().any(|step| step.marks.scenario.is_some())
     }
 
     /// An empty plan: one node, no operations and no faults.
@@ -158,6 +227,7 @@ impl Plan {
             bug: None,
             options: BTreeMap::new(),
             promise: BTreeMap::new(),
+            settings: Settings::default(),
             nodes: 1,
             joining: 0,
             regions: None,
@@ -172,6 +242,7 @@ impl Plan {
             seed: 0,
             fault_kinds: Vec::new(),
             faults_skipped: BTreeMap::new(),
+            stages: None,
             faults: Vec::new(),
             checks: Vec::new(),
         }
@@ -194,57 +265,26 @@ pub fn newer(what: &str, version: u64, known: u32) -> String {
     format!("a {what} of version {version}, written by a later ordeal; this one reads versions up to {known}")
 }
 
-/// One fault of a plan.
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct FaultStep {
-    /// When to inject it, in milliseconds after the load with faults starts. With a trigger: when to start waiting for
-    /// it.
-    pub at_ms: u64,
-    /// How long it lasts, in milliseconds.
-    pub for_ms: u64,
-    /// Its kind, e.g. `partition`.
-    pub fault: String,
-    /// The fault's own arguments, such as its nodes, and the conditions `after` and `until`.
-    pub args: Value,
-    /// The event after which to inject it; default: inject it at `at_ms`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trigger: Option<Trigger>,
-}
-
-impl FaultStep {
-    /// When it ends, if it is injected at `at_ms`.
-    pub fn end_ms(&self) -> u64 {
-        self.at_ms.saturating_add(self.for_ms)
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
-    fn nodes_have_names_in_files_and_numbers_in_older_ones() {
-        let step = |args| FaultStep { at_ms: 1, for_ms: 2, fault: "kill".to_owned(), args, trigger: None };
-        let plan =
-            Plan { faults: vec![step(json!({"nodes": [0, 2]}))], ..Plan::nothing("patients", "memory") };
-        let text = plan.to_json();
-        assert_eq!(
-            serde_json::from_str::<Value>(&text).unwrap()["faults"][0]["args"],
-            json!({"nodes": ["n1", "n3"]})
-        );
-        assert_eq!(Plan::from_json(&text), Ok(plan.clone()));
-        let first = serde_json::to_string(&Plan { version: 1, ..plan.clone() }).unwrap();
-        assert_eq!(Plan::from_json(&first), Ok(plan));
+    fn a_plan_at_normal_speed_does_not_mention_it() {
+        let normal = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
+        let mut plan = normal.clone();
+        plan.set_speed(5);
+        assert_eq!((plan.speed(), plan.ready_timeout().as_secs()), (5, 10));
+        plan.set_speed(1);
+        assert_eq!(plan, normal);
     }
 
     #[test]
-    fn a_later_version_is_refused_in_one_sentence() {
-        let later = Plan::from_json(r#"{"version": 9, "something": "new"}"#).unwrap_err();
-        assert_eq!(later, "a plan of version 9, written by a later ordeal; this one reads versions up to 2");
-        assert!(Plan::from_json("{}").unwrap_err().contains("missing field"));
+    fn a_run_waits_for_the_promised_recovery() {
+        let mut plan = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
+        for (promised, seconds) in [("1s", 2), ("2m", 120)] {
+            plan.set_promise(Settings::RECOVERY, promised).unwrap();
+            assert_eq!(plan.ready_timeout().as_secs(), seconds);
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 pub use self::paced::{PacedPlan, StepFacts, scheduler_for, scheduler_with};
 pub use self::service::{WriteOutage, outage_ms_min};
-use crate::{Condition, Event, FaultStep, Step};
+use crate::{Condition, Event, FaultStep};
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
 pub trait Scheduler: Send {
@@ -178,7 +178,7 @@ pub struct FixedPlan {
 /// one before it.
 #[derive(Debug, Default)]
 struct Lane {
-    steps: VecDeque<Step>,
+    steps: VecDeque<FaultStep>,
     is_busy: bool,
     any_injected: bool,
 }
@@ -186,13 +186,9 @@ struct Lane {
 impl FixedPlan {
     /// Follows these steps, which are sorted by time.
     pub fn new(steps: &[FaultStep]) -> Self {
-        FixedPlan::of(&Vec::from_iter(steps.iter().map(Step::of)))
-    }
-
-    fn of(steps: &[Step]) -> Self {
         let mut lanes: Vec<Lane> = Vec::new();
         for step in steps {
-            let precedes = |last: &Step| {
+            let precedes = |last: &FaultStep| {
                 (&last.fault, &last.trigger) == (&step.fault, &step.trigger) && last.end_ms() <= step.at_ms
             };
             match lanes.iter_mut().find(|lane| lane.steps.back().is_some_and(precedes)) {
@@ -204,12 +200,12 @@ impl FixedPlan {
     }
 
     /// The next step of each lane.
-    fn upcoming(&self) -> impl Iterator<Item = &Step> {
+    fn upcoming(&self) -> impl Iterator<Item = &FaultStep> {
         self.lanes.iter().filter_map(|lane| lane.steps.front())
     }
 
     /// The steps before this time that have not been ordered.
-    fn left_before(&self, at_ms: u64) -> impl Iterator<Item = &Step> {
+    fn left_before(&self, at_ms: u64) -> impl Iterator<Item = &FaultStep> {
         self.lanes.iter().flat_map(move |lane| lane.steps.iter().take_while(move |step| step.at_ms < at_ms))
     }
 
@@ -229,7 +225,7 @@ impl Scheduler for FixedPlan {
         };
         lane.is_busy = true;
         let is_last_chance = !lane.any_injected && lane.steps.is_empty();
-        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step.stored()) })
+        Decision::Inject(Order { is_last_chance, ..Order::new(tag, step) })
     }
 
     fn observe(&mut self, observation: Observation<'_>) {
@@ -246,7 +242,7 @@ mod tests {
     use super::*;
 
     fn step(fault: &str, at_ms: u64) -> FaultStep {
-        FaultStep { at_ms, for_ms: 10, fault: fault.to_owned(), args: ().into(), trigger: None }
+        FaultStep::new(fault, ().into(), at_ms, 10)
     }
 
     fn order(tag: usize, step: &FaultStep, is_last_chance: bool) -> Decision {

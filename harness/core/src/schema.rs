@@ -1,9 +1,8 @@
 //! JSON Schemas of the files in a run directory, derived from the types that read and write them.
 
 use schemars::{JsonSchema, schema_for};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::settings::Settings;
 use crate::{Event, Plan, VerdictFile};
 
 /// A line of `history.jsonl`.
@@ -20,10 +19,6 @@ struct Line {
 /// The schema of `plan.json`.
 pub fn plan() -> Value {
     let mut schema = schema_for!(Plan).to_value();
-    for (name, about) in Settings::ALL {
-        let setting = json!({ "type": "string", "description": about.trim() });
-        schema["properties"]["promise"]["properties"][name] = setting;
-    }
     schema["$defs"]["FaultStep"]["properties"]["args"]["properties"] = crate::pace::schema();
     schema
 }
@@ -40,12 +35,14 @@ pub fn verdict() -> Value {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn settings_and_conditions_are_described() {
         let schema = plan();
-        assert_eq!(schema["properties"]["promise"]["properties"]["speed"]["type"], "string");
+        assert!(schema["$defs"]["Settings"]["properties"]["speed"]["description"].is_string());
         let args = &schema["$defs"]["FaultStep"]["properties"]["args"];
         assert_eq!(args["properties"]["until"]["enum"], json!(["writes", "new-primary", "ready", "service"]));
         assert!(args["description"].is_string(), "it is the definition that the plan refers to");

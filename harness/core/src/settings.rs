@@ -1,153 +1,116 @@
-//! The settings of a run that its plan stores as texts among the workload's promises.
-//!
-//! Only this file knows those texts. To add a setting, add a row to the table.
+//! The settings that a run has whatever its workload, and their spelling in `--promise`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use crate::{DiskModel, Plan, arguments, speed};
+use serde::{Deserialize, Serialize};
+
+use crate::{DiskModel, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
+const BURST_CLIENTS_MAX: u16 = 256;
+const IN_SERVICE_MAX: f64 = 0.9;
 
-/// A setting whose text cannot be read.
+/// A promise whose text cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the promise `{name}`: {expected}")]
 pub struct SettingError {
-    /// The setting.
-    pub name: &'static str,
+    /// The promise.
+    pub name: String,
     /// What was expected instead.
     pub expected: String,
 }
 
-/// Defines [`Settings`] from rows `field: type = name, parser, writer;`.
-macro_rules! settings {
-    ($($(#[doc = $about:literal])+ $field:ident: $type:ty = $name:expr, $parse:expr, $write:expr;)*) => {
-        /// The settings that a run has whatever its workload. `None`: not set.
-        #[derive(Clone, Debug, Default, PartialEq)]
-        pub struct Settings {
-            $($(#[doc = $about])+ pub $field: Option<$type>,)*
-        }
+/// The settings that a run has whatever its workload. Each may be missing.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Settings {
+    /// The share of operations that must succeed.
+    pub availability: Option<Availability>,
+    /// Whether operations that succeed slowly count towards `--max-outage`, as they do by default.
+    pub slow_is_outage: Option<bool>,
+    /// What a node does with damaged files.
+    pub damage: Option<Damage>,
+    /// How soon after the healing every node serves clients, locks are free and one node leads.
+    pub recovery_ms: Option<u64>,
+    /// How soon the other nodes accept writes again when one is lost. New plans take it from their target.
+    pub failover_ms: Option<u64>,
+    /// For how long after the healing each of these checks may still fail.
+    pub within_ms: Option<BTreeMap<String, u64>>,
+    /// Whether a member was stuck in an earlier run of the plan, so that it is a violation now.
+    pub stuck_before: Option<bool>,
+    /// The least time that a start has before a crash test calls it a hang, unless the trial has its own.
+    pub hang_ms: Option<u64>,
 
-        impl Settings {
-            /// The name and the description of each.
-            pub const ALL: &[(&str, &str)] = &[$(($name, concat!($($about),+))),*];
+    /// How much faster than real time the run is: from 1 to 50.
+    pub speed: Option<u32>,
+    /// By how much waiting for the conditions of faults may prolong the load.
+    pub extra_ms: Option<u64>,
+    /// The share of the load for which a paced schedule leaves the system in service: from 0 to 0.9.
+    pub in_service: Option<f64>,
+    /// Whether a load with scenarios rests unless a step needs operations.
+    pub bursts: Option<bool>,
+    /// How many more clients use one node for a moment during the warm-up: up to 256.
+    pub burst_clients: Option<u16>,
+    /// How many more clients use a node that a step slows down, if not as many as in the burst: up to 256.
+    pub spike_clients: Option<u16>,
+    /// What a power loss may leave on the nodes' disks. Without it, `ext4` with no write-back.
+    pub disk: Option<DiskModel>,
 
-            /// Sets the setting of this name, if there is one.
-            fn set(&mut self, name: &str, text: &str) -> Result<(), SettingError> {
-                $(if name == $name {
-                    let value = $parse(text).map_err(|expected| SettingError { name: $name, expected })?;
-                    self.$field = Some(value);
-                })*
-                Ok(())
-            }
+    /// The named groups of which no fault can be injected.
+    pub missing_groups: Option<Vec<String>>,
+    /// The kinds of fault that the system does not claim to survive.
+    pub unclaimed: Option<Vec<String>>,
+    /// The steps of each clause that the user has named. One of each must take effect.
+    pub named_steps: Option<Vec<NamedSteps>>,
 
-            /// Replaces the plan's settings with these. One that is the same keeps its spelling.
-            pub fn store(&self, plan: &mut Plan) {
-                let stored = Settings::of(plan);
-                $(match &self.$field {
-                    same if *same == stored.$field => None,
-                    Some(value) => plan.promise.insert($name.to_owned(), $write(value)),
-                    None => plan.promise.remove($name),
-                };)*
-            }
+    /// The digest of each container image.
+    pub images: Option<BTreeMap<String, String>>,
+    /// The digest of the Compose file with the values of its variables.
+    pub compose: Option<String>,
+    /// The Compose files, relative to the target's folder, if not only the target's own.
+    pub compose_files: Option<Vec<String>>,
+    /// The services of the Compose files that are left out.
+    pub compose_without: Option<Vec<String>>,
+    /// The only services of the Compose files that start, with their dependencies.
+    pub compose_services: Option<Vec<String>>,
 
-            /// These settings, with those that are set in `other` in their place.
-            #[must_use]
-            pub fn overridden_by(self, other: Settings) -> Settings {
-                Settings { $($field: other.$field.or(self.$field),)* }
-            }
-        }
-    };
+    /// The file of `--requests`.
+    pub requests: Option<String>,
+    /// The pairs of its writes that `--known` accepts.
+    pub known: Option<Vec<String>>,
+
+    /// The service in which a test suite runs.
+    pub suite_in: Option<String>,
+    /// The command that prepares each fresh stack for a test suite.
+    pub suite_setup: Option<String>,
+    /// Further answers with which a stack refuses a request of a test suite.
+    pub suite_refusals: Option<Vec<String>>,
+    /// Whether the process of a test suite replaces a broken connection before its next test.
+    pub suite_reconnects: Option<bool>,
+    /// How soon after a fault a stack has completed or undone each write of a test suite.
+    pub suite_completes_ms: Option<u64>,
 }
 
-settings! {
-    /// How much faster than real time the run is: a whole number from 1 to 50.
-    speed: u32 = Plan::SPEED, speed::parse, u32::to_string;
-    /// By how many milliseconds waiting for the conditions of faults may prolong the load.
-    extra_ms: u64 = Plan::EXTRA_MS, parse_extra_ms, u64::to_string;
-    /// Whether a load with scenarios rests unless a step needs operations: `true` or `false`.
-    bursts: bool = "bursts", parse_flag, bool::to_string;
-    /// How many more clients use one node for a moment during the warm-up: up to 256.
-    burst_clients: u16 = Settings::BURST_CLIENTS, parse_burst_clients, u16::to_string;
-    /// How many more clients use a node that a step slows down, if not as many as in the burst: up to 256.
-    spike_clients: u16 = "spike-clients", parse_burst_clients, u16::to_string;
-    /// The stages in the order of time, which each run records itself: `["NAME","NAME"]`.
-    stages: Vec<String> = Settings::STAGES, parse_list, write_json;
-    /// The stages that the run lacks as a whole or in part, which it records itself: `[["NAME","REMEDY"]]`.
-    stages_left_out: Vec<(String, String)> = Settings::STAGES_LEFT_OUT, parse_pairs, write_json;
-    /// The named groups of which no fault can be injected, which each run records itself: `NAME,NAME`.
-    missing_groups: Vec<String> = "missing-groups", parse_names, write_names;
-    /// Whether a member was stuck in an earlier run of the plan, so that it is a violation now: `true` or `false`.
-    stuck_before: bool = Settings::STUCK_BEFORE, parse_flag, bool::to_string;
-    /// The share of the load for which a paced schedule leaves the system in service: from `0%` to `90%`.
-    in_service: f64 = Settings::IN_SERVICE, parse_in_service, write_percent;
-    /// For how long after the healing each of these checks may still fail: `CHECK=MS,CHECK=MS`.
-    within_ms: Vec<(String, u64)> = Plan::WITHIN_MS, parse_within_ms, write_within_ms;
-    /// The digests of the container images, which each run records itself: `NAME=DIGEST, NAME=DIGEST`.
-    images: BTreeMap<String, String> = Plan::IMAGES, parse_images, write_images;
-    /// The digest of the Compose file with the values of its variables, which each run records itself.
-    compose: String = Plan::COMPOSE, any_text, String::clone;
-    /// The Compose files, relative to the target's folder, if not only the target's own: `["FILE","FILE"]`.
-    compose_files: Vec<String> = Settings::COMPOSE_FILES, parse_list, write_json;
-    /// The services of the Compose files that are left out: `NAME,NAME`.
-    compose_without: Vec<String> = Settings::COMPOSE_WITHOUT, parse_names, write_names;
-    /// The only services of the Compose files that start, with their dependencies: `NAME,NAME`.
-    compose_services: Vec<String> = Settings::COMPOSE_SERVICES, parse_names, write_names;
-    /// The file of `--requests`.
-    requests: String = "requests", any_text, String::clone;
-    /// The pairs of its writes that `--known` accepts: `["PAIR","PAIR"]`.
-    known: Vec<String> = "known", parse_list, write_json;
-    /// The service in which a test suite runs.
-    suite_in: String = Settings::SUITE_IN, any_text, String::clone;
-    /// The command that prepares each fresh stack for a test suite.
-    suite_setup: String = "suite-setup", any_text, String::clone;
-    /// Further answers with which a stack refuses a request of a test suite: `["FORM","FORM"]`.
-    suite_refusals: Vec<String> = "suite-refusals", parse_list, write_json;
-    /// Whether the process of a test suite replaces a broken connection before its next test: `true` or `false`.
-    suite_reconnects: bool = Settings::SUITE_RECONNECTS, parse_flag, bool::to_string;
-    /// How soon after a fault a stack has completed or undone each write of a test suite: a duration, such as `30s`.
-    suite_completes_ms: u64 = Settings::SUITE_COMPLETES, parse_recovery, write_recovery;
-    /// The part of the faults that this stack of a test suite tries, only in plans of earlier releases: `PART/PARTS`.
-    suite_part: (u64, u64) = "suite-part", parse_part, write_part;
-    /// The ids of the faults at calls that earlier stacks have tried, only in plans of earlier releases: `[ID,ID]`.
-    suite_done: BTreeSet<u64> = "suite-done", parse_ids, write_json;
-    /// The groups of faults that a load command injects itself, as for `--prepare`.
-    prepare: String = Plan::PREPARE, any_text, String::clone;
-    /// The share of operations that must succeed: `total`, or a number from 0 to 1.
-    availability: Availability = Settings::AVAILABILITY, Availability::parse, Availability::text;
-    /// Whether operations that succeed slowly count towards `--max-outage`: `true`, as without it, or `false`.
-    slow_is_outage: bool = "slow-is-outage", parse_flag, bool::to_string;
-    /// What a node does with damaged files: `any`, or `handled`: it may refuse them, but has no runtime error.
-    damage: Damage = Settings::DAMAGE, Damage::parse, Damage::text;
-    /// How soon after the healing every node serves clients, locks are free and one node leads: a duration, such as `30s`.
-    recovery_ms: u64 = Settings::RECOVERY, parse_recovery, write_recovery;
-    /// How soon the other nodes accept writes again when one is lost: a duration. New plans take it from their target.
-    failover_ms: u64 = "failover", parse_recovery, write_recovery;
-    /// The least time that a start has before a crash test calls it a hang, only in plans of earlier releases: a duration.
-    hang_ms: u64 = "hang", parse_recovery, write_recovery;
-    /// The kinds of fault that the system does not claim to survive, which each run records itself: `NAME,NAME`.
-    unclaimed: Vec<String> = Settings::UNCLAIMED, parse_names, write_names;
-    /// Steps of which one each must take effect, by kind and `at_ms`, which each run records itself: `NAME=MS+MS,NAME=MS`.
-    named_steps: Vec<(String, Vec<u64>)> = "named-steps", parse_steps, write_steps;
-    /// What a power loss may leave on the nodes' disks: `ext4` or `strict`. Without it, `ext4` with no write-back.
-    disk: DiskModel = "disk", |text| DiskModel::parse(text).map_err(|e| e.to_string()), DiskModel::to_string;
+/// The steps that one clause of `--faults` has become.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NamedSteps {
+    /// Their kind of fault.
+    pub fault: String,
+    /// The time of each.
+    pub at_ms: Vec<u64>,
 }
 
 impl Settings {
-    /// The name of [`Settings::in_service`].
-    pub const IN_SERVICE: &str = "in-service";
+    /// The name of [`Settings::extra_ms`] in `--promise`.
+    pub const EXTRA_MS: &str = "extra-ms";
     /// The name of [`Settings::stuck_before`].
     pub const STUCK_BEFORE: &str = "stuck-before";
     /// The name of [`Settings::availability`].
     pub const AVAILABILITY: &str = "availability";
-    /// The name of [`Settings::compose_files`].
-    pub const COMPOSE_FILES: &str = "compose-files";
-    /// The name of [`Settings::compose_without`].
-    pub const COMPOSE_WITHOUT: &str = "compose-without";
-    /// The name of [`Settings::compose_services`].
-    pub const COMPOSE_SERVICES: &str = "compose-services";
-    /// The name of [`Settings::suite_in`].
-    pub const SUITE_IN: &str = "suite-in";
     /// The name of [`Settings::suite_reconnects`].
     pub const SUITE_RECONNECTS: &str = "suite-reconnects";
     /// The name of [`Settings::suite_completes_ms`].
@@ -156,47 +119,59 @@ impl Settings {
     pub const DAMAGE: &str = "damage";
     /// The name of [`Settings::recovery_ms`].
     pub const RECOVERY: &str = "recovery";
-    /// The name of [`Settings::unclaimed`].
-    pub const UNCLAIMED: &str = "unclaimed";
     /// The name of [`Settings::burst_clients`].
     pub const BURST_CLIENTS: &str = "burst-clients";
-    /// The name of [`Settings::stages`].
-    pub const STAGES: &str = "stages";
-    /// The name of [`Settings::stages_left_out`].
-    pub const STAGES_LEFT_OUT: &str = "stages-left-out";
     /// The settings that are promises of a system, which its manifest may make.
     pub const PROMISED: [&str; 4] =
         [Settings::AVAILABILITY, Settings::BURST_CLIENTS, Settings::DAMAGE, Settings::RECOVERY];
 
-    /// Reads the settings among these promises.
+    /// Applies `--promise NAME=TEXT`. Returns whether a setting has that name.
     ///
     /// # Errors
-    /// The first that cannot be read.
-    pub fn parse(promise: &BTreeMap<String, String>) -> Result<Settings, SettingError> {
-        let mut settings = Settings::default();
-        promise.iter().try_for_each(|(name, text)| settings.set(name, text))?;
-        Ok(settings)
+    /// If the text cannot be read.
+    pub fn set(&mut self, name: &str, text: &str) -> Result<bool, SettingError> {
+        self.parse_into(name, text).map_err(|expected| SettingError { name: name.to_owned(), expected })
     }
 
-    /// The settings of a plan that was accepted. One that cannot be read counts as not set.
-    pub fn of(plan: &Plan) -> Settings {
-        let mut settings = Settings::default();
-        plan.promise.iter().for_each(|(name, text)| _ = settings.set(name, text));
-        settings
+    fn parse_into(&mut self, name: &str, text: &str) -> Result<bool, String> {
+        match name {
+            Settings::AVAILABILITY => self.availability = Some(Availability::parse(text)?),
+            "slow-is-outage" => self.slow_is_outage = Some(parse_flag(text)?),
+            Settings::DAMAGE => self.damage = Some(Damage::parse(text)?),
+            Settings::RECOVERY => self.recovery_ms = Some(parse_duration_ms(text)?),
+            "failover" => self.failover_ms = Some(parse_duration_ms(text)?),
+            "within-ms" => self.within_ms.get_or_insert_default().extend(parse_within_ms(text)?),
+            Settings::STUCK_BEFORE => self.stuck_before = Some(parse_flag(text)?),
+            "speed" => self.speed = Some(speed::parse(text)?),
+            Settings::EXTRA_MS => self.extra_ms = Some(parse_ms(text)?),
+            "in-service" => self.in_service = Some(parse_in_service(text)?),
+            "bursts" => self.bursts = Some(parse_flag(text)?),
+            Settings::BURST_CLIENTS => self.burst_clients = Some(parse_clients(text)?),
+            "spike-clients" => self.spike_clients = Some(parse_clients(text)?),
+            "disk" => self.disk = Some(DiskModel::parse(text).map_err(|error| error.to_string())?),
+            Settings::SUITE_RECONNECTS => self.suite_reconnects = Some(parse_flag(text)?),
+            Settings::SUITE_COMPLETES => self.suite_completes_ms = Some(parse_duration_ms(text)?),
+            _ => return Ok(false),
+        }
+        Ok(true)
     }
 
-    /// Changes the settings of a plan.
-    pub fn edit(plan: &mut Plan, change: impl FnOnce(&mut Settings)) {
-        let mut settings = Settings::of(plan);
-        change(&mut settings);
-        settings.store(plan);
-    }
-
-    /// Removes what the planner has recorded about the stages, for a plan that gets other steps.
-    pub fn forget_stages(&mut self) {
-        self.stages = None;
-        self.stages_left_out = None;
-        self.missing_groups = None;
+    /// The first field whose value `--promise` would refuse. Users may have edited the plan.
+    pub fn out_of_range(&self) -> Option<&'static str> {
+        let fits = [
+            ("availability", self.availability.is_none_or(|it| (0.0..=1.0).contains(&it.share()))),
+            ("recovery_ms", self.recovery_ms.is_none_or(is_duration)),
+            ("failover_ms", self.failover_ms.is_none_or(is_duration)),
+            ("within_ms", self.within_ms.iter().flatten().all(|(_, ms)| *ms <= TIME_MS_MAX)),
+            ("hang_ms", self.hang_ms.is_none_or(is_duration)),
+            ("speed", self.speed.is_none_or(|factor| (1..=speed::MAX).contains(&factor))),
+            ("extra_ms", self.extra_ms.is_none_or(|ms| ms <= TIME_MS_MAX)),
+            ("in_service", self.in_service.is_none_or(|share| (0.0..=IN_SERVICE_MAX).contains(&share))),
+            ("burst_clients", self.burst_clients.is_none_or(|clients| clients <= BURST_CLIENTS_MAX)),
+            ("spike_clients", self.spike_clients.is_none_or(|clients| clients <= BURST_CLIENTS_MAX)),
+            ("suite_completes_ms", self.suite_completes_ms.is_none_or(is_duration)),
+        ];
+        fits.into_iter().find(|(_, fits)| !fits).map(|(name, _)| name)
     }
 
     /// Whether time is faster than real time.
@@ -206,11 +181,14 @@ impl Settings {
 }
 
 /// How many operations must succeed.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase", expecting = "expected \"total\" or a number from 0 to 1")]
 pub enum Availability {
     /// All.
     Total,
     /// This share, from 0 to 1.
+    #[serde(untagged)]
     Share(f64),
 }
 
@@ -234,17 +212,12 @@ impl Availability {
             Availability::Share(share) => share,
         }
     }
-
-    fn text(&self) -> String {
-        match self {
-            Availability::Total => "total".to_owned(),
-            Availability::Share(share) => share.to_string(),
-        }
-    }
 }
 
 /// What a node does with damaged files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Damage {
     /// Anything.
     Any,
@@ -269,234 +242,74 @@ impl Damage {
             Damage::Handled => "handled",
         }
     }
-
-    fn text(&self) -> String {
-        self.name().to_owned()
-    }
-}
-
-fn any_text(text: &str) -> Result<String, String> {
-    Ok(text.to_owned())
 }
 
 fn parse_flag(text: &str) -> Result<bool, String> {
     text.parse().map_err(|_| "expected true or false".to_owned())
 }
 
-fn parse_burst_clients(text: &str) -> Result<u16, String> {
-    let clients = text.parse().ok().filter(|clients| *clients <= 256);
-    clients.ok_or_else(|| format!("expected a number of clients from 0 to 256, not `{text}`"))
+fn parse_clients(text: &str) -> Result<u16, String> {
+    let clients = text.parse().ok().filter(|clients| *clients <= BURST_CLIENTS_MAX);
+    clients.ok_or_else(|| format!("expected a number of clients from 0 to {BURST_CLIENTS_MAX}, not `{text}`"))
 }
 
-fn parse_extra_ms(text: &str) -> Result<u64, String> {
+fn parse_ms(text: &str) -> Result<u64, String> {
     let ms = text.parse().ok().filter(|ms| *ms <= TIME_MS_MAX);
     ms.ok_or_else(|| format!("expected a number of milliseconds, up to a week, not `{text}`"))
 }
 
 fn parse_in_service(text: &str) -> Result<f64, String> {
-    let share = arguments::share(text).filter(|share| *share <= 0.9);
+    let share = arguments::share(text).filter(|share| *share <= IN_SERVICE_MAX);
     share.ok_or_else(|| format!("expected a share from 0% to 90%, not `{text}`"))
 }
 
-fn write_percent(share: &f64) -> String {
-    format!("{:.0}%", share * 100.0)
+fn is_duration(ms: u64) -> bool {
+    (1..=TIME_MS_MAX).contains(&ms)
 }
 
-fn parse_names(text: &str) -> Result<Vec<String>, String> {
-    Ok(text.split(',').map(|name| name.trim().to_owned()).collect())
-}
-
-fn write_names(names: &[String]) -> String {
-    names.join(",")
-}
-
-fn parse_list(text: &str) -> Result<Vec<String>, String> {
-    serde_json::from_str(text).map_err(|_| format!("expected a JSON list of strings, not `{text}`"))
-}
-
-fn parse_pairs(text: &str) -> Result<Vec<(String, String)>, String> {
-    serde_json::from_str(text).map_err(|_| format!("expected a JSON list of pairs of strings, not `{text}`"))
-}
-
-fn write_json(value: &impl serde::Serialize) -> String {
-    serde_json::json!(value).to_string()
-}
-
-fn parse_part(text: &str) -> Result<(u64, u64), String> {
-    let numbers = text.split_once('/').and_then(|(part, parts)| part.parse().ok().zip(parts.parse().ok()));
-    let part = numbers.filter(|(part, parts)| (1..=*parts).contains(part));
-    part.ok_or_else(|| format!("expected a part and the number of parts, like 3/20, not `{text}`"))
-}
-
-fn write_part((part, parts): &(u64, u64)) -> String {
-    format!("{part}/{parts}")
-}
-
-fn parse_ids(text: &str) -> Result<BTreeSet<u64>, String> {
-    serde_json::from_str(text).map_err(|_| format!("expected a JSON list of numbers, not `{text}`"))
-}
-
-fn parse_steps(text: &str) -> Result<Vec<(String, Vec<u64>)>, String> {
-    let steps = |text: &str| {
-        let (kind, times) = text.split_once('=')?;
-        Some((kind.to_owned(), times.split('+').map(|ms| ms.parse().ok()).collect::<Option<_>>()?))
-    };
-    let steps: Option<_> = text.split(',').map(steps).collect();
-    steps.ok_or_else(|| format!("expected NAME=MS+MS, with commas between them, not `{text}`"))
-}
-
-fn write_steps(steps: &[(String, Vec<u64>)]) -> String {
-    let times = |times: &[u64]| times.iter().map(u64::to_string).collect::<Vec<_>>().join("+");
-    steps.iter().map(|(kind, at_ms)| format!("{kind}={}", times(at_ms))).collect::<Vec<_>>().join(",")
-}
-
-fn parse_recovery(text: &str) -> Result<u64, String> {
-    let ms =
-        arguments::time_us(text).map(|us| us.div_ceil(1_000)).filter(|ms| (1..=TIME_MS_MAX).contains(ms));
+pub(crate) fn parse_duration_ms(text: &str) -> Result<u64, String> {
+    let ms = arguments::time_us(text).map(|us| us.div_ceil(1_000)).filter(|ms| is_duration(*ms));
     ms.ok_or_else(|| format!("expected a duration like 30s or 2m, above 0 and up to a week, not `{text}`"))
 }
 
-fn write_recovery(ms: &u64) -> String {
-    if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
-}
-
 fn parse_within_ms(text: &str) -> Result<Vec<(String, u64)>, String> {
-    let times = Plan::read_within_ms(text)?;
-    match times.iter().all(|(_, ms)| *ms <= TIME_MS_MAX) {
-        true => Ok(times.into_iter().map(|(check, ms)| (check.to_owned(), ms)).collect()),
-        false => Err(format!("expected at most a week, not `{text}`")),
+    let mut times = Vec::new();
+    for time in text.split(',') {
+        let Some((check, ms)) = time.split_once('=') else {
+            return Err(format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"));
+        };
+        times.push((check.to_owned(), parse_ms(ms)?));
     }
-}
-
-fn write_within_ms(times: &[(String, u64)]) -> String {
-    times.iter().map(|(check, ms)| format!("{check}={ms}")).collect::<Vec<_>>().join(",")
-}
-
-fn parse_images(text: &str) -> Result<BTreeMap<String, String>, String> {
-    let images = text.split(", ").filter_map(|image| image.rsplit_once('='));
-    Ok(images.map(|(name, digest)| (name.to_owned(), digest.to_owned())).collect())
-}
-
-fn write_images(images: &BTreeMap<String, String>) -> String {
-    images.iter().map(|(name, digest)| format!("{name}={digest}")).collect::<Vec<_>>().join(", ")
-}
-
-impl Plan {
-    /// The name of the setting in [`Plan::promise`] that says how much faster than real time the run is.
-    pub const SPEED: &'static str = "speed";
-
-    /// The name of the setting that says by how many milliseconds waiting for conditions may prolong the load.
-    pub const EXTRA_MS: &'static str = "extra-ms";
-
-    /// The name of the setting that lists the checks that only have to hold eventually, as `NAME=MS,NAME=MS`.
-    pub const WITHIN_MS: &'static str = "within-ms";
-
-    /// The name of the setting that records the container images of a run, as `NAME=DIGEST, NAME=DIGEST`.
-    pub const IMAGES: &'static str = "images";
-
-    /// The name of the setting that records the digest of a Compose file with the values of its variables.
-    pub const COMPOSE: &'static str = "compose";
-
-    /// The name of the setting that says for which faults of a load command the cluster is prepared.
-    pub const PREPARE: &'static str = "prepare";
-
-    /// Reads the value of [`Plan::WITHIN_MS`].
-    ///
-    /// # Errors
-    /// What was expected instead.
-    pub fn read_within_ms(text: &str) -> Result<Vec<(&str, u64)>, String> {
-        let times = text
-            .split(',')
-            .map(|time| time.split_once('=').and_then(|(name, ms)| Some((name, ms.parse().ok()?))));
-        let times: Option<Vec<_>> = times.collect();
-        times.ok_or_else(|| format!("expected CHECK=MILLISECONDS, with commas between them, not `{text}`"))
-    }
+    Ok(times)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn every_setting_is_stored_as_it_was_read() {
-        let texts = [
-            "5",
-            "7",
-            "true",
-            "32",
-            "16",
-            r#"["burst","random"]"#,
-            r#"[["outage","give `--for 60s`"]]"#,
-            "clock",
-            "true",
-            "50%",
-            "a=1,b=2",
-            "a:1=sha256:0, b=sha256:1",
-            "ff",
-            r#"["a.yaml","../b:c.yaml"]"#,
-            "proxy,mail",
-            "db,api",
-            "/a/api.http",
-            r#"["pay with cancel"]"#,
-            "api",
-            "make migrate",
-            r#"["409","try again"]"#,
-            "true",
-            "20s",
-            "2/3",
-            "[4,7]",
-            "disk, clock",
-            "total",
-            "false",
-            "handled",
-            "30s",
-            "20s",
-            "45s",
-            "kill,pause",
-            "kill=1+2,kill=3",
-            "strict",
-        ];
-        assert_eq!(texts.len(), Settings::ALL.len());
-        let promise =
-            Settings::ALL.iter().zip(texts).map(|((name, _), text)| (name.to_string(), text.into()));
-        let promise = promise.collect();
-        let mut plan = Plan::nothing("register", "memory");
-        Settings::parse(&promise).unwrap().store(&mut plan);
-        assert_eq!(plan.promise, promise);
-    }
-
-    #[test]
-    fn a_change_leaves_the_texts_of_other_settings() {
-        let mut plan = Plan::nothing("register", "memory");
-        plan.promise.insert(Settings::AVAILABILITY.to_owned(), "0.90".to_owned());
-        plan.set_speed(2);
-        assert_eq!(plan.promise[Settings::AVAILABILITY], "0.90");
-    }
-
-    #[test]
     fn a_text_that_cannot_be_read_is_named() {
-        for name in [Plan::SPEED, Plan::EXTRA_MS, Plan::WITHIN_MS, Settings::AVAILABILITY, Settings::DAMAGE] {
-            let error = Settings::parse(&[(name.to_owned(), "999999999999".to_owned())].into()).unwrap_err();
-            assert_eq!(error.name, name);
+        for name in ["speed", Settings::EXTRA_MS, "within-ms", Settings::AVAILABILITY, Settings::DAMAGE] {
+            assert_eq!(Settings::default().set(name, "999999999999").unwrap_err().name, name);
         }
+        assert_eq!(Settings::default().set("level", "serializable"), Ok(false));
     }
 
     #[test]
-    fn a_plan_at_normal_speed_does_not_mention_it() {
-        let normal = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
-        let mut plan = normal.clone();
-        plan.set_speed(5);
-        assert_eq!((plan.speed(), plan.ready_timeout().as_secs()), (5, 10));
-        plan.set_speed(1);
-        assert_eq!(plan, normal);
-    }
-
-    #[test]
-    fn a_run_waits_for_the_promised_recovery() {
-        let mut plan = Plan { ready_timeout_ms: 2_000, ..Plan::nothing("register", "memory") };
-        for (promised, seconds) in [("1s", 2), ("2m", 120)] {
-            plan.promise.insert(Settings::RECOVERY.to_owned(), promised.to_owned());
-            assert_eq!(plan.ready_timeout().as_secs(), seconds);
+    fn an_edited_value_is_held_to_the_range_of_its_promise() {
+        for (name, wrong, right) in [
+            ("availability", json!(1.5), json!("total")),
+            ("availability", json!(-1), json!(1)),
+            ("speed", json!(0), json!(50)),
+            ("in_service", json!(60), json!(0.6)),
+            ("recovery_ms", json!(0), json!(1)),
+            ("burst_clients", json!(257), json!(0)),
+            ("within_ms", json!({ "a": u64::MAX }), json!({ "a": 0 })),
+        ] {
+            let judged = |value| Settings::deserialize(json!({ name: value })).unwrap().out_of_range();
+            assert_eq!((judged(wrong), judged(right)), (Some(name), None));
         }
     }
 }

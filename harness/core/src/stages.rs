@@ -1,7 +1,8 @@
-//! The stages of a run, as its history shows them. The planner has their table.
+//! The stages of a run, as its plan and its history show them. The planner has their table.
 
-use super::marks::Marks;
-use crate::{Event, HarnessEvent, Phase, RunEvent};
+use serde::{Deserialize, Serialize};
+
+use crate::{Event, HarnessEvent, Marks, Phase, RunEvent};
 
 /// The stage in the warm-up, which has no steps.
 pub const BURST_STAGE: &str = "burst";
@@ -11,6 +12,29 @@ pub const FAILOVER_STAGE: &str = "failover";
 pub const POWER_LOSS_STAGE: &str = "power-loss";
 /// The stage that fills the time which the others leave.
 pub const RANDOM_STAGE: &str = "random";
+
+/// Which stages a plan has.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Stages {
+    /// Those that it has, in the order of time.
+    pub planned: Vec<String>,
+    /// Those that suit the system, but which it lacks as a whole or in part.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<StageLeftOut>,
+}
+
+/// A stage that a run lacks.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StageLeftOut {
+    /// Its name.
+    pub stage: String,
+    /// What brings it back.
+    pub remedy: String,
+}
 
 /// The time from the first fault of a stage to the first of the next, or to the end of its phase.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,60 +1,40 @@
-//! A step of a plan, with its marks apart from the fault's own arguments.
+//! One fault of a plan, and the form in which files have it.
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::marks::Marks;
-use super::stages::RANDOM_STAGE;
-use crate::{FaultStep, Trigger};
+use crate::{MarkError, Marks, RANDOM_STAGE, Trigger, names};
 
 /// A fault of this duration outlasts common limits of retries.
 pub const LONG_FAULT_MS: u64 = 10_000;
 
-/// A parsed [`FaultStep`].
-#[derive(Clone, Debug, PartialEq)]
-pub struct Step {
-    /// See [`FaultStep::at_ms`].
+/// One fault of a plan.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "WrittenStep", into = "WrittenStep")]
+pub struct FaultStep {
+    /// When to inject it, in milliseconds after the load with faults starts. With a trigger: when to start waiting for
+    /// it.
     pub at_ms: u64,
-    /// See [`FaultStep::for_ms`].
+    /// How long it lasts, in milliseconds.
     pub for_ms: u64,
-    /// The kind of fault.
+    /// Its kind, e.g. `partition`.
     pub fault: String,
-    /// The fault's own arguments, whose type only the fault knows.
+    /// The fault's own arguments, whose type only the fault knows. Nodes are numbered from 0.
     pub args: Value,
-    /// See [`FaultStep::trigger`].
+    /// The event after which to inject it, if not at `at_ms`.
     pub trigger: Option<Trigger>,
     /// What schedules and searches have added.
     pub marks: Marks,
-    /// The marks as they were written. Histories quote them.
-    pub(crate) spelling: Vec<(String, Value)>,
 }
 
-impl Step {
-    /// Parses a step that was accepted.
-    pub fn of(stored: &FaultStep) -> Step {
-        let FaultStep { at_ms, for_ms, fault, args, trigger } = stored;
-        Step { at_ms: *at_ms, for_ms: *for_ms, trigger: trigger.clone(), ..Step::untimed(fault, args) }
+impl FaultStep {
+    /// A step without a trigger or marks.
+    pub fn new(fault: &str, args: Value, at_ms: u64, for_ms: u64) -> FaultStep {
+        FaultStep { at_ms, for_ms, fault: fault.to_owned(), args, trigger: None, marks: Marks::default() }
     }
 
-    /// The same for stored arguments that have no time.
-    pub fn untimed(fault: &str, stored: &Value) -> Step {
-        let marks = Marks::of(stored);
-        let mut args = stored.clone();
-        let spelling =
-            Marks::NAMES.iter().filter_map(|name| args.as_object_mut()?.remove_entry(*name)).collect();
-        Step { at_ms: 0, for_ms: 0, fault: fault.to_owned(), args, trigger: None, marks, spelling }
-    }
-
-    /// The step as files and public types have it. What was not changed is exactly as it was read.
-    pub fn stored(&self) -> FaultStep {
-        let Step { at_ms, for_ms, fault, mut args, trigger, marks, spelling } = self.clone();
-        if let Some(fields) = args.as_object_mut() {
-            fields.extend(spelling);
-        }
-        marks.store(&mut args);
-        FaultStep { at_ms, for_ms, fault, args, trigger }
-    }
-
-    /// See [`FaultStep::end_ms`].
+    /// When it ends, if it is injected at `at_ms`.
     pub fn end_ms(&self) -> u64 {
         self.at_ms.saturating_add(self.for_ms)
     }
@@ -69,11 +49,63 @@ impl Step {
 
     /// The step as its fault and the history get it.
     #[must_use]
-    pub fn without_conditions(mut self) -> Step {
+    pub fn without_conditions(mut self) -> FaultStep {
         self.marks.after = None;
         self.marks.until = None;
-        self.spelling.retain(|(name, _)| name != "after" && name != "until");
         self
+    }
+
+    /// Its arguments and marks in one object, as plans and histories have them.
+    pub fn marked_args(&self) -> Value {
+        let mut args = self.args.clone();
+        self.marks.add_to(&mut args);
+        args
+    }
+
+    /// The step for arguments that have its marks among them.
+    ///
+    /// # Errors
+    /// The first mark that cannot be read.
+    pub fn marked(fault: &str, mut args: Value, at_ms: u64, for_ms: u64) -> Result<FaultStep, MarkError> {
+        let marks = Marks::take_from(&mut args)?;
+        Ok(FaultStep { marks, ..FaultStep::new(fault, args, at_ms, for_ms) })
+    }
+}
+
+/// A step as users edit it.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a fault")]
+struct WrittenStep {
+    /// When to inject it, in milliseconds after the load with faults starts. With a trigger: when to start waiting for
+    /// it.
+    at_ms: u64,
+    /// How long it lasts, in milliseconds.
+    for_ms: u64,
+    /// Its kind, e.g. `partition`.
+    fault: String,
+    /// The fault's own arguments, such as its nodes, and the conditions `after` and `until`.
+    args: Value,
+    /// The event after which to inject it; default: inject it at `at_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    trigger: Option<Trigger>,
+}
+
+impl From<FaultStep> for WrittenStep {
+    fn from(step: FaultStep) -> Self {
+        let args = names::named(&step.marked_args());
+        WrittenStep { at_ms: step.at_ms, for_ms: step.for_ms, fault: step.fault, args, trigger: step.trigger }
+    }
+}
+
+impl TryFrom<WrittenStep> for FaultStep {
+    type Error = String;
+
+    fn try_from(WrittenStep { at_ms, for_ms, fault, args, trigger }: WrittenStep) -> Result<Self, String> {
+        match FaultStep::marked(&fault, names::numbered(&args), at_ms, for_ms) {
+            Ok(step) => Ok(FaultStep { trigger, ..step }),
+            Err(why) => Err(format!("{fault} at {at_ms} ms: {why}")),
+        }
     }
 }
 
@@ -83,19 +115,28 @@ mod tests {
 
     use super::*;
 
+    fn written(args: &Value) -> Value {
+        json!({ "at_ms": 1, "for_ms": 2, "fault": "kill", "args": args })
+    }
+
     #[test]
-    fn marks_are_hidden_from_the_fault_and_stored_as_they_were_written() {
+    fn marks_are_hidden_from_the_fault_and_written_among_its_arguments() {
         let args = json!({
-            "nodes": [0], "after": "ready", "scenario": { "number": 1 }, "placement": { "when": "before-suite" },
-            "pick": "unreadable", "among": null, "minority": [], "adaptive": true, "optional": false,
+            "nodes": ["n1"], "after": "ready", "scenario": { "number": 1, "step": 2 }, "among": ["n1", "n2"],
+            "placement": { "when": "before-suite" }, "adaptive": true, "optional": false,
         });
-        let mut step = Step::untimed("kill", &args);
-        assert_eq!(step.args, json!({ "nodes": [0] }));
-        assert_eq!(step.stored().args, args);
-        step.marks = Marks { pick: Some(2), ..Marks::default() };
-        assert_eq!(step.stored().args, json!({ "nodes": [0], "pick": 2, "among": null, "minority": [] }));
+        let step = FaultStep::deserialize(written(&args)).unwrap();
+        assert_eq!((&step.args, &step.marks.among), (&json!({ "nodes": [0] }), &Some(vec![0, 1])));
+        assert_eq!(FaultStep::deserialize(json!(step)).unwrap(), step);
+        assert_eq!(json!(step)["args"]["among"], args["among"]);
         for args in [Value::Null, json!([1]), json!({})] {
-            assert_eq!(Step::untimed("foreign", &args).stored().args, args);
+            assert_eq!(json!(FaultStep::deserialize(written(&args)).unwrap()), written(&args));
         }
+    }
+
+    #[test]
+    fn a_mark_that_cannot_be_read_is_named_with_its_step() {
+        let error = FaultStep::deserialize(written(&json!({ "pick": "any" }))).unwrap_err();
+        assert_eq!(error.to_string(), r#"kill at 1 ms: `pick` must be a number, not "any""#);
     }
 }

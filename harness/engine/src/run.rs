@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 use ordeal_campaign::Order;
 use ordeal_control::Endpoint;
-use ordeal_core::{Settings, TimeBound, Verdict};
+use ordeal_core::{TimeBound, Verdict};
 use ordeal_planner::Resolved;
 use ordeal_report::Judged;
 use ordeal_runner::{Progress, RunConfig, sandbox};
@@ -56,7 +56,7 @@ pub fn run(
 ) -> Result<u8> {
     if options.order == Some(Order::ConfirmStuckMember) {
         // A user can promise the same, so the run can be checked and repeated without its campaign.
-        Settings::edit(&mut resolved.plan, |settings| settings.stuck_before = Some(true));
+        resolved.plan.settings.stuck_before = Some(true);
     }
     let endpoint = if resolved.plan.load_command().is_some() { Some(Endpoint::new()?) } else { None };
     let mut driver = PlanDriver { endpoint, stop: options.stop.as_ref(), events };

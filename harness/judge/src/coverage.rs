@@ -6,8 +6,8 @@ use ordeal_checkers::format::count;
 use ordeal_checkers::series::{Instants, Ranked};
 use ordeal_core::rules::STANDSTILLS;
 use ordeal_core::{
-    Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, RunEvent, Timeline, Topology,
-    TypedPlan, Verdict, Workload, finding_names, outage_ms_min,
+    Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, RunEvent, Timeline,
+    Topology, Verdict, Workload, finding_names, outage_ms_min,
 };
 use ordeal_report::{CAVEATS, STAGES, UNTRIED, UNTRIED_LONG_FAULTS};
 
@@ -22,8 +22,8 @@ const IN_SERVICE_MIN: f64 = 0.2;
 const STANDSTILL_NS_MIN: u64 = 10_000_000_000;
 
 /// Measures what was tested. Its finding is always valid.
-pub(crate) fn checker<'a>(plan: &TypedPlan, workload: &'a dyn Workload) -> Box<dyn Checker + 'a> {
-    let is_steady = plan.settings().bursts != Some(true);
+pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Box<dyn Checker + 'a> {
+    let is_steady = plan.settings.bursts != Some(true);
     let gap_ns = is_steady.then(|| outage_ms_min(plan).saturating_mul(1_000_000));
     let plan = plan.clone();
     streaming(finding_names::COVERAGE, move || Observed {
@@ -41,7 +41,7 @@ struct Observed<'a> {
     workload: &'a dyn Workload,
     /// The shortest time without writes that counts; `None` if the load itself rests.
     gap_ns: Option<u64>,
-    plan: TypedPlan,
+    plan: Plan,
     /// Those of the harness.
     events: Vec<Event>,
     /// When writes were acknowledged.
@@ -241,8 +241,7 @@ mod tests {
         events.iter_mut().enumerate().for_each(|(index, event)| event["index"] = json!(index));
         let history = History::parse(&events.iter().map(|event| format!("{event}\n")).collect::<String>());
         let workload = (ordeal_workloads::find("register").unwrap().build)();
-        checker(&TypedPlan::of(&ordeal_core::Plan::nothing("register", "memory")), &*workload)
-            .check(&history.unwrap())
+        checker(&Plan::nothing("register", "memory"), &*workload).check(&history.unwrap())
     }
 
     #[test]

@@ -12,7 +12,7 @@ use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Alternatives, Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake,
-    Operation, TimeBound, Timeline, Topology, TypedPlan, Verdict, Workload, names,
+    Operation, Plan, TimeBound, Timeline, Topology, Verdict, Workload, names,
 };
 use serde_json::json;
 
@@ -36,8 +36,8 @@ const FAILS_OVER: Rule = Rule {
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FAILS_OVER]);
 
 /// `None` if the plan promises no failover, or has no faults.
-pub(crate) fn checker<'a>(plan: &TypedPlan, workload: &'a dyn Workload) -> Option<Box<dyn Checker + 'a>> {
-    let promised_ms = plan.settings().failover_ms?;
+pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Option<Box<dyn Checker + 'a>> {
+    let promised_ms = plan.settings.failover_ms?;
     if plan.faults.is_empty() {
         return None;
     }

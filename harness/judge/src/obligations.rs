@@ -12,7 +12,7 @@ pub(crate) mod unmet;
 
 use ordeal_checkers::format::listed;
 use ordeal_core::{
-    Checker, Event, Finding, History, Intake, LEFT_OUT, Obligation, Operation, TypedPlan, Verdict, Workload,
+    Checker, Event, Finding, History, Intake, LEFT_OUT, Obligation, Operation, Plan, Verdict, Workload,
     finding_names,
 };
 use ordeal_runner::RunDir;
@@ -35,7 +35,7 @@ const UNMET: &str = "unmet";
 const REASONS_MAX: usize = 3;
 
 /// Checks the obligations of a run.
-pub(crate) fn checker(dir: &RunDir, plan: &TypedPlan, workload: &dyn Workload) -> Box<dyn Checker> {
+pub(crate) fn checker(dir: &RunDir, plan: &Plan, workload: &dyn Workload) -> Box<dyn Checker> {
     let read_back = ordeal_workloads::read_back(workload, plan);
     // No checker of this workload compares the nodes.
     let on_each_node = workload.name() == ordeal_workloads::custom::NAME && !plan.only_primary_answers();
@@ -52,7 +52,7 @@ pub(crate) fn checker(dir: &RunDir, plan: &TypedPlan, workload: &dyn Workload) -
 
 struct Evidence {
     dir: RunDir,
-    plan: TypedPlan,
+    plan: Plan,
     of_harness: History,
     indexes: Indexes,
     reads: FinalReads,

@@ -9,8 +9,8 @@ use ordeal_checkers::{EXCUSED_EXITS, LogCause, crash_with_cause};
 use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::suite::NOTES;
 use ordeal_core::{
-    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Promise, Settings, Timeline,
-    Topology, TypedPlan, Verdict, finding_names, names,
+    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Settings,
+    Timeline, Topology, Verdict, finding_names, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ pub const DAMAGE: Promise = Promise {
 pub const DAMAGE_HANDLED: &str = Damage::Handled.name();
 
 /// Searches the nodes' logs for panics, except those with which a fault may end a node.
-pub(crate) fn in_logs(dir: &RunDir, plan: &TypedPlan, history: &History) -> Finding {
+pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
     let mut anomalies = Vec::new();
     let mut unsearched = None;
     // Only needed if there is a panic.
@@ -111,11 +111,11 @@ fn time_so_far(history: &History) -> Option<u64> {
 
 /// Whether a runtime error at this time is a bug, although the node may exit: its disk has only returned errors, or its
 /// files were damaged and the system promises to handle that.
-fn must_handle(plan: &TypedPlan, history: &History, node: &str, at_ns: u64) -> bool {
+fn must_handle(plan: &Plan, history: &History, node: &str, at_ns: u64) -> bool {
     let mut earlier = Timeline::of(&history.events).injections;
     earlier.retain(|fault| fault.from_ns <= at_ns);
     if earlier.iter().any(|fault| fault.effects.may_affect(Effect::DataDamaged, node)) {
-        return plan.settings().damage == Some(Damage::Handled);
+        return plan.settings.damage == Some(Damage::Handled);
     }
     let mut allowing = earlier.iter().filter(|fault| fault.effects.may_affect(Effect::MayExit, node));
     allowing.all(|fault| Impact::of(fault) == Some(Impact::DiskRefuses))
@@ -214,7 +214,7 @@ mod tests {
             HarnessEvent::Inject { fault: fault.to_owned(), args: json!({}) }.at(1),
             HarnessEvent::Injected(report).at(2),
         ];
-        in_logs(&dir, &TypedPlan::of(&plan), &History { events, truncated: None }).anomalies.len()
+        in_logs(&dir, &plan, &History { events, truncated: None }).anomalies.len()
     }
 
     #[test]

@@ -16,8 +16,8 @@ use ordeal_checkers::format::listed;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, RunEvent, TimeBound, Timeline,
-    Topology, TypedPlan, Verdict, Workload, finding_names,
+    Anomaly, Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, TimeBound,
+    Timeline, Topology, Verdict, Workload, finding_names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -41,7 +41,7 @@ const RECOVERS: Rule = Rule {
 pub(crate) const RULES: CheckerRules = CheckerRules::new(RECOVERY, &[RECOVERS]);
 
 /// Why the system need not recover from these faults, if it need not. `events`: those of the harness.
-pub(crate) fn excuse(plan: &TypedPlan, events: &[Event]) -> Option<String> {
+pub(crate) fn excuse(plan: &Plan, events: &[Event]) -> Option<String> {
     let checked = decision::check_faults(plan, &Topology::of(events), events, &Timeline::of(events));
     checked.err().map(|reason| reason.to_string())
 }
@@ -49,7 +49,7 @@ pub(crate) fn excuse(plan: &TypedPlan, events: &[Event]) -> Option<String> {
 /// [`Recovery`], with what the plan and the nodes' logs add to the history.
 pub(crate) fn checker<'a>(
     dir: &RunDir,
-    plan: &TypedPlan,
+    plan: &Plan,
     topology: &Topology,
     workload: &'a dyn Workload,
 ) -> Box<dyn Checker + 'a> {
@@ -70,7 +70,7 @@ pub(crate) fn checker<'a>(
 
 struct Observed<'a> {
     dir: RunDir,
-    plan: TypedPlan,
+    plan: Plan,
     topology: Topology,
     workload: &'a dyn Workload,
     /// Whether a node may refuse clients because another one serves them.

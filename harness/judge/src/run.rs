@@ -7,8 +7,8 @@ use ordeal_core::rules::Evidence;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::suite::{self, is_suite};
 use ordeal_core::{
-    Anomaly, Checker, Finding, History, Judgement, Limits, NodeNames, Plan, Timeline, Topology, TypedPlan,
-    URL_TARGET, Verdict, Workload,
+    Anomaly, Checker, Finding, History, Judgement, Limits, NodeNames, Plan, Timeline, Topology, URL_TARGET,
+    Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};
@@ -110,7 +110,7 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
     panics::note_causes(dir, history, &mut findings);
     findings.extend(of_files(dir, plan, history));
     findings.extend(
-        leaders::finding(&history.events, plan.settings().recovery_ms).map(|it| (Subject::Recovery, it)),
+        leaders::finding(&history.events, plan.settings.recovery_ms).map(|it| (Subject::Recovery, it)),
     );
     let mut doubts = Vec::new();
     let has_operations = file.totals.ok + file.totals.fail + file.totals.info > 0;
@@ -214,7 +214,7 @@ pub(crate) fn violations(mut findings: Vec<Finding>) -> Vec<Anomaly> {
 
 /// The workload's checkers and the general ones (faults, outages, crashes, recovery, obligations).
 pub(crate) struct RunCheckers<'a> {
-    pub(crate) plan: TypedPlan,
+    pub(crate) plan: Plan,
     workload: &'a dyn Workload,
     /// The plan as the workload sees it.
     workload_plan: Plan,
@@ -235,14 +235,12 @@ impl<'a> RunCheckers<'a> {
         topology: &Topology,
         limits: &Limits,
     ) -> Self {
-        let typed = TypedPlan::of(plan);
-        let plan = &typed;
         let workload_plan = topology.workload_plan(plan);
         let mut checkers: Vec<(Subject, Box<dyn Checker + 'a>)> = Vec::new();
         checkers.extend(workload.checkers(&workload_plan).into_iter().map(|it| (Subject::Answers, it as _)));
         let of_answers = checkers.len();
         checkers.extend(derived_availability(workload, &workload_plan).map(|it| (Subject::Service, it)));
-        checkers.extend(availability::checker(plan.settings()).map(|it| (Subject::Service, it as _)));
+        checkers.extend(availability::checker(&plan.settings).map(|it| (Subject::Service, it as _)));
         checkers.extend(maelstrom::checker(dir, plan, workload).map(|it| (Subject::Service, it)));
         let judges_service = checkers.len() > of_answers || plan.max_outage_ms.is_some();
         // Its violations are too rare to read the history again and again for them.
@@ -256,15 +254,15 @@ impl<'a> RunCheckers<'a> {
         if plan.load_command().is_none() && (!kinds.is_empty() || plan.max_outage_ms.is_some()) {
             let outage = Outage::new(plan.max_outage_ms)
                 .with_op_timeout_ms(plan.op_timeout_ms)
-                .ignoring_latency(plan.settings().slow_is_outage == Some(false))
+                .ignoring_latency(plan.settings.slow_is_outage == Some(false))
                 .with_reads_where(|op| !workload.is_write(op.f(), op.input()));
             checkers.push((Subject::Service, Box::new(outage)));
         }
-        if !kinds.is_empty() || plan.settings().stages.is_some() {
+        if !kinds.is_empty() || plan.stages.is_some() {
             checkers.push((Subject::Other, coverage::checker(plan, workload)));
         }
         // Runs from before the stages arranged no races.
-        if plan.settings().stages.is_some() && plan.load_command().is_none() {
+        if plan.stages.is_some() && plan.load_command().is_none() {
             checkers.extend(unraced_writes(workload, &workload_plan).map(|it| (Subject::Other, it)));
         }
         let faults = Faults::new(kinds).one_suffices(plan.has_scenarios()).with_optional(extra_kinds(plan));
@@ -282,21 +280,21 @@ impl<'a> RunCheckers<'a> {
             checkers.push((Subject::Other, Box::new(UnknownOperations::new(functions))));
         }
         let (subjects, all) = checkers.into_iter().unzip();
-        RunCheckers { plan: typed, workload, workload_plan, all, subjects, of_answers, judges_service }
+        RunCheckers { plan: plan.clone(), workload, workload_plan, all, subjects, of_answers, judges_service }
     }
 }
 
 /// The kinds of fault that only Ordeal has added to a plan.
-fn extra_kinds(plan: &TypedPlan) -> Vec<String> {
+fn extra_kinds(plan: &Plan) -> Vec<String> {
     let is_owed =
-        |kind: &String| plan.steps().iter().any(|it| it.fault == *kind && it.marks.extra != Some(true));
+        |kind: &String| plan.faults.iter().any(|it| it.fault == *kind && it.marks.extra != Some(true));
     let mut kinds = plan.all_fault_kinds();
     kinds.retain(|kind| !plan.fault_kinds.contains(kind) && !is_owed(kind));
     kinds
 }
 
 /// The findings about assertions, the nodes' logs and the user's own checks. They need only the harness's events.
-pub(crate) fn of_files(dir: &RunDir, plan: &TypedPlan, history: &History) -> Findings {
+pub(crate) fn of_files(dir: &RunDir, plan: &Plan, history: &History) -> Findings {
     let mut findings = Vec::from_iter(assertions::finding(history).map(|it| (Subject::Other, it)));
     findings.push((Subject::Logs, panics::in_logs(dir, plan, history)));
     for (check, saved) in plan.checks.iter().zip(ordeal_runner::checks::saved(plan, dir)) {
@@ -359,7 +357,7 @@ mod tests {
         let workload = (ordeal_workloads::find("register").unwrap().build)();
         for cut in 0..=history.len() {
             std::fs::write(run.history(), &history[..cut]).unwrap();
-            let plan = Plan::from_json(&std::fs::read_to_string(run.plan()).unwrap()).unwrap();
+            let plan = ordeal_core::stored::plan(&std::fs::read_to_string(run.plan()).unwrap()).unwrap();
             let reader =
                 Reader::open(Box::new(std::fs::File::open(run.history()).unwrap()), &OPTIONS).unwrap();
             let judged = judge_run(&run, plan, &*workload, reader, &Limits::default()).unwrap();

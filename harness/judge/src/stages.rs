@@ -1,7 +1,7 @@
 //! Which stages of its plan a run has completed, and what brings back the others.
 
 use ordeal_core::{
-    BURST_STAGE, Event, FaultReport, Injection, Marks, RANDOM_STAGE, StageSpan, Timeline, TypedPlan,
+    BURST_STAGE, Event, FaultReport, Injection, Marks, Plan, RANDOM_STAGE, StageSpan, Timeline,
 };
 
 use crate::obligations::clauses::attempts;
@@ -20,10 +20,10 @@ pub(crate) struct Stages {
 
 impl Stages {
     /// `None` if the plan does not record its stages. `events`: those of the harness.
-    pub(crate) fn of(plan: &TypedPlan, events: &[Event]) -> Option<Stages> {
-        let planned = plan.settings().stages.as_ref()?;
+    pub(crate) fn of(plan: &Plan, events: &[Event]) -> Option<Stages> {
+        let ordeal_core::Stages { planned, left_out } = plan.stages.as_ref()?;
         let mut stages = Stages {
-            lacking: plan.settings().stages_left_out.clone().unwrap_or_default(),
+            lacking: left_out.iter().map(|it| (it.stage.clone(), it.remedy.clone())).collect(),
             ..Stages::default()
         };
         let spans = StageSpan::all(events);
@@ -50,10 +50,10 @@ impl Stages {
         Some(stages)
     }
 
-    fn add(&mut self, name: &str, plan: &TypedPlan, injections: &[&Injection], reports: &[&FaultReport]) {
+    fn add(&mut self, name: &str, plan: &Plan, injections: &[&Injection], reports: &[&FaultReport]) {
         let skipped = Vec::from_iter(reports.iter().filter(|report| report.was_skipped()));
         let steps =
-            Vec::from_iter(plan.steps().iter().filter(|step| step.marks.stage.as_deref() == Some(name)));
+            Vec::from_iter(plan.faults.iter().filter(|step| step.marks.stage.as_deref() == Some(name)));
         let due_ms: u64 = steps.iter().map(|step| step.for_ms.saturating_sub(SHORTENED_MS_MAX)).sum();
         let lasted_ms: u64 =
             injections.iter().map(|it| it.healing_ns.saturating_sub(it.from_ns) / 1_000_000).sum();
@@ -97,7 +97,7 @@ impl Stages {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{FaultStep, HarnessEvent, Phase, Plan, Settings};
+    use ordeal_core::{FaultStep, HarnessEvent, Phase, Plan};
     use serde_json::json;
 
     use super::*;
@@ -106,25 +106,22 @@ mod tests {
 
     /// A kill at random, and two outages of 15 s. Each entry of `lasted_ms` is the injection of one of these steps.
     fn stages(lasted_ms: &[u64]) -> Stages {
-        let step = |(stage, for_ms)| FaultStep {
-            at_ms: 0,
-            for_ms,
-            fault: "kill".to_owned(),
-            args: json!({ "nodes": [0], "stage": stage }),
-            trigger: None,
+        let step = |(stage, for_ms)| {
+            FaultStep::marked("kill", json!({ "nodes": [0], "stage": stage }), 0, for_ms).unwrap()
         };
         let faults = [("random", 5_000), ("outage", 15_000), ("outage", 15_000)].map(step).to_vec();
         let mut plan = Plan { faults, ..Plan::nothing("register", "memory") };
-        Settings::edit(&mut plan, |settings| {
-            settings.stages = Some(vec!["random".to_owned(), "outage".to_owned()]);
-            settings.stages_left_out =
-                Some(["burst", "standbys"].map(|name| (name.to_owned(), "why".to_owned())).into());
-        });
+        let left_out = ["burst", "standbys"].map(|stage| json!({ "stage": stage, "remedy": "why" }));
+        plan.stages =
+            serde_json::from_value(json!({ "planned": ["random", "outage"], "left_out": left_out })).unwrap();
         let mut events = vec![HarnessEvent::Phase(Phase::Load).at(0)];
         let mut now_ms = 1;
-        for (FaultStep { fault, args, .. }, lasted_ms) in plan.faults.iter().cloned().zip(lasted_ms) {
+        for (step, lasted_ms) in plan.faults.iter().zip(lasted_ms) {
+            let fault = step.fault.clone();
             let report = FaultReport { fault: fault.clone(), proved: true, ..FaultReport::default() };
-            events.push(HarnessEvent::Inject { fault: fault.clone(), args }.at(now_ms * MS));
+            events.push(
+                HarnessEvent::Inject { fault: fault.clone(), args: step.marked_args() }.at(now_ms * MS),
+            );
             events.push(HarnessEvent::Injected(report.clone()).at(now_ms * MS));
             now_ms += lasted_ms;
             events.extend([
@@ -132,7 +129,7 @@ mod tests {
                 HarnessEvent::Healed(report).at(now_ms * MS),
             ]);
         }
-        Stages::of(&TypedPlan::of(&plan), &events).unwrap()
+        Stages::of(&plan, &events).unwrap()
     }
 
     #[test]

@@ -146,9 +146,8 @@ fn outcome<'l>(list: &'l RuleList, rule: &str) -> &'l RuleOutcome {
 fn every_anomaly_of_the_judge_breaks_a_rule() {
     let mut run = Run::new().fault(3).write(4, "fail").end(5, 20, Some("no leader"));
     run.log = Some("thread 'main' panicked at src/main.rs:1:1:\n");
-    run.plan
-        .promise
-        .extend([("availability", "total"), ("recovery", "5s")].map(|(a, b)| (a.into(), b.into())));
+    run.plan.set_promise("availability", "total").unwrap();
+    run.plan.set_promise("recovery", "5s").unwrap();
     run.events.push(assertion(Demand::Always, Some(false)));
     let list = run.list();
     for (rule, anomaly) in [
@@ -213,7 +212,7 @@ fn the_rules_of_the_judge_are_held_only_if_they_could_have_been_broken() {
     let asserting = |demand, result| Run::new().with(assertion(demand, result));
     let promising = |share: &str| {
         let mut run = Run::new();
-        run.plan.promise.insert("availability".into(), share.into());
+        run.plan.set_promise("availability", share).unwrap();
         run
     };
     let (holds, available) =

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Effect, FaultStep, Plan, Regions, Settings, Target, Words, names};
+use ordeal_core::{Effect, FaultStep, Plan, Regions, Target, Words, names};
 use ordeal_nemesis::{Clause, FaultContext, Group, Kind, Need, Registry, no_other_users};
 
 use crate::allowed::AllowedFaults;
@@ -32,11 +32,11 @@ pub(crate) fn survives_its_damage(Resolved { plan, target, .. }: &Resolved) -> b
     !damaging.is_empty() && damaging.iter().all(|clause| survived.narrow(clause).is_some())
 }
 
-/// Records the kinds of fault of a run that exceed its system's `survives`. `asked`: the clauses of a new schedule.
-pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, asked: Option<&[Clause]>) {
+/// The kinds of fault of a run that exceed its system's `survives`. `asked`: the clauses of a new schedule.
+pub(crate) fn unclaimed(resolved: &Resolved, asked: Option<&[Clause]>) -> Option<Vec<String>> {
     let Resolved { plan, target, faults, on_request, .. } = resolved;
-    let stored = settings.unclaimed.take().unwrap_or_default();
-    let Some(survived) = AllowedFaults::survived(&**target, plan) else { return };
+    let stored = plan.settings.unclaimed.as_deref().unwrap_or_default();
+    let survived = AllowedFaults::survived(&**target, plan)?;
     let is_claimed_in_stored_plan = |step: &FaultStep| {
         let action = Registry::BUILT_IN.need(step).and_then(Need::into_action).unwrap_or_default();
         // Its nodes were compared when it was made.
@@ -50,23 +50,22 @@ pub(crate) fn record_unclaimed(resolved: &Resolved, settings: &mut Settings, ask
         None => plan.faults.iter().filter(|step| step.fault == kind).all(is_claimed_in_stored_plan),
     };
     let unclaimed = faults.iter().map(|fault| fault.name()).filter(|kind| !is_claimed(kind));
-    settings.unclaimed = Some(Vec::from_iter(unclaimed.map(str::to_owned))).filter(|kinds| !kinds.is_empty());
+    Some(Vec::from_iter(unclaimed.map(str::to_owned))).filter(|kinds| !kinds.is_empty())
 }
 
 /// Records those of these groups of which the machine or the target has left no fault.
-pub(crate) fn record_missing_groups(plan: &Plan, settings: &mut Settings, groups: &[Group], left: &[Clause]) {
+pub(crate) fn record_missing_groups(plan: &mut Plan, groups: &[Group], left: &[Clause]) {
     let is_missing = |group: &&Group| {
         let mut skipped = plan.faults_skipped.keys().filter_map(|name| ordeal_nemesis::find(name));
         skipped.any(|kind| kind.group == **group) && left.iter().all(|clause| clause.kind.group != **group)
     };
     let missing = groups.iter().filter(is_missing).map(|group| group.name().to_owned());
-    settings.missing_groups = Some(Vec::from_iter(missing)).filter(|groups| !groups.is_empty());
+    plan.settings.missing_groups = Some(Vec::from_iter(missing)).filter(|groups| !groups.is_empty());
 }
 
 /// The state that the faults of this run share.
 pub(crate) fn fault_context(
     resolved: &Resolved,
-    settings: &Settings,
     request: &RunRequest,
 ) -> Result<Arc<FaultContext>, PlanError> {
     let Resolved { plan, target, .. } = resolved;
@@ -80,7 +79,7 @@ pub(crate) fn fault_context(
         actions: action_names(&**target),
         ..FaultContext::default()
     });
-    if settings.is_faster()
+    if plan.settings.is_faster()
         && let Some(why) = context
             .machine
             .no_skew

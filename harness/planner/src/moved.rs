@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_core::{Check, Plan, Settings, folder_in_image};
+use ordeal_core::{Check, Plan, folder_in_image};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::{Selection, is_compose_file};
 use serde_json::Value;
@@ -33,7 +33,7 @@ fn target_of(plan: &Plan, request: &RunRequest) -> Result<(System, Selection), P
             plan.target
         ));
     }
-    let keeps_files = request.target.is_none() || Settings::of(plan).compose.is_some();
+    let keeps_files = request.target.is_none() || plan.settings.compose.is_some();
     find_target(
         request.target.as_ref().unwrap_or(&plan.target),
         request,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{FaultStep, Plan, Rng, Settings, Target, Words, Workload};
+use ordeal_core::{FaultStep, Plan, Rng, Target, Words, Workload};
 use ordeal_nemesis::{Asked, Clause, Fault, FaultContext, Group, Kind, When};
 
 use crate::RunRequest;
@@ -78,12 +78,11 @@ impl FaultParser {
         plan: &Plan,
         target: &Arc<dyn Target>,
         workload: &Arc<dyn Workload>,
-        settings: &Settings,
         faults: &mut Vec<Arc<Fault>>,
         request: &RunRequest,
         context: &Arc<FaultContext>,
     ) -> Result<FaultParser, PlanError> {
-        let asked = request.prepare.as_ref().or(settings.prepare.as_ref());
+        let asked = request.prepare.as_ref().or(plan.promise.get(Plan::PREPARE));
         let mut prepared = match asked {
             Some(groups) => asked_groups(groups, context, plan, &**target)?,
             None if request.is_session => vec![PREPARED_IN_SESSIONS],
@@ -140,13 +139,11 @@ impl FaultParser {
         let fault = self.kinds[clause.kind.name].clone().map_err(PlanError::Invalid)?;
         let (asked, setting) = (Asked { clause, fault: &fault }, setting(&self.plan, &*self.target));
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
-        let args = ordeal_nemesis::arguments(&asked, &mut rng, setting, &self.target.topology())
-            .map_err(PlanError::Invalid)?;
+        let step = asked.step(&mut rng, setting, &self.target.topology()).map_err(PlanError::Invalid)?;
+        let step = FaultStep { for_ms: PACE_MS, ..step };
         fault
-            .check(&args, setting.nodes)
-            .map_err(|why| PlanError::Invalid(format!("{}: {why}", fault.name())))?;
-        let step =
-            FaultStep { at_ms: 0, for_ms: PACE_MS, fault: fault.name().to_owned(), args, trigger: None };
+            .check(&step, setting.nodes)
+            .map_err(|why| PlanError::Invalid(format!("{}: {why}", step.fault)))?;
         check_steps(
             &Plan { faults: vec![step.clone()], ..self.plan.clone() },
             &self.target,

@@ -43,7 +43,7 @@ pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
         return Err(wrong(format!("a plan must be smaller than {} MiB", PLAN_BYTES_MAX >> 20)));
     }
     let text = decode(&bytes).map_err(|e| wrong(e.to_string()))?;
-    let mut plan = Plan::from_json(&text).map_err(|why| wrong(explained(why, &text)))?;
+    let mut plan = ordeal_core::stored::plan(&text).map_err(|why| wrong(explained(why, &text)))?;
     check_ranges(&plan).map_err(wrong)?;
     // Plans of earlier releases lack them.
     ordeal_targets::record_stated_options(&mut plan);
@@ -72,6 +72,9 @@ pub(crate) fn check_ranges(plan: &Plan) -> Result<(), String> {
     }
     if plan.rate.is_some_and(|rate| !(RATE_MIN..=RATE_MAX).contains(&rate)) {
         return Err("rate must be from 0.001 to 10000000, or null".to_owned());
+    }
+    if let Some(name) = plan.settings.out_of_range() {
+        return Err(format!("the setting `{name}` is out of range; see `ordeal schema plan`"));
     }
     if let Some(check) = plan.checks.iter().find(|check| check.name.contains('/')) {
         return Err(format!(

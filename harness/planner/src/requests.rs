@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Plan, Settings, URL_TARGET, Workload};
+use ordeal_core::{Plan, URL_TARGET, Workload};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::{requests_file, set_requests};
 use ordeal_workloads::requests::{NAME, Requests};
@@ -23,7 +23,7 @@ const OP_TIMEOUT_MS: u64 = 10_000;
 fn named_file(request: &RunRequest, stored: Option<&Plan>) -> Result<Option<PathBuf>, PlanError> {
     match &request.requests {
         Some(file) => std::path::absolute(file).map(Some).map_err(PlanError::io(file.display().to_string())),
-        None => Ok(stored.and_then(|plan| Settings::of(plan).requests).map(PathBuf::from)),
+        None => Ok(stored.and_then(|plan| plan.settings.requests.as_ref()).map(PathBuf::from)),
     }
 }
 
@@ -51,10 +51,8 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
         };
     }
     let file = named_file(request, Some(plan))?;
-    Settings::edit(plan, |settings| {
-        settings.requests = file.map(|file| file.display().to_string());
-        request.known.iter().for_each(|pair| settings.known.get_or_insert_default().push(pair.clone()));
-    });
+    plan.settings.requests = file.map(|file| file.display().to_string());
+    request.known.iter().for_each(|pair| plan.settings.known.get_or_insert_default().push(pair.clone()));
     if plan.target == URL_TARGET && request.plan.is_none() {
         plan.keys = (KEYS_PER_PAIR * requests_of(plan, None)?.pairs() as u64).clamp(KEYS_MIN, KEYS_MAX);
         plan.rate = None;
@@ -87,7 +85,7 @@ pub(crate) fn warnings(plan: &Plan, workload: &dyn Workload) -> Vec<String> {
 /// # Errors
 /// If there is no file, or what is wrong with it.
 pub fn requests_of(plan: &Plan, manifest: Option<&Manifest>) -> Result<Requests, PlanError> {
-    let file = Settings::of(plan).requests.map(PathBuf::from).or_else(|| requests_file(manifest?));
+    let file = plan.settings.requests.as_ref().map(PathBuf::from).or_else(|| requests_file(manifest?));
     let Some(file) = file else {
         return invalid(format!(
             "the workload `{NAME}` needs `--requests FILE`, or `{NAME}` in the manifest"

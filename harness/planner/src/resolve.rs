@@ -1,10 +1,12 @@
 //! Turns a request into a plan, with everything that carries it out.
+//!
+//! A run begins with a stored plan or with one of defaults. From there, both take the same steps.
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use ordeal_core::suite::{WORKLOAD as SUITE, is_suite};
-use ordeal_core::{Damage, Plan, Settings, Words};
+use ordeal_core::{Damage, Plan, Words};
 use ordeal_os::secrets;
 use ordeal_targets::manifest::{IMAGE, Manifest};
 use ordeal_targets::{allows_burst, disk_of, stored_version};
@@ -12,7 +14,7 @@ use ordeal_targets::{allows_burst, disk_of, stored_version};
 use crate::checks::{idle_load, load_command};
 use crate::error::{PlanError, invalid};
 use crate::faults::{
-    build_faults, fault_context, keep_faults, record_missing_groups, record_unclaimed, survives_its_damage,
+    build_faults, fault_context, keep_faults, record_missing_groups, survives_its_damage, unclaimed,
 };
 use crate::plan_file::check_ranges;
 use crate::requested::RequestedFaults;
@@ -23,7 +25,7 @@ use crate::steps::adds_a_node;
 use crate::systems::{System, action_names, build_target, find_target, refuse_compose_flags};
 use crate::workloads::workload_name;
 use crate::{
-    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, check_promise, disk,
+    CLIENTS_MAX, Concurrency, FaultParser, NODES_MAX, Resolved, RunRequest, Upgrade, check_promise, disk,
     first_launch, images, moved, named_faults, read_plan, requests, schedule, settings, suite, use_cases,
     workload_of,
 };
@@ -32,9 +34,6 @@ use crate::{
 const CLIENTS: Concurrency = Concurrency::PerNode(4);
 /// The default timeout of an operation.
 pub const OP_TIMEOUT_MS: u64 = 2_000;
-
-/// A plan, its system, and the faults for which it needs a new schedule.
-type Draft = (Plan, System, Option<RequestedFaults>);
 
 /// Resolves the settings, or the plan file that they name.
 ///
@@ -50,13 +49,14 @@ pub fn resolve(request: &RunRequest) -> Result<Resolved, PlanError> {
 /// `may_join`: whether a new schedule may add nodes at random times.
 fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanError> {
     let mut notes = Vec::new();
-    let (mut plan, system, mut requested) = match &request.plan {
-        Some(file) => reread(file, request, may_join, &mut notes)?,
-        None => draft(request, may_join)?,
+    let (mut plan, system) = match &request.plan {
+        Some(file) => reread(file, request)?,
+        None => draft(request)?,
     };
-    let mut settings = Settings::parse(&plan.promise)?;
+    apply_request(&mut plan, &system, request, &mut notes)?;
+    let mut requested = requested_faults(&mut plan, &system, request, may_join)?;
     notes.extend(system.manifest().into_iter().flat_map(Manifest::notes).cloned());
-    notes.extend(images::record_compose(&mut settings, system.manifest().and_then(Manifest::imported)));
+    notes.extend(images::record_compose(&mut plan.settings, system.manifest().and_then(Manifest::imported)));
     if let Some(image) = plan.options.get_mut(IMAGE).filter(|_| system.version_option() == Some(IMAGE)) {
         *image = stored_version(IMAGE, image).map_err(PlanError::io("the current directory"))?;
     }
@@ -78,7 +78,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     notes.extend(requests::warnings(&plan, &*workload));
     check_promise(&*workload, &plan.promise)?;
     let manifest = system.manifest().cloned();
-    let named_disk = settings.disk.or(manifest.as_ref().and_then(disk_of));
+    let named_disk = plan.settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
     let may_add_clients =
         !has_clients && request.concurrency.is_none() && manifest.as_ref().is_none_or(allows_burst);
@@ -134,44 +134,56 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
         named_disk,
         _files: files,
     };
-    let context = fault_context(&resolved, &settings, request)?;
+    choose_faults(&mut resolved, request, requested.as_mut(), may_add_clients)?;
+    let Resolved { plan, target, notes, .. } = &mut resolved;
+    notes.extend(images::record(&mut plan.settings, &**target));
+    with_secrets(plan).for_each(|text| *text = secrets::conceal(text));
+    Ok(resolved)
+}
+
+/// Schedules the requested faults or keeps those of the plan, builds them, and sets what depends on them.
+fn choose_faults(
+    resolved: &mut Resolved,
+    request: &RunRequest,
+    requested: Option<&mut RequestedFaults>,
+    may_add_clients: bool,
+) -> Result<(), PlanError> {
+    let context = fault_context(resolved, request)?;
     let is_new = requested.is_some() || request.plan.is_none();
-    if is_new && !is_command {
-        settings.failover_ms = settings.failover_ms.or(resolved.target.failover_ms().filter(|ms| *ms > 0));
+    let is_command = resolved.plan.load_command().is_some();
+    if is_new && !is_command && resolved.plan.settings.failover_ms.is_none() {
+        resolved.plan.settings.failover_ms = resolved.target.failover_ms().filter(|ms| *ms > 0);
     }
     let mut asked = None;
     if is_suite(&resolved.plan) {
-        suite::choose_faults(&mut resolved, &settings, request, &context)?;
-    } else if let Some(requested) = &mut requested {
+        suite::choose_faults(resolved, request, &context)?;
+    } else if let Some(requested) = requested {
         requested.topology = resolved.target.topology();
         let inputs = Inputs { request, requested, context: &context, may_add_clients };
-        let clauses = schedule::make(&mut resolved, &mut settings, &inputs)?;
-        build_faults(&mut resolved, &context)?;
+        let clauses = schedule::make(resolved, &inputs)?;
+        build_faults(resolved, &context)?;
         let is_given = !requested.are_defaults() && request.faults_origin.is_none();
-        named_faults::record(&resolved.plan, &mut settings, &clauses, is_given);
+        named_faults::record(&mut resolved.plan, &clauses, is_given);
         let groups = if is_given { requested.named_groups() } else { Vec::new() };
-        record_missing_groups(&resolved.plan, &mut settings, &groups, &clauses);
+        record_missing_groups(&mut resolved.plan, &groups, &clauses);
         asked = Some(clauses);
     } else if !is_new {
-        keep_faults(&mut resolved, request, &context)?;
+        keep_faults(resolved, request, &context)?;
     }
-    if burst::is_excluded(&resolved.plan, &settings) {
-        (settings.burst_clients, settings.spike_clients) = (None, None);
+    if burst::is_excluded(&resolved.plan) {
+        resolved.plan.settings.burst_clients = None;
+        resolved.plan.settings.spike_clients = None;
     }
-    if is_new && survives_its_damage(&resolved) {
-        settings.damage.get_or_insert(Damage::Handled);
+    if is_new && survives_its_damage(resolved) {
+        resolved.plan.settings.damage.get_or_insert(Damage::Handled);
     }
-    if processes && (request.is_session || is_command) {
-        let Resolved { plan, target, workload, faults, .. } = &mut resolved;
-        resolved.on_request =
-            Some(FaultParser::prepare(plan, target, workload, &settings, faults, request, &context)?);
+    if resolved.processes && (request.is_session || is_command) {
+        let Resolved { plan, target, workload, faults, .. } = resolved;
+        resolved.on_request = Some(FaultParser::prepare(plan, target, workload, faults, request, &context)?);
     }
-    disk::choose(&mut resolved, &mut settings, request, is_new, &context);
-    resolved.notes.extend(images::record(&mut settings, &*resolved.target));
-    record_unclaimed(&resolved, &mut settings, asked.as_deref());
-    settings.store(&mut resolved.plan);
-    with_secrets(&mut resolved.plan).for_each(|text| *text = secrets::conceal(text));
-    Ok(resolved)
+    disk::choose(resolved, request, is_new, &context);
+    resolved.plan.settings.unclaimed = unclaimed(resolved, asked.as_deref());
+    Ok(())
 }
 
 /// The commands and options of a plan, which has placeholders there for secrets.
@@ -179,8 +191,8 @@ fn with_secrets(plan: &mut Plan) -> impl Iterator<Item = &mut String> {
     plan.checks.iter_mut().flat_map(|check| &mut check.command).chain(plan.options.values_mut())
 }
 
-/// The plan that the settings describe, still without faults, its system, and the faults to schedule.
-fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
+/// A new plan with the defaults of its system and of Ordeal, and that system.
+fn draft(request: &RunRequest) -> Result<(Plan, System), PlanError> {
     let found = request.target.as_deref().map(|name| find_target(name, request, None));
     let (mut system, selection) = found.transpose()?.unzip();
     system.iter_mut().try_for_each(|system| requests::adapt(system, request, None))?;
@@ -213,13 +225,12 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
             ));
         }
     };
-    let version_option = system.version_option();
     let target = system.name();
     let usual_nodes = match &system {
         System::Known(entry) => entry.default_nodes,
         System::Described(_, manifest, _) => manifest.nodes,
     };
-    let promise = match system.manifest() {
+    let promises = match system.manifest() {
         Some(manifest) => manifest.promised_for(&*asks),
         None => ordeal_targets::promised_by(target, asks.name()),
     };
@@ -227,7 +238,6 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
     let defaults = system.defaults();
     let mut plan = Plan {
         nodes: usual_nodes,
-        promise,
         concurrency: defaults.concurrency.unwrap_or(1),
         rate: defaults.rate.unwrap_or(Some(200.0)),
         keys: defaults.keys.unwrap_or(20),
@@ -240,103 +250,122 @@ fn draft(request: &RunRequest, may_join: bool) -> Result<Draft, PlanError> {
         checks,
         ..Plan::nothing(&workload, target)
     };
+    promises.iter().try_for_each(|(name, text)| plan.set_promise(name, text))?;
     selection.unwrap_or_default().store(&mut plan);
-    requests::apply(&mut plan, request)?;
-    let eventual = system.manifest().into_iter().flat_map(Manifest::eventual_checks);
-    let times: Vec<_> = eventual.map(|(check, ms)| (check.to_owned(), ms)).collect();
-    Settings::edit(&mut plan, |settings| settings.within_ms = (!times.is_empty()).then_some(times));
-    if let Some(script) = &request.load {
-        plan.checks.insert(0, load_command(script)?);
+    for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {
+        plan.set_within_ms(check, ms);
     }
     if is_suite(&plan) {
         suite::draft(&mut plan, request);
-        settings::apply(&mut plan, request)?;
-        return Ok((plan, system, None));
     }
-    settings::apply(&mut plan, request)?;
-    // The promises may have selected a variant, such as a business core.
-    let asks = ordeal_workloads::variant_of(&plan).unwrap_or(asks);
-    match system.manifest() {
-        Some(manifest) => use_cases::record_options(&mut plan, &*asks, manifest),
-        None => ordeal_targets::record_stated_options(&mut plan),
-    }
-    if request.is_session {
-        if workload == Plan::COMMAND {
-            plan.checks.insert(0, idle_load(plan.duration_ms)?);
-        }
-        plan.joining = request.join.map_or(0, usize::from);
-        return Ok((plan, system, None));
-    }
-    let mut requested = RequestedFaults::new(request, &*asks, &system, &plan, may_join);
-    plan.duration_ms = requested.budget_ms.map_or_else(|| requested.usual_ms(&plan), Ok)?;
-    plan.joining = requested.joining(&plan, request.join, system.joining())?;
-    if let Some(upgrade) = &request.upgrade {
-        let Some(name) = version_option else {
-            return invalid(format!("--upgrade: target `{target}` has only one version"));
-        };
-        if plan.options.contains_key(name) {
-            return invalid(format!(
-                "--upgrade sets the version in which nodes start: leave out the option `{name}`"
-            ));
-        }
-        if upgrade.from == upgrade.to {
-            return invalid("--upgrade: the old and the new version are the same");
-        }
-        let [from, to] = [&upgrade.from, &upgrade.to]
-            .map(|version| stored_version(name, version).map_err(PlanError::io(version)));
-        plan.options.insert(name.to_owned(), from?);
-        let mut words = Words::parse(&format!("to={}", to?));
-        if request.roll_back {
-            words = words.and(Words::parse("roll-back"));
-        }
-        requested.upgrade = Some(words);
-    }
-    Ok((plan, system, Some(requested)))
+    Ok((plan, system))
 }
 
-/// The plan of a file with the settings applied, its system, and the faults requested instead of its own.
-fn reread(
-    file: &Path,
-    request: &RunRequest,
-    may_join: bool,
-    notes: &mut Vec<String>,
-) -> Result<Draft, PlanError> {
+/// The plan of a file, and its system.
+fn reread(file: &Path, request: &RunRequest) -> Result<(Plan, System), PlanError> {
     let mut plan = read_plan(file)?;
     let mut system = moved::system_of(&mut plan, request)?;
     requests::adapt(&mut system, request, Some(&plan))?;
-    requests::apply(&mut plan, request)?;
     with_secrets(&mut plan).for_each(|text| *text = secrets::reveal(text));
+    Ok((plan, system))
+}
+
+/// Applies all of a request but its faults.
+fn apply_request(
+    plan: &mut Plan,
+    system: &System,
+    request: &RunRequest,
+    notes: &mut Vec<String>,
+) -> Result<(), PlanError> {
+    requests::apply(plan, request)?;
     if let Some(script) = &request.load {
-        if plan.workload != Plan::COMMAND && !is_suite(&plan) {
+        if plan.workload != Plan::COMMAND && !is_suite(plan) {
             return invalid(format!("--load: the plan runs the workload `{}`, not a command", plan.workload));
         }
         plan.checks.retain(|check| check.name != Plan::LOAD);
         plan.checks.insert(0, load_command(script)?);
     }
     let planned = plan.faults.len();
-    settings::apply(&mut plan, request)?;
+    settings::apply(plan, request)?;
     if plan.faults.len() < planned && request.faults.is_none() {
-        let (left_out, ms) = (planned - plan.faults.len(), plan.duration_ms);
+        let left_out = planned - plan.faults.len();
         notes.push(format!(
-            "{left_out} of the plan's {planned} faults start after the load of {ms} ms and are left out; use `--faults` to plan \
-             new ones"
+            "{left_out} of the plan's {planned} faults start after the load of {} ms and are left out; use `--faults` to plan \
+             new ones",
+            plan.duration_ms
         ));
     }
-    if let Some(name) = with_secrets(&mut plan).find_map(|text| secrets::placeholder(text)) {
-        return invalid(format!(
-            "the plan does not store the secret {name}; give its command or option again, or add it to the .env of the \
-             Compose file"
-        ));
+    if request.plan.is_some() {
+        if let Some(name) = with_secrets(plan).find_map(|text| secrets::placeholder(text)) {
+            return invalid(format!(
+                "the plan does not store the secret {name}; give its command or option again, or add it to the .env of \
+                 the Compose file"
+            ));
+        }
+        notes.extend(moved::missing_paths(plan));
+    } else if !is_suite(plan) {
+        // The promises may have selected a variant of the workload, such as a business core.
+        let workload = workload_of(plan, system.manifest())?;
+        match system.manifest() {
+            Some(manifest) => use_cases::record_options(plan, &*workload, manifest),
+            None => ordeal_targets::record_stated_options(plan),
+        }
+        if request.is_session && plan.workload == Plan::COMMAND {
+            plan.checks.insert(0, idle_load(plan.duration_ms)?);
+        }
     }
-    notes.extend(moved::missing_paths(&plan));
-    if request.faults.is_none() {
+    Ok(())
+}
+
+/// The faults for a new schedule; `None` if the plan keeps its own, or gets them while it runs. Sets the duration and
+/// the nodes that join, which depend on them.
+fn requested_faults(
+    plan: &mut Plan,
+    system: &System,
+    request: &RunRequest,
+    may_join: bool,
+) -> Result<Option<RequestedFaults>, PlanError> {
+    let needs_schedule = match request.plan {
+        Some(_) => request.faults.is_some(),
+        None => !is_suite(plan) && !request.is_session,
+    };
+    if !needs_schedule {
         plan.joining = request.join.map_or(plan.joining, usize::from);
-        return Ok((plan, system, None));
+        return Ok(None);
     }
-    let workload = workload_of(&plan, system.manifest())?;
-    let requested = RequestedFaults::new(request, &*workload, &system, &plan, may_join);
-    plan.joining = requested.joining(&plan, request.join, system.joining())?;
-    Ok((plan, system, Some(requested)))
+    let workload = workload_of(plan, system.manifest())?;
+    let mut requested = RequestedFaults::new(request, &*workload, system, plan, may_join);
+    plan.duration_ms = requested.budget_ms.map_or_else(|| requested.usual_ms(plan), Ok)?;
+    plan.joining = requested.joining(plan, request.join, system.joining())?;
+    if let Some(upgrade) = &request.upgrade {
+        requested.upgrade = Some(start_upgrade(plan, system, upgrade, request.roll_back)?);
+    }
+    Ok(Some(requested))
+}
+
+/// Lets the nodes start in the old version. Returns the arguments of the fault that upgrades them.
+fn start_upgrade(
+    plan: &mut Plan,
+    system: &System,
+    upgrade: &Upgrade,
+    rolls_back: bool,
+) -> Result<Words, PlanError> {
+    let Some(name) = system.version_option() else {
+        return invalid(format!("--upgrade: target `{}` has only one version", system.name()));
+    };
+    if plan.options.contains_key(name) {
+        return invalid(format!(
+            "--upgrade sets the version in which nodes start: leave out the option `{name}`"
+        ));
+    }
+    if upgrade.from == upgrade.to {
+        return invalid("--upgrade: the old and the new version are the same");
+    }
+    let [from, to] = [&upgrade.from, &upgrade.to]
+        .map(|version| stored_version(name, version).map_err(PlanError::io(version)));
+    plan.options.insert(name.to_owned(), from?);
+    let words = Words::parse(&format!("to={}", to?));
+    Ok(if rolls_back { words.and(Words::parse("roll-back")) } else { words })
 }
 
 /// A seed for a run that was given none.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::{FaultStep, Marks, Settings, TIME_MS_MAX};
+use ordeal_core::{FaultStep, TIME_MS_MAX};
 use ordeal_nemesis::{Clause, FaultContext, Kind, Pace, Setting, When, schedule_at_pace};
 use ordeal_workloads::find_pattern;
 
@@ -35,21 +35,17 @@ pub(crate) struct Inputs<'a> {
 }
 
 /// Replaces the faults of a plan. Returns the clauses that they were made from.
-pub(crate) fn make(
-    resolved: &mut Resolved,
-    settings: &mut Settings,
-    inputs: &Inputs<'_>,
-) -> Result<Vec<Clause>, PlanError> {
+pub(crate) fn make(resolved: &mut Resolved, inputs: &Inputs<'_>) -> Result<Vec<Clause>, PlanError> {
     let Inputs { request, requested, context, .. } = inputs;
     let usual_ms = requested.usual_ms(&resolved.plan)?;
     let load_ms = requested.budget_ms.unwrap_or(usual_ms);
     let is_script = !requested.are_defaults() && has_times(&requested.clauses(&resolved.plan, load_ms)?);
     let faults =
         PossibleFaults::of(resolved, requested, context, if is_script { load_ms } else { usual_ms })?;
-    settings.forget_stages();
+    resolved.plan.forget_stages();
     let schedule = if !faults.is_empty() {
         let outline = Outline { faults: &faults, usual_ms, load_ms, is_script };
-        lay_out(resolved, settings, inputs, &outline)?
+        lay_out(resolved, inputs, &outline)?
     } else if request.stages.is_none() {
         Schedule { steps: Vec::new(), kinds: Vec::new(), duration_ms: load_ms }
     } else {
@@ -61,7 +57,7 @@ pub(crate) fn make(
     plan.duration_ms = schedule.duration_ms;
     plan.faults_skipped = faults.skipped.clone();
     if plan.is_paced() {
-        allow_waiting(resolved, settings, inputs);
+        allow_waiting(resolved, inputs);
     }
     Ok(faults.clauses())
 }
@@ -84,15 +80,14 @@ struct Schedule {
     duration_ms: u64,
 }
 
-/// Chooses the stages, records them in the settings, and draws the random faults for the time that is left.
+/// Chooses the stages, records them in the plan, and draws the random faults for the time that is left.
 fn lay_out(
-    resolved: &Resolved,
-    settings: &mut Settings,
+    resolved: &mut Resolved,
     inputs: &Inputs<'_>,
     &Outline { faults, usual_ms, load_ms, is_script }: &Outline<'_>,
 ) -> Result<Schedule, PlanError> {
     let Inputs { request, requested, context, .. } = inputs;
-    let Resolved { plan, target, workload, .. } = resolved;
+    let Resolved { plan, target, workload, .. } = &*resolved;
     let is_short = load_ms < LOAD_MS_MIN;
     let may_add_clients = inputs.may_add_clients && !is_script && (requested.are_defaults() || !is_short);
     let allowed = if requested.are_defaults() {
@@ -110,9 +105,9 @@ fn lay_out(
         properties: workload.properties(plan),
         has_writes: workload.functions().iter().any(|f| workload.mutates(f)),
         is_durable: find_pattern(&plan.workload).is_some_and(|pattern| pattern.is_durable),
-        limits_outages: burst::is_excluded(plan, settings),
+        limits_outages: burst::is_excluded(plan),
         has_timetable: has_times(&faults.clauses()),
-        burst_clients: burst::clients(plan, settings, may_add_clients),
+        burst_clients: burst::clients(plan, may_add_clients),
         selected: request.stages.as_deref().or(request.only_stages.as_deref()),
         allowed,
         build: &|kind: &Kind| usable(kind, context, plan, &**target),
@@ -140,24 +135,27 @@ fn lay_out(
 
     // A campaign says itself what it has not tested.
     if request.only_stages.is_none() {
-        record::in_settings(settings, &layout, requested);
-        burst::record(settings, &facts, &layout.names(), &steps);
+        let burst_clients = facts.burst_clients.ok();
+        let plan = &mut resolved.plan;
+        plan.stages = Some(record::stages(&layout, requested));
+        burst::record(&mut plan.settings, burst_clients, &layout.names(), &steps);
     }
     Ok(Schedule { kinds: kinds(&random.clauses(), &steps), steps, duration_ms })
 }
 
 /// The kinds of the random faults, and then those of the other stages.
 fn kinds(random: &[Clause], steps: &[FaultStep]) -> Vec<String> {
-    let owed = steps.iter().filter(|step| Marks::of(&step.args).extra != Some(true));
+    let owed = steps.iter().filter(|step| step.marks.extra != Some(true));
     let names = random.iter().map(|clause| clause.kind.name).chain(owed.map(|step| &*step.fault));
     let mut seen = BTreeSet::new();
     names.filter(|name| seen.insert(*name)).map(str::to_owned).collect()
 }
 
 /// Sets how a paced load waits for the system.
-fn allow_waiting(Resolved { plan, workload, .. }: &Resolved, settings: &mut Settings, inputs: &Inputs<'_>) {
+fn allow_waiting(Resolved { plan, workload, .. }: &mut Resolved, inputs: &Inputs<'_>) {
     if !inputs.requested.ends_on_time {
         let trial_ms = workload.properties(plan).availability.map_or(0, |it| it.longest_ms());
+        let settings = &mut plan.settings;
         let promised_ms = settings.failover_ms.unwrap_or(0).saturating_add(settings.recovery_ms.unwrap_or(0));
         let waits_ms =
             EXTRA_MS.max(trial_ms).max(PROMISED_WAITS.saturating_mul(promised_ms).min(TIME_MS_MAX));
@@ -165,6 +163,6 @@ fn allow_waiting(Resolved { plan, workload, .. }: &Resolved, settings: &mut Sett
     }
     // A search spends its time on faults.
     if inputs.request.only_stages.is_none() {
-        settings.in_service.get_or_insert(IN_SERVICE);
+        plan.settings.in_service.get_or_insert(IN_SERVICE);
     }
 }

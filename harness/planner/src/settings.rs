@@ -46,7 +46,7 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     Ok(())
 }
 
-/// Applies what a plan stores as promises: those of the workload, and the settings of any run.
+/// Applies the promises: those for the workload, and the settings of any run.
 fn apply_promises(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
     if request.consistency_models.as_ref().is_some_and(|levels| levels.contains(',')) {
         return invalid(
@@ -61,49 +61,22 @@ fn apply_promises(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError
         (Plan::PREPARE, prepare),
     ];
     promises.extend(flags.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
-    let mut asked = Settings::parse(&promises)?;
-    asked.speed = request.speed.or(asked.speed);
-    asked.disk = request.disk.or(asked.disk);
-    let mut stored = Settings::parse(&plan.promise)?;
     if request.duration.is_some() {
-        stored.extra_ms = None;
+        plan.settings.extra_ms = None;
     }
-    check_asked(&asked, plan)?;
-    if let Some(times) = &mut asked.within_ms {
-        times.splice(..0, stored.within_ms.take().unwrap_or_default());
+    let mut asked = Settings::default();
+    for (name, text) in &promises {
+        asked.set(name, text)?;
+        plan.set_promise(name, text)?;
     }
-    let mut settings = stored.overridden_by(asked.clone());
-    settings.speed.take_if(|factor| *factor <= 1);
-    if settings.is_faster() {
-        check_faster(&asked, request)?;
-    }
-    plan.promise.extend(promises);
-    settings.store(plan);
-    Ok(())
-}
-
-/// Refuses settings that cannot take effect.
-fn check_asked(asked: &Settings, plan: &Plan) -> Result<(), PlanError> {
-    let recorded = [
-        (Plan::IMAGES, asked.images.is_some()),
-        (Plan::COMPOSE, asked.compose.is_some()),
-        (Settings::COMPOSE_FILES, asked.compose_files.is_some()),
-        (Settings::COMPOSE_WITHOUT, asked.compose_without.is_some()),
-        (Settings::COMPOSE_SERVICES, asked.compose_services.is_some()),
-        (Settings::SUITE_IN, asked.suite_in.is_some()),
-        (Settings::UNCLAIMED, asked.unclaimed.is_some()),
-        (Settings::STAGES, asked.stages.is_some()),
-        (Settings::STAGES_LEFT_OUT, asked.stages_left_out.is_some()),
-    ];
-    if let Some((name, _)) = recorded.into_iter().find(|(_, is_asked)| *is_asked) {
-        return invalid(format!("--promise: each run records `{name}` itself; leave it out"));
-    }
-    for (name, _) in asked.within_ms.iter().flatten() {
+    for name in asked.within_ms.iter().flat_map(BTreeMap::keys) {
         if !plan.checks.iter().any(|check| check.name == *name && check.when == CheckTime::Healed) {
             return invalid(format!("`within-ms`: there is no check `{name}` of the healed system"));
         }
     }
-    Ok(())
+    plan.settings.disk = request.disk.or(plan.settings.disk);
+    plan.set_speed(request.speed.unwrap_or(plan.speed()));
+    if plan.settings.is_faster() { check_faster(&asked, request) } else { Ok(()) }
 }
 
 /// Checks that a faster run is not asked for what it cannot give. The limits of a stored plan may stay, so that its
@@ -125,17 +98,13 @@ fn check_faster(asked: &Settings, request: &RunRequest) -> Result<(), PlanError>
 /// # Errors
 /// The promise that is wrong.
 pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>) -> Result<(), PlanError> {
-    Settings::parse(promise)?;
-    // Only a load command has faults to prepare, and says so among its promises.
-    let is_setting =
-        |name: &str| name != Plan::PREPARE && Settings::ALL.iter().any(|(known, _)| *known == name);
-    for (name, value) in promise.iter().filter(|(name, _)| !is_setting(name)) {
+    for (name, value) in promise {
         let Some(known) = workload.promises().iter().find(|promise| promise.name == name) else {
             let all: Vec<&str> = workload.promises().iter().map(|promise| promise.name).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(", ") };
             return invalid(format!("workload `{}` has no promise `{name}`; it has: {all}", workload.name()));
         };
-        (known.check)(value).map_err(|expected| SettingError { name: known.name, expected })?;
+        (known.check)(value).map_err(|expected| SettingError { name: name.clone(), expected })?;
     }
     ordeal_workloads::contradiction(workload.name(), promise).map_or(Ok(()), invalid)
 }
@@ -157,7 +126,7 @@ mod tests {
         let promise = promises.iter().map(|&text| text.to_owned()).collect();
         apply(&mut plan, &RunRequest { promise, speed, ..RunRequest::default() })
             .map_err(|e| e.to_string())?;
-        Ok(Settings::of(&plan))
+        Ok(plan.settings)
     }
 
     #[test]
@@ -165,8 +134,6 @@ mod tests {
         for (promises, speed, expected) in [
             (&["availability=0.9"][..], Some(5), "no verdict about time"),
             (&["availability=total", "speed=5"], None, "no verdict about time"),
-            (&["images=none"], None, "records `images` itself"),
-            (&["compose=ff"], None, "records `compose` itself"),
             (&["speed=0"], None, "the promise `speed`: expected a whole number"),
         ] {
             let error = applied(Plan::nothing("register", "memory"), promises, speed).unwrap_err();
@@ -177,7 +144,7 @@ mod tests {
     #[test]
     fn a_stored_plan_keeps_its_limit_when_it_runs_faster() {
         let mut plan = Plan::nothing("register", "memory");
-        Settings::edit(&mut plan, |settings| settings.availability = Some(Availability::Total));
+        plan.settings.availability = Some(Availability::Total);
         let settings = applied(plan, &[], Some(5)).unwrap();
         assert_eq!((settings.speed, settings.availability), (Some(5), Some(Availability::Total)));
     }

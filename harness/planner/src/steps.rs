@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordeal_core::suite::is_suite;
-use ordeal_core::{FaultStep, MarkError, Marks, Plan, Step, Target, Workload};
+use ordeal_core::{FaultStep, MarkError, Plan, Target, Workload};
 use ordeal_nemesis::{
     ArgsError, Fault, FaultContext, Kind, Need, Registry, RunFacts, Setting, misses_other_users,
 };
@@ -69,7 +69,7 @@ pub(crate) fn check_stored(
     target: &dyn Target,
     context: &FaultContext,
 ) -> Result<(), StepError> {
-    let marks = Marks::parse(&step.args)?;
+    let marks = &step.marks;
     if is_suite(plan) && marks.has_conditions() {
         return Err(StepError::ConditionInSuite);
     }
@@ -77,7 +77,7 @@ pub(crate) fn check_stored(
         return Err(StepError::PlacementWithoutSuite);
     }
     marks.check_conditions(target.primary().is_some())?;
-    Ok(Registry::BUILT_IN.check(&Step::of(step), context, plan.all_nodes())?)
+    Ok(Registry::BUILT_IN.check(step, context, plan.all_nodes())?)
 }
 
 /// Refuses a trigger that cannot occur, an upgrade to an unknown version, and programs that are missing,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{FaultStep, Marks, Plan, Rng, Settings, Topology, names};
+use ordeal_core::{FaultStep, Plan, Rng, Topology, names};
 use ordeal_nemesis::{Asked, FaultContext, Group, When};
 
 use crate::allowed::AllowedFaults;
@@ -22,11 +22,9 @@ const DURATION_MS: u64 = 120_000;
 
 /// Gives a new plan the defaults of a suite. It has no clients of Ordeal's.
 pub(crate) fn draft(plan: &mut Plan, request: &RunRequest) {
-    Settings::edit(plan, |settings| {
-        settings.suite_in.clone_from(&request.suite_in);
-        settings.suite_setup = request.suite_setup.as_deref().map(ordeal_os::secrets::conceal);
-        settings.suite_refusals = Some(request.suite_refusals.clone()).filter(|forms| !forms.is_empty());
-    });
+    plan.settings.suite_in.clone_from(&request.suite_in);
+    plan.settings.suite_setup = request.suite_setup.as_deref().map(ordeal_os::secrets::conceal);
+    plan.settings.suite_refusals = Some(request.suite_refusals.clone()).filter(|forms| !forms.is_empty());
     (plan.duration_ms, plan.warmup_ms) = (DURATION_MS, 0);
     (plan.concurrency, plan.keys, plan.rate) = (1, 1, None);
 }
@@ -34,7 +32,6 @@ pub(crate) fn draft(plan: &mut Plan, request: &RunRequest) {
 /// Sets the faults: those requested, else those of a stored plan, else the default.
 pub(crate) fn choose_faults(
     resolved: &mut Resolved,
-    settings: &Settings,
     request: &RunRequest,
     context: &Arc<FaultContext>,
 ) -> Result<(), PlanError> {
@@ -44,6 +41,7 @@ pub(crate) fn choose_faults(
             resolved.target.name()
         ));
     }
+    let settings = &resolved.plan.settings;
     resolved.stack.home = settings.suite_in.as_deref().map(|name| node_named(resolved, name)).transpose()?;
     if settings.is_faster() {
         return invalid("--speed: a test suite runs at normal speed");
@@ -65,7 +63,7 @@ pub(crate) fn choose_faults(
     }
     let kinds = plan.all_fault_kinds();
     let is_open = |kind: &String| plan.faults.iter().all(|step| step.fault != *kind);
-    let mut placements = plan.faults.iter().filter_map(|step| Marks::of(&step.args).placement);
+    let mut placements = plan.faults.iter().filter_map(|step| step.marks.placement.as_ref());
     let strikes_calls = kinds.iter().any(is_open) || placements.any(|it| it.at_call().is_some());
     let is_needed = strikes_calls && plan.nodes > 1 && !kinds.iter().any(|kind| kind == OF_CALLS);
     if let Some(kind) = ordeal_nemesis::find(OF_CALLS).filter(|_| is_needed) {
@@ -142,10 +140,8 @@ fn replace_faults(
         plan.fault_kinds.push(name.to_owned());
         if !clause.words.is_empty() {
             let asked = Asked { clause: &clause.on_request(), fault: &fault };
-            let args =
-                ordeal_nemesis::arguments(&asked, &mut rng, setting(plan, &**target), &target.topology());
-            let args = args.map_err(wrong)?;
-            plan.faults.push(FaultStep { at_ms: 0, for_ms: 1, fault: name.to_owned(), args, trigger: None });
+            let step = asked.step(&mut rng, setting(plan, &**target), &target.topology()).map_err(wrong)?;
+            plan.faults.push(FaultStep { for_ms: 1, ..step });
         }
     }
     plan.fault_kinds = plan.all_fault_kinds();

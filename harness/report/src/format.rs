@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, DiskModel, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan, Process, Role,
-    Settings, Timeline, Topology, URL_TARGET,
+    Timeline, Topology, URL_TARGET,
 };
 use serde_json::Value;
 
@@ -172,7 +172,7 @@ pub(crate) fn command(plan: &Plan) -> String {
     for (name, value) in &plan.options {
         let _ = write!(text, " -o {name}={value}");
     }
-    if Settings::of(plan).disk == Some(DiskModel::Strict) {
+    if plan.settings.disk == Some(DiskModel::Strict) {
         text += " --disk strict";
     }
     if plan.speed() > 1 {

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Aimed, Condition, Decision, Expectation, HarnessEvent, InjectionId, Marks, Nemesis, Observation, Order,
-    RANDOM_STAGE, Reach, RunEvent, Scheduler, Step, TrialPart, Trigger, TypedPlan, WriteOutage, names,
+    Aimed, Condition, Decision, Expectation, FaultStep, HarnessEvent, InjectionId, Nemesis, Observation,
+    Order, Plan, RANDOM_STAGE, Reach, RunEvent, Scheduler, TrialPart, Trigger, WriteOutage, names,
     outage_ms_min,
 };
 use tokio::sync::{mpsc, watch};
@@ -75,7 +75,7 @@ pub(crate) struct Driver {
 impl Driver {
     pub(crate) fn new(
         config: &RunConfig,
-        plan: &TypedPlan,
+        plan: &Plan,
         faults: Arc<[Arc<dyn Nemesis>]>,
         clients: Arc<Clients>,
         source: Arc<Source>,
@@ -93,10 +93,10 @@ impl Driver {
             locks: Arc::default(),
             faults,
             primaries: Arc::default(),
-            promises_failover: plan.settings().failover_ms.is_some(),
-            resignation: (plan.settings().recovery_ms.is_some() && !plan.has_scenarios())
+            promises_failover: plan.settings.failover_ms.is_some(),
+            resignation: (plan.settings.recovery_ms.is_some() && !plan.has_scenarios())
                 .then(|| plan.recovery_wait()),
-            outage_ms_min: plan.settings().in_service.map(|_| outage_ms_min(plan)),
+            outage_ms_min: plan.settings.in_service.map(|_| outage_ms_min(plan)),
         }
     }
 
@@ -133,7 +133,7 @@ impl Driver {
             }
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
-                    for node in Marks::of(&order.step.args).crowded {
+                    for &node in &order.step.marks.crowded {
                         let source = Arc::clone(&self.source);
                         bursts.spawn(Arc::clone(&self.clients).burst(
                             source,
@@ -236,12 +236,11 @@ impl Driver {
     async fn execute(
         self,
         fault: Arc<dyn Nemesis>,
-        Order { tag, step, is_last_chance, until, stays, .. }: Order,
+        Order { tag, mut step, is_last_chance, until, stays, .. }: Order,
         start: Instant,
         mut stop: watch::Receiver<bool>,
         held: Option<Held>,
     ) -> Result<Vec<Observation<'static>>, RecorderError> {
-        let mut step = Step::of(&step);
         if step.marks.until == Some(Condition::NewPrimary) && !self.injections.have_begun() {
             self.ask_for_primaries().await;
         }
@@ -351,7 +350,7 @@ impl Driver {
         &self,
         spoiler: InjectionId,
         fault: &Arc<dyn Nemesis>,
-        step: &Step,
+        step: &FaultStep,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<Option<Attempt>, RecorderError> {
         while self.injections.is_active(spoiler) {
@@ -370,7 +369,7 @@ impl Driver {
     pub(crate) async fn permit_now(
         &self,
         fault: &dyn Nemesis,
-        step: &Step,
+        step: &FaultStep,
         aim_timeout: Duration,
         mut stop: watch::Receiver<bool>,
     ) -> Result<Permit, CallError> {
@@ -389,7 +388,7 @@ impl Driver {
     async fn in_turn(
         &self,
         fault: &dyn Nemesis,
-        step: &Step,
+        step: &FaultStep,
         due: Instant,
         aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
@@ -415,7 +414,7 @@ impl Driver {
     async fn on_trigger(
         &self,
         fault: &dyn Nemesis,
-        step: &Step,
+        step: &FaultStep,
         trigger: &Trigger,
         aim_timeout: Duration,
         stop: &mut watch::Receiver<bool>,
@@ -449,7 +448,7 @@ impl Driver {
     async fn aim(
         &self,
         fault: &dyn Nemesis,
-        step: &Step,
+        step: &FaultStep,
         cluster: &Handle,
         timeout: Duration,
         stop: &mut watch::Receiver<bool>,
@@ -473,7 +472,7 @@ impl Driver {
     }
 }
 
-fn why_withdrawn(step: &Step) -> String {
+fn why_withdrawn(step: &FaultStep) -> String {
     match &step.trigger {
         Some(trigger) => format!("its scenario went on before {trigger}"),
         None => "its scenario went on before its nodes were found and free".to_owned(),

@@ -24,7 +24,7 @@ use std::time::Duration;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, NodeNames, Obligation, Phase,
-    RunEvent, SetupStage, TimeLimit, Topology, TypedPlan,
+    Plan, RunEvent, SetupStage, TimeLimit, Topology,
 };
 use ordeal_os::mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
@@ -47,7 +47,7 @@ const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
 pub struct LiveCluster {
     pub(crate) config: RunConfig,
-    pub(crate) plan: TypedPlan,
+    pub(crate) plan: Plan,
     /// The limit of each wait for the healed system.
     recovery_limit: TimeLimit,
     topology: Topology,
@@ -136,7 +136,7 @@ impl LiveCluster {
                 }
             }
             let shared = SharedState::of(&spec);
-            let plan = TypedPlan::of(&config.plan);
+            let plan = config.plan.clone();
             let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
             let generator = config.workload.generator(&clients.plan);
             let source = Arc::new(Source::new(generator, config.plan.rate, config.plan.seed));
@@ -160,7 +160,7 @@ impl LiveCluster {
                 clients,
                 source,
                 config,
-                recovery_limit: match plan.settings().recovery_ms {
+                recovery_limit: match plan.settings.recovery_ms {
                     Some(_) => TimeLimit::promised(plan.ready_timeout()),
                     None => TimeLimit::chosen(plan.ready_timeout()),
                 },
@@ -396,7 +396,7 @@ impl LiveCluster {
     }
 
     /// The plan of a cluster.
-    pub fn typed_plan(&self) -> &TypedPlan {
+    pub fn typed_plan(&self) -> &Plan {
         &self.plan
     }
 }

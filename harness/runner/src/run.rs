@@ -81,7 +81,7 @@ async fn prepare(
     probes: Option<Box<dyn Probes>>,
 ) -> Result<(Option<BoxFuture<'static, ()>>, Duration), RunError> {
     let warmup = Duration::from_millis(cluster.plan.warmup_ms);
-    if probes.is_none() && cluster.plan.settings().burst_clients.unwrap_or(0) == 0 {
+    if probes.is_none() && cluster.plan.settings.burst_clients.unwrap_or(0) == 0 {
         return Ok((None, warmup));
     }
     let mut interrupt = cluster.config.interrupt.clone();
@@ -149,7 +149,7 @@ async fn warm_up_and_load(
         let scheduled = async {
             let Some(driver) = &cluster.driver else { return Ok(()) };
             let watch = async {
-                if plan.has_scenarios() && plan.settings().bursts == Some(true) {
+                if plan.has_scenarios() && plan.settings.bursts == Some(true) {
                     cluster.clients.bursts.enable();
                     // The primary is not watched either: its probe can cost more than an idle system.
                     driver.ask_for_primaries().await;

@@ -1,7 +1,6 @@
 //! What the [`Marks`] of a step say about its nodes.
 
 use ordeal_core::{Marks, Rng};
-use serde_json::Value;
 
 use crate::fault::args::ArgsError;
 use crate::fault::kinds::{Feature, Spec};
@@ -33,12 +32,6 @@ pub(crate) fn check(marks: &Marks, spec: &Spec, nodes: usize) -> Result<(), Args
     Ok(lists.try_for_each(|list| selection::checked(list, nodes).map(drop))?)
 }
 
-/// Stores the marks about nodes, and leaves the others as they are.
-pub(crate) fn store_nodes(marks: &Marks, args: &mut Value) {
-    let Marks { pick, among, minority, .. } = marks.clone();
-    Marks { pick, among, minority, ..Marks::of(args) }.store(args);
-}
-
 /// Draws which of several primaries a fault hits.
 pub(crate) fn draw_pick(rng: &mut Rng) -> usize {
     rng.below(PICKS) as usize
@@ -55,7 +48,8 @@ pub(crate) fn choose(marks: &Marks, mut primaries: Vec<usize>) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use ordeal_core::FaultStep;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -73,7 +67,9 @@ mod tests {
     fn edited_marks_are_checked() {
         let limit = |node: usize, most: usize| json!({ "minority": [{ "nodes": [node], "most": most }] });
         let kill = crate::registry::find("kill").unwrap();
-        let check = |args: Value| check(&Marks::parse(&args).map_err(|e| e.to_string())?, kill, 3);
+        let check = |args: Value| {
+            check(&FaultStep::marked("kill", args, 0, 1).map_err(|e| e.to_string())?.marks, kill, 3)
+        };
         assert!(check(json!({ "adaptive": true })).is_err() && check(json!({ "primaries": [0] })).is_err());
         assert_eq!(check(limit(2, 1)), Ok(()));
         for wrong in [json!({ "pick": "any" }), json!({ "among": [] }), limit(3, 1), limit(2, 0)] {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{ActionPart, FaultStep, Nemesis, Step};
+use ordeal_core::{ActionPart, FaultStep, Nemesis};
 use serde_json::{Value, json};
 
 use crate::fault::context::FaultContext;
@@ -24,7 +24,7 @@ fn build(kind: &str) -> Fault {
 }
 
 fn step(fault: &str, args: Value) -> FaultStep {
-    FaultStep { at_ms: 0, for_ms: 100, fault: fault.to_owned(), args, trigger: None }
+    FaultStep::new(fault, args, 0, 100)
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn an_action_is_undone_only_where_it_was_started() {
         cluster.failing = vec![(Run, 1), (Undo, 0)];
         let action = build("action");
         let failed = action
-            .inject(&cluster, &Step::of(&step("action", json!({ "nodes": "all", "action": "drain" }))), None)
+            .inject(&cluster, &step("action", json!({ "nodes": "all", "action": "drain" })), None)
             .await;
         assert_eq!(failed.unwrap_err().to_string(), "drain at n2: Run failed");
         assert_eq!(cluster.acts(), [(Run, 0), (Run, 1)]);
@@ -54,10 +54,7 @@ fn healing_reports_why_an_upgrade_cannot_be_finalised() {
         let cluster = MockCluster::new(Path::new(""));
         let upgrade = build("upgrade");
         let args = json!({ "nodes": "all", "version": "2", "finalise": true });
-        upgrade
-            .inject(&cluster, &Step::of(&step("upgrade", args)), None)
-            .await
-            .expect("nothing is left to restart");
+        upgrade.inject(&cluster, &step("upgrade", args), None).await.expect("nothing is left to restart");
         let begun = Instant::now();
         let failed = upgrade.heal(&cluster).await;
         assert_eq!(

@@ -4,7 +4,7 @@
 
 use std::panic::RefUnwindSafe;
 
-use ordeal_core::{BoxFuture, Cluster, Effect, FaultFuture, Probe, Step, Words};
+use ordeal_core::{BoxFuture, Cluster, Effect, FaultFuture, FaultStep, Probe, Words};
 use serde_json::{Value, json};
 
 use crate::fault::args::ArgsError;
@@ -53,7 +53,7 @@ impl dyn AnyFault {
     /// Checks a step, which users may have edited, for a cluster of this size.
     pub(crate) fn check_step(
         &self,
-        step: &Step,
+        step: &FaultStep,
         context: &FaultContext,
         nodes: usize,
     ) -> Result<(), ArgsError> {

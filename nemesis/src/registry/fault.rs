@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_core::{
     Aimed, Arming, BoxFuture, CallSequence, Cluster, Effect, FaultFuture, FaultProfile, FaultStep, Lock,
-    Machine, Marks, Nemesis, Probe, Rng, SetupStage, Step, Words,
+    Machine, Nemesis, Probe, Rng, SetupStage, Words,
 };
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -80,13 +80,7 @@ impl Fault {
         nodes: usize,
     ) -> Result<Option<Vec<FaultStep>>, String> {
         let turns = self.fault.course(words, &mut self.source(rng, nodes, false), duration_ms)?;
-        let step = |Turn { at_ms, for_ms, args }| FaultStep {
-            at_ms,
-            for_ms,
-            fault: self.name().to_owned(),
-            args,
-            trigger: None,
-        };
+        let step = |Turn { at_ms, for_ms, args }| FaultStep::new(self.name(), args, at_ms, for_ms);
         Ok(turns.map(|turns| turns.into_iter().map(step).collect()))
     }
 
@@ -109,18 +103,17 @@ impl Fault {
         Ok(self.fault.read(words, &mut self.source(rng, nodes, has_primary))?)
     }
 
-    /// Checks arguments, which users may have edited, for a cluster of this size.
+    /// Checks a step, which users may have edited, for a cluster of this size.
     ///
     /// # Errors
-    /// Why their injection would always fail.
-    pub fn check(&self, args: &Value, nodes: usize) -> Result<(), String> {
-        Marks::parse(args).map_err(|error| error.to_string())?;
-        Ok(self.fault.check_step(&Step::untimed(self.name(), args), &self.context, nodes)?)
+    /// Why its injection would always fail.
+    pub fn check(&self, step: &FaultStep, nodes: usize) -> Result<(), String> {
+        Ok(self.fault.check_step(step, &self.context, nodes)?)
     }
 
     /// What an injection with these arguments does to its nodes or links.
     pub fn effects(&self, args: &Value) -> Vec<Effect> {
-        self.fault.effects(&Step::untimed(self.name(), args).args)
+        self.fault.effects(args)
     }
 
     fn site<'a>(&'a self, cluster: &'a dyn Cluster) -> Site<'a> {
@@ -128,12 +121,12 @@ impl Fault {
     }
 
     /// The nodes of a fault on a minority; `None` for any other.
-    fn minority(&self, step: &Step) -> Option<Vec<usize>> {
+    fn minority(&self, step: &FaultStep) -> Option<Vec<usize>> {
         if step.marks.minority.is_empty() { None } else { self.fault.listed(&step.args) }
     }
 
     /// Moves a step from a primary to another node, if there is one.
-    async fn spare_primaries(&self, cluster: &dyn Cluster, step: &mut Step) {
+    async fn spare_primaries(&self, cluster: &dyn Cluster, step: &mut FaultStep) {
         let primaries = cluster.primaries().await.unwrap_or_default();
         let listed = self.fault.listed(&step.args).unwrap_or_default();
         let mut others = step.marks.among.clone().unwrap_or_else(|| Vec::from_iter(0..cluster.joined()));
@@ -147,7 +140,7 @@ impl Fault {
     async fn request<'a>(
         &self,
         cluster: &dyn Cluster,
-        step: &'a Step,
+        step: &'a FaultStep,
         arming: Option<Arc<Arming>>,
     ) -> Result<Request<&'a Value>, FaultError> {
         let subject = self.fault.subject(&step.args)?;
@@ -195,7 +188,7 @@ impl Nemesis for Fault {
         })
     }
 
-    fn aim<'a>(&'a self, cluster: &'a dyn Cluster, step: &'a Step) -> FaultFuture<'a, Aimed> {
+    fn aim<'a>(&'a self, cluster: &'a dyn Cluster, step: &'a FaultStep) -> FaultFuture<'a, Aimed> {
         Box::pin(async move {
             let effects = self.fault.effects(&step.args);
             let mut step = step.clone();
@@ -230,7 +223,7 @@ impl Nemesis for Fault {
     fn inject<'a>(
         &'a self,
         cluster: &'a dyn Cluster,
-        step: &'a Step,
+        step: &'a FaultStep,
         arming: Option<Arc<Arming>>,
     ) -> FaultFuture<'a, Value> {
         Box::pin(async move {

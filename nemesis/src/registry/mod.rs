@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::LazyLock;
 
-use ordeal_core::{Effects, FaultStep, Marks, Rng, Step, StepFacts};
+use ordeal_core::{Effects, FaultStep, Rng, StepFacts};
 use serde_json::{Value, json};
 
 use crate::fault::args::{ArgsError, parts};
@@ -107,12 +107,12 @@ impl Registry {
     ///
     /// # Errors
     /// Why its injection would always fail.
-    pub fn check(self, step: &Step, context: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
+    pub fn check(self, step: &FaultStep, context: &FaultContext, nodes: usize) -> Result<(), ArgsError> {
         self.fault(&step.fault).map_or(Ok(()), |fault| fault.check_step(step, context, nodes))
     }
 
     /// What pacing must know about a step.
-    pub(crate) fn facts(self, step: &Step) -> StepFacts {
+    pub(crate) fn facts(self, step: &FaultStep) -> StepFacts {
         let fault = self.fault(&step.fault);
         let effects = fault.map(|fault| fault.effects(&step.args)).unwrap_or_default();
         let action = match fault.and_then(|fault| fault.need(&step.args)) {
@@ -124,7 +124,7 @@ impl Registry {
 
     /// The effects that a step will have, without their places.
     pub fn effects(self, step: &FaultStep) -> Effects {
-        let effects = self.fault(&step.fault).map(|fault| fault.effects(&Step::of(step).args));
+        let effects = self.fault(&step.fault).map(|fault| fault.effects(&step.args));
         Effects::new(&effects.unwrap_or_default(), &Value::Null)
     }
 
@@ -135,7 +135,7 @@ impl Registry {
 
     /// What a step needs from the target.
     pub fn need(self, step: &FaultStep) -> Option<Need> {
-        self.fault(&step.fault)?.need(&Step::of(step).args)
+        self.fault(&step.fault)?.need(&step.args)
     }
 
     /// The nodes that a step selects; `None` if it has other targets.
@@ -145,30 +145,31 @@ impl Registry {
 
     /// The nodes that a step is for, however its arguments name them.
     pub(crate) fn subject(self, step: &FaultStep) -> Option<Selection> {
-        self.selection(step).or_else(|| self.fault(&step.fault)?.subject(&Step::of(step).args).ok()?)
+        self.selection(step).or_else(|| self.fault(&step.fault)?.subject(&step.args).ok()?)
     }
 
     /// The nodes that a step lists, in whatever field.
     pub(crate) fn listed(self, step: &FaultStep) -> Option<Vec<usize>> {
-        self.fault(&step.fault)?.listed(&Step::of(step).args)
+        self.fault(&step.fault)?.listed(&step.args)
     }
 
     /// Replaces the [listed](Registry::listed) nodes of a step.
     pub(crate) fn relist(self, step: &mut FaultStep, nodes: &[usize]) {
-        self.fault(&step.fault).inspect(|fault| *step = edited(step, |args| fault.relist(args, nodes)));
+        self.fault(&step.fault).inspect(|fault| fault.relist(&mut step.args, nodes));
     }
 
     /// Replaces the [selection](Registry::selection) of a step, if it has one. A step on a minority only accepts another
     /// minority.
     pub fn select(self, step: &mut FaultStep, nodes: &Selection) {
-        let marks = Marks::of(&step.args);
+        let marks = &mut step.marks;
         let is_accepted = match nodes {
             Selection::These(nodes) => fit(&marks.minority, nodes, &BTreeSet::new(), usize::MAX) == *nodes,
             _ => marks.minority.is_empty(),
         };
         if is_accepted && self.spec(&step.fault).targets == Targets::Nodes {
             nodes.write(&mut step.args);
-            Marks { pick: None, among: None, ..marks }.store(&mut step.args);
+            marks.pick = None;
+            marks.among = None;
         }
     }
 
@@ -176,7 +177,7 @@ impl Registry {
     pub(crate) fn pick_a_primary(self, step: &mut FaultStep, rng: &Rng) {
         let pick =
             (self.subject(step) == Some(Selection::Primary)).then(|| marks::draw_pick(&mut rng.clone()));
-        Marks::edit(&mut step.args, |marks| marks.pick = pick);
+        step.marks.pick = pick;
     }
 
     /// Aims a step at one node or all its links. `None`: at one of the primaries.
@@ -194,13 +195,13 @@ impl Registry {
 
     /// Keeps a step from these nodes, as far as a cluster of this size has others to take their place.
     pub(crate) fn avoid(self, step: &mut FaultStep, avoided: &BTreeSet<usize>, nodes: usize) {
-        let mut others = Marks::of(&step.args).among.unwrap_or_else(|| Vec::from_iter(0..nodes));
+        let mut others = step.marks.among.clone().unwrap_or_else(|| Vec::from_iter(0..nodes));
         others.retain(|node| !avoided.contains(node));
         if avoided.is_empty() || others.is_empty() {
             return;
         }
         if self.subject(step) == Some(Selection::Primary) {
-            Marks::edit(&mut step.args, |marks| marks.among = Some(others));
+            step.marks.among = Some(others);
         } else if let Some(listed) = self.listed(step) {
             let (mut taken, spare): (Vec<usize>, Vec<usize>) =
                 others.iter().partition(|node| listed.contains(node));
@@ -212,14 +213,13 @@ impl Registry {
 
     /// Changes the arguments of a step, as far as that applies to its fault.
     pub fn change(self, step: &mut FaultStep, change: Change<'_>) {
-        self.fault(&step.fault).inspect(|fault| *step = edited(step, |args| fault.change(args, change)));
+        self.fault(&step.fault).inspect(|fault| fault.change(&mut step.args, change));
     }
 
     /// The arguments of a step with fewer nodes or links, in a cluster of this size.
     pub fn narrowed(self, step: &FaultStep, nodes: usize) -> Vec<Value> {
         let Some(selection) = self.selection(step) else {
-            let narrowed = self.fault(&step.fault).map(|fault| fault.narrowed(&Step::of(step).args));
-            return narrowed.into_iter().flatten().map(|own| edited(step, |args| *args = own).args).collect();
+            return self.fault(&step.fault).map(|fault| fault.narrowed(&step.args)).unwrap_or_default();
         };
         let with_nodes = |nodes| {
             let mut args = step.args.clone();
@@ -231,7 +231,6 @@ impl Registry {
 
     /// The variant that arguments of this fault describe, regardless of which nodes they name.
     pub(crate) fn variant(self, name: &str, args: &Value) -> String {
-        let args = &Step::untimed(name, args).args;
         let declared = self.fault(name).and_then(|fault| fault.variant(args));
         declared.unwrap_or_else(|| match Selection::of(args) {
             Ok(Selection::These(nodes)) => nodes.len().to_string(),
@@ -239,13 +238,6 @@ impl Registry {
             Err(_) => args.to_string(),
         })
     }
-}
-
-/// The step with a change to the fault's own arguments, and the same marks.
-fn edited(stored: &FaultStep, change: impl FnOnce(&mut Value)) -> FaultStep {
-    let mut step = Step::of(stored);
-    change(&mut step.args);
-    step.stored()
 }
 
 /// All kinds of fault.
@@ -292,7 +284,7 @@ mod tests {
                 }
             }
             let declared = Effects::new(&fault.effects(&args), &Value::Null);
-            let step = FaultStep { at_ms: 0, for_ms: 1, fault: kind.name.to_owned(), args, trigger: None };
+            let step = FaultStep::new(kind.name, args, 0, 1);
             assert_ne!(declared, Effects::default(), "{step:?}");
             // Nothing is derived for kinds that have always recorded their effects.
             assert!([declared, Effects::default()].contains(&Effects::of_step(&step)), "{step:?}");
@@ -302,14 +294,14 @@ mod tests {
     #[test]
     fn node_lists_are_narrowed_to_one_or_half() {
         let narrowed = |fault: &str, args, nodes| {
-            let step = FaultStep { at_ms: 0, for_ms: 1, fault: fault.to_owned(), args, trigger: None };
+            let step = FaultStep::new(fault, args, 0, 1);
             Registry::BUILT_IN.narrowed(&step, nodes)
         };
         let all = narrowed("kill", json!({ "nodes": "all" }), 3);
         assert_eq!(all, [json!({ "nodes": [0] }), json!({ "nodes": [2] }), json!({ "nodes": [0, 1] })]);
         assert!(narrowed("kill", json!({ "nodes": "primary" }), 3).is_empty());
         assert!(narrowed("partition", json!({ "shape": "one", "node": 1 }), 3).is_empty());
-        let halves = |left: &[usize]| json!({ "shape": "halves", "left": left, "after": "writes" });
+        let halves = |left: &[usize]| json!({ "shape": "halves", "left": left });
         assert_eq!(narrowed("partition", halves(&[1, 3]), 5), [halves(&[1]), halves(&[3])]);
     }
 

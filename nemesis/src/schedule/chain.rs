@@ -14,8 +14,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ordeal_core::{
-    Condition, Decision, Effect, Expectation, FaultStep, Observation, Order, ScenarioMark, Scheduler,
-    TrialPart, TypedPlan, scheduler_with,
+    Condition, Decision, Effect, Expectation, FaultStep, Observation, Order, Plan, ScenarioMark, Scheduler,
+    TrialPart, scheduler_with,
 };
 
 use self::passage::{Course, Passage};
@@ -34,7 +34,7 @@ const AFTERMATH_WRITES: u64 = 5;
 const DELAY_MS_MIN: u64 = 20;
 
 /// The scheduler that follows this plan, with what the registry knows about its faults.
-pub fn scheduler_for(plan: &TypedPlan) -> Box<dyn Scheduler> {
+pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
     if plan.has_scenarios() {
         return Box::new(Chain::new(plan, Registry::BUILT_IN));
     }
@@ -51,7 +51,7 @@ enum Progress {
     LeftOut,
 }
 
-struct Step {
+struct ScenarioStep {
     /// Once it is ordered, with the nodes that its names stood for.
     planned: FaultStep,
     mark: ScenarioMark,
@@ -59,11 +59,11 @@ struct Step {
     is_proved: bool,
 }
 
-impl Step {
-    fn new(planned: &ordeal_core::Step) -> Self {
-        Step {
+impl ScenarioStep {
+    fn new(planned: &FaultStep) -> Self {
+        ScenarioStep {
             mark: planned.marks.scenario.clone().unwrap_or_default(),
-            planned: FaultStep { for_ms: planned.for_ms.max(1), ..planned.stored() },
+            planned: FaultStep { for_ms: planned.for_ms.max(1), ..planned.clone() },
             progress: Progress::NotBegun,
             is_proved: false,
         }
@@ -75,7 +75,7 @@ struct Chain {
     registry: Registry,
     nodes: usize,
     ready_timeout_ms: u64,
-    steps: Vec<Step>,
+    steps: Vec<ScenarioStep>,
     passages: Vec<Passage>,
     tasks: VecDeque<Timed>,
     /// When the first of them has begun to wait.
@@ -95,15 +95,15 @@ struct Chain {
 }
 
 impl Chain {
-    fn new(plan: &TypedPlan, registry: Registry) -> Self {
-        let tasks = tasks(plan.steps());
+    fn new(plan: &Plan, registry: Registry) -> Self {
+        let tasks = tasks(&plan.faults);
         Chain {
             registry,
             nodes: plan.nodes,
             ready_timeout_ms: plan.ready_timeout().as_millis() as u64,
-            passages: Passage::all(plan.steps(), &tasks),
+            passages: Passage::all(&plan.faults, &tasks),
             tasks,
-            steps: plan.steps().iter().map(Step::new).collect(),
+            steps: plan.faults.iter().map(ScenarioStep::new).collect(),
             strike: None,
             must_abandon: false,
             waiting_since_ms: None,
@@ -138,7 +138,7 @@ impl Chain {
                 let scenario = strike.mark.number;
                 self.named.retain(|(number, _), _| *number != scenario);
                 for (position, planned) in &passage.steps {
-                    let mut step = Step::new(planned);
+                    let mut step = ScenarioStep::new(planned);
                     // The next strike could hide what the last one has done.
                     step.mark.compares |= step.mark.step == 1;
                     self.steps[*position] = step;
@@ -156,7 +156,7 @@ impl Chain {
     /// Marks a step as left out if it is the epilogue of a strike that has missed. Returns whether it is left out.
     fn leave_out(&mut self, position: usize) -> bool {
         let strike = self.strike.map(|strike| &self.steps[strike]);
-        let Step { mark, progress, .. } = &self.steps[position];
+        let ScenarioStep { mark, progress, .. } = &self.steps[position];
         let has_missed = strike.is_some_and(|it| it.mark.number == mark.number && !it.is_proved);
         if has_missed && mark.part == Some(TrialPart::Epilogue) && *progress == Progress::NotBegun {
             self.steps[position].progress = Progress::LeftOut;
@@ -169,7 +169,7 @@ impl Chain {
         if self.leave_out(position) {
             return None;
         }
-        let Step { mark, progress, is_proved, .. } = &self.steps[position];
+        let ScenarioStep { mark, progress, is_proved, .. } = &self.steps[position];
         let is_waiting = self.waiting_since_ms.is_some();
         let since_ms = *self.waiting_since_ms.get_or_insert(now_ms);
         let until = |wait_ms: u64| {
@@ -201,7 +201,7 @@ impl Chain {
 
     /// What a task waits for, if that is still of use.
     fn expectation(&self, position: usize, task: Task, now_ms: u64) -> Option<Expectation> {
-        let Step { planned, mark, progress, is_proved } = &self.steps[position];
+        let ScenarioStep { planned, mark, progress, is_proved } = &self.steps[position];
         let wait_ms = mark.wait_ms.unwrap_or(WAIT_MS);
         let failover_ms = if self.lacks_failover { BRIEF_WAIT_MS.min(wait_ms) } else { wait_ms };
         let expect = |condition, wait_ms: u64| Expectation::new(condition, now_ms.saturating_add(wait_ms));
@@ -235,7 +235,7 @@ impl Chain {
 
     /// Orders a step, with the nodes that its names stand for by now.
     fn order(&mut self, position: usize, now_ms: u64) -> Decision {
-        let Step { planned, mark, .. } = &self.steps[position];
+        let ScenarioStep { planned, mark, .. } = &self.steps[position];
         let scenario = mark.number.saturating_sub(mark.keeps_nodes.into());
         let nodes_of = |name: &String| self.named.get(&(scenario, name.clone()));
         let mut step = FaultStep { at_ms: now_ms, ..planned.clone() };
@@ -263,7 +263,7 @@ impl Chain {
     }
 
     fn begun(&mut self, position: usize, nodes: &[usize]) {
-        let Step { mark, progress, .. } = &mut self.steps[position];
+        let ScenarioStep { mark, progress, .. } = &mut self.steps[position];
         if let Some(name) = mark.name.clone().filter(|_| !nodes.is_empty()) {
             self.named.entry((mark.number, name)).or_insert(nodes.to_vec());
         }

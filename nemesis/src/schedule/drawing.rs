@@ -27,7 +27,7 @@ use serde_json::Value;
 
 use super::pacing::{Failovers, Pace, wait_for_writes};
 use super::spared::crash_every_role;
-use super::{Asked, Clause, Setting, arguments};
+use super::{Asked, Clause, Setting};
 use crate::fault::kinds::{Excludes, Feature};
 use crate::fault::selection::Selection;
 use crate::process::kill;
@@ -120,16 +120,15 @@ pub(super) fn draw(
         let length_ms = fit(period.fault_ms);
         let mut faults = Vec::new();
         for &index in &period.faults {
-            let args = fresh(kinds[index], &mut had[index], || {
-                arguments(&asked[index], &mut whom[index], setting, topology)
+            let step = fresh(kinds[index], &mut had[index], || {
+                asked[index].step(&mut whom[index], setting, topology)
             })?;
-            faults.push((stops_most(kinds[index], &args, setting.nodes), index, args));
+            faults.push((stops_most(kinds[index], &step.args, setting.nodes), index, step));
         }
         sort_by_key(&mut faults, |(hides, ..)| *hides);
-        for (position, (hides, index, args)) in faults.into_iter().enumerate() {
+        for (position, (hides, index, step)) in faults.into_iter().enumerate() {
             let (delay_ms, for_ms) = place(rng, position, length_ms, hides);
-            let fault = asked[index].fault.name().to_owned();
-            let mut step = FaultStep { at_ms: begin_ms + delay_ms, for_ms, fault, args, trigger: None };
+            let mut step = FaultStep { at_ms: begin_ms + delay_ms, for_ms, ..step };
             if let Some(failovers) = failovers.as_ref().filter(|_| period.is_failover) {
                 failovers.aim(&mut step, &asked[index], waits, setting.nodes)?;
             } else if step.fault == kill::NAME && asked[index].clause.words.is_empty() {
@@ -171,23 +170,22 @@ fn stops_most(kind: &Kind, args: &Value, nodes: usize) -> bool {
     stops && Selection::of(args).is_ok_and(|selection| selection.known(nodes).len() > nodes / 2)
 }
 
-/// Draws arguments until their variant is new. If that fails too often, all variants can be used again.
+/// Draws steps until the variant of one is new. If that fails too often, all variants can be used again.
 fn fresh(
     kind: &Kind,
     had: &mut BTreeSet<String>,
-    mut draw: impl FnMut() -> Result<Value, String>,
-) -> Result<Value, String> {
-    let variant = |args: &Value| Registry::BUILT_IN.variant(kind.name, args);
-    let mut args = draw()?;
+    mut draw: impl FnMut() -> Result<FaultStep, String>,
+) -> Result<FaultStep, String> {
+    let mut step = draw()?;
     for _ in 0..REDRAWS {
-        if had.insert(variant(&args)) {
-            return Ok(args);
+        if had.insert(Registry::BUILT_IN.variant(kind.name, &step.args)) {
+            return Ok(step);
         }
-        args = draw()?;
+        step = draw()?;
     }
     had.clear();
-    had.insert(variant(&args));
-    Ok(args)
+    had.insert(Registry::BUILT_IN.variant(kind.name, &step.args));
+    Ok(step)
 }
 
 /// The decks for a load of this duration.

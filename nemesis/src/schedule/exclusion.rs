@@ -1,6 +1,6 @@
 //! Which steps of a schedule exclude each other, so that they can't be active at the same time.
 
-use ordeal_core::{FaultStep, Lock, Marks};
+use ordeal_core::{FaultStep, Lock};
 
 use crate::fault::kinds::Excludes;
 use crate::fault::selection::Selection;
@@ -65,9 +65,7 @@ pub(super) fn conflict(a: &FaultStep, b: &FaultStep) -> bool {
 /// Which one, and when.
 pub fn once_at_a_time(steps: &[FaultStep]) -> Result<(), String> {
     let mut active: Vec<&FaultStep> = Vec::new();
-    for step in
-        steps.iter().filter(|step| step.trigger.is_none() && Marks::of(&step.args).minority.is_empty())
-    {
+    for step in steps.iter().filter(|step| step.trigger.is_none() && step.marks.minority.is_empty()) {
         active.retain(|before| before.end_ms() > step.at_ms);
         if let Some(before) = active.iter().find(|before| conflict(before, step)) {
             return Err(format!(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Effect, FaultStep, Marks};
+use ordeal_core::{Effect, FaultStep};
 
 use crate::fault::minority::fit;
 use crate::registry::Registry;
@@ -12,7 +12,7 @@ pub fn confine_minorities(steps: &mut [FaultStep], registry: Registry) {
     // Each node that is away, and until when.
     let mut absences: Vec<(usize, u64)> = Vec::new();
     for step in steps {
-        let limits = Marks::of(&step.args).minority;
+        let limits = step.marks.minority.clone();
         let Some(wanted) = registry.listed(step).filter(|_| !limits.is_empty()) else { continue };
         absences.retain(|(_, until_ms)| *until_ms > step.at_ms);
         let away: BTreeSet<usize> = absences.iter().map(|(node, _)| *node).collect();

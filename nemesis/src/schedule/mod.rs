@@ -6,6 +6,7 @@
 //! The times of faults with a trigger, and nodes such as the primary, are not known in advance. The runner makes such
 //! faults wait for their locks.
 
+mod argument;
 pub(crate) mod chain;
 mod drawing;
 mod exclusion;
@@ -24,17 +25,17 @@ mod triggers;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Effect, FaultStep, Rng, Topology};
 
+pub use self::argument::Argument;
 pub use self::drawing::usual_duration_ms;
 pub use self::exclusion::once_at_a_time;
 use self::exclusion::{conflict, exclude, find_alive};
 pub use self::meaning::check_action_names;
 pub use self::minorities::confine_minorities;
 pub use self::pacing::Pace;
-pub use self::request::{Asked, Setting, arguments};
+pub use self::request::{Asked, Setting};
 pub use self::text::{Clause, named_groups, parse, parse_with, steady_clause};
 pub use self::times::When;
 pub use self::triggers::{RunFacts, TRIGGERS, check_triggers};
-use crate::fault::marks::store_nodes;
 use crate::registry::Registry;
 
 /// How often nodes are drawn again for faults with fixed times that got the same ones.
@@ -86,16 +87,16 @@ pub fn schedule_at_pace(
             let course = asked.fault.course(words, rng, setting.duration_ms, setting.nodes);
             match course.map_err(named)? {
                 Some(mut course) => {
-                    course.iter_mut().for_each(|step| store_nodes(&marks, &mut step.args));
+                    course.iter_mut().for_each(|step| step.marks = marks.clone());
                     steps.extend(course);
                 }
                 None => drawn.push(*asked),
             }
         }
         for (at_ms, for_ms) in when.times(setting.duration_ms).map_err(named)? {
-            let args = arguments(asked, rng, setting, topology)?;
+            let step = asked.step(rng, setting, topology)?;
             timed.push((steps.len(), *asked));
-            steps.push(FaultStep { at_ms, for_ms, fault: name.to_owned(), args, trigger: trigger.clone() });
+            steps.push(FaultStep { at_ms, for_ms, trigger: trigger.clone(), ..step });
         }
     }
     separate(&mut steps, &timed, setting, topology)?;
@@ -143,7 +144,8 @@ fn separate(
             (0..steps.len()).any(|other| other != at && conflict(&steps[at], &steps[other]))
         });
         for (at, asked) in &conflicting {
-            steps[*at].args = arguments(asked, rng, setting, topology)?;
+            let FaultStep { args, marks, .. } = asked.step(rng, setting, topology)?;
+            steps[*at] = FaultStep { args, marks, ..steps[*at].clone() };
         }
     }
     Ok(())

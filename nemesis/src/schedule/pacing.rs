@@ -86,11 +86,12 @@ impl Failovers {
             false => (names::node(*rng.pick(&self.replicas)), Condition::Writes),
         };
         step.args = asked.fault.read(Words::parse(&node), rng, nodes, self.has_primary)?;
+        step.marks = Marks::default();
         Registry::BUILT_IN.pick_a_primary(step, rng);
         // A node that restarts at once may stay primary.
         Registry::BUILT_IN.change(step, Change::StayDown);
-        step.set_after(Condition::Ready);
-        step.set_until(reaction);
+        step.marks.after = Some(Condition::Ready);
+        step.marks.until = Some(reaction);
         Ok(())
     }
 }
@@ -98,8 +99,8 @@ impl Failovers {
 /// Makes most of the steps that begin a period wait for successful writes, and the first in any case. One on a minority
 /// also waits for the nodes, because it could otherwise only take those that are still away.
 pub(super) fn wait_for_writes(step: &mut FaultStep, is_first: bool, rng: &mut Rng) {
-    if (rng.chance(WAITS) || is_first) && step.after().is_none() {
-        let is_on_minority = !Marks::of(&step.args).minority.is_empty();
-        step.set_after(if is_on_minority { Condition::Ready } else { Condition::Writes });
+    if (rng.chance(WAITS) || is_first) && step.marks.after.is_none() {
+        let is_on_minority = !step.marks.minority.is_empty();
+        step.marks.after = Some(if is_on_minority { Condition::Ready } else { Condition::Writes });
     }
 }

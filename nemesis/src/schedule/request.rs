@@ -5,7 +5,6 @@ use serde_json::Value;
 
 use super::text::Clause;
 use crate::fault::kinds::Feature;
-use crate::fault::marks::store_nodes;
 use crate::registry::Registry;
 use crate::registry::fault::Fault;
 use crate::schedule::roles;
@@ -34,37 +33,33 @@ pub struct Setting {
     pub has_primary: bool,
 }
 
-/// The arguments of an injection: as requested, and drawn where nothing is specified.
-///
-/// # Errors
-/// The argument that is wrong, and what is expected.
-pub fn arguments(
-    asked: &Asked<'_>,
-    rng: &mut Rng,
-    setting: Setting,
-    topology: &Topology,
-) -> Result<Value, String> {
-    let Setting { nodes, has_primary, .. } = setting;
-    let Asked { clause, fault } = asked;
-    let mut args;
-    if clause.words.is_empty() {
-        args = fault.draw(rng, nodes, has_primary);
-        if clause.kind.is(Feature::Adaptive) {
-            Marks { adaptive: Some(true), optional: Some(!clause.by_name), ..Marks::of(&args) }
-                .store(&mut args);
+impl Asked<'_> {
+    /// A step without a time. Its arguments are as requested, and drawn where nothing is specified.
+    ///
+    /// # Errors
+    /// The argument that is wrong, and what is expected.
+    pub fn step(&self, rng: &mut Rng, setting: Setting, topology: &Topology) -> Result<FaultStep, String> {
+        let Setting { nodes, has_primary, .. } = setting;
+        let Asked { clause, fault } = self;
+        let mut step = FaultStep::new(fault.name(), Value::Null, 0, 0);
+        if clause.words.is_empty() {
+            step.args = fault.draw(rng, nodes, has_primary);
+            if clause.kind.is(Feature::Adaptive) {
+                step.marks.adaptive = Some(true);
+                step.marks.optional = Some(!clause.by_name);
+            }
+        } else {
+            let explain = |why| format!("{}: {why}{}", fault.name(), roles::hint(&clause.words, topology));
+            let (words, marks) = expand(clause, rng, setting, topology).map_err(explain)?;
+            step.args = fault.read(words, rng, nodes, has_primary).map_err(explain)?;
+            step.marks = marks;
         }
-    } else {
-        let explain = |why| format!("{}: {why}{}", fault.name(), roles::hint(&clause.words, topology));
-        let (words, marks) = expand(clause, rng, setting, topology).map_err(explain)?;
-        args = fault.read(words, rng, nodes, has_primary).map_err(explain)?;
-        store_nodes(&marks, &mut args);
+        // All primaries are only hit on request: a system with several can rarely replace them at once.
+        if !roles::names_primary(&clause.words) {
+            Registry::BUILT_IN.pick_a_primary(&mut step, rng);
+        }
+        Ok(step)
     }
-    let mut step = FaultStep { at_ms: 0, for_ms: 0, fault: fault.name().to_owned(), args, trigger: None };
-    // All primaries are only hit on request: a system with several can rarely replace them at once.
-    if !roles::names_primary(&clause.words) {
-        Registry::BUILT_IN.pick_a_primary(&mut step, rng);
-    }
-    Ok(step.args)
 }
 
 /// The words of a clause for its fault, and the marks for its steps.

@@ -48,13 +48,7 @@ mod tests {
     use super::*;
 
     fn last_of(kills: &[Value]) -> Value {
-        let step = |args: &Value| FaultStep {
-            at_ms: 0,
-            for_ms: 1,
-            fault: "kill".to_owned(),
-            args: args.clone(),
-            trigger: None,
-        };
+        let step = |args: &Value| FaultStep::new("kill", args.clone(), 0, 1);
         let mut steps: Vec<FaultStep> = kills.iter().map(step).collect();
         let topology = Topology::new(vec![Role::new("api", [0, 1]), Role::new("db", [2, 3])]);
         crash_every_role(steps.iter_mut().collect(), &topology, 4);

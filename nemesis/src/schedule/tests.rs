@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::{Condition, Marks, Role};
+use ordeal_core::{Condition, Role};
 
 use super::drawing::deal;
 use super::*;
@@ -252,7 +252,7 @@ fn with_roles(text: &str, joining: usize, seed: u64) -> Vec<FaultStep> {
     let steps = schedule_at_pace(&asked, setting, &topology, Pace::Paced).unwrap();
     for step in &steps {
         let fault = faults.iter().find(|fault| fault.name() == step.fault).unwrap();
-        assert_eq!(fault.check(&step.clone().without_conditions().args, 7), Ok(()), "{step:?}");
+        assert_eq!(fault.check(step, 7), Ok(()), "{step:?}");
     }
     steps
 }
@@ -278,7 +278,9 @@ fn faults_on_a_minority_never_add_up_to_a_majority() {
                     assert!(away.range(..2).count() <= 1 && away.range(2..).count() <= most, "{steps:?}");
                     ever.extend(away);
                 }
-                assert!(steps.iter().all(|step| step.after().is_none_or(|after| after == Condition::Ready)));
+                assert!(
+                    steps.iter().all(|step| step.marks.after.is_none_or(|after| after == Condition::Ready))
+                );
             }
             assert!(ever.is_superset(&(2..7 - joining).collect()), "{text}: {ever:?}");
         }
@@ -301,7 +303,7 @@ fn a_search_cannot_widen_a_fault_on_a_minority() {
 fn all_primaries_are_only_hit_on_request() {
     let primaries = |step: &FaultStep| {
         let is_for_them = Registry::BUILT_IN.subject(step) == Some(Selection::Primary);
-        is_for_them.then(|| crate::fault::marks::choose(&Marks::of(&step.args), vec![0, 2, 4]))
+        is_for_them.then(|| crate::fault::marks::choose(&step.marks, vec![0, 2, 4]))
     };
     let hit = |text: &str| -> BTreeSet<_> {
         (0..20).flat_map(|seed| with_roles(text, 0, seed)).filter_map(|step| primaries(&step)).collect()

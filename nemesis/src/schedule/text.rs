@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Topology, Trigger, Words, names};
 
+use super::Argument;
 use super::meaning::{group, is_action, named, unknown};
 use super::times::{PartialTiming, TIMES, When};
 use crate::fault::in_force::PARTITION;
@@ -183,9 +184,9 @@ pub fn parse_with(text: &str, actions: &[String]) -> Result<Vec<Clause>, String>
 ///
 /// # Errors
 /// If there is none of this name.
-pub fn steady_clause(name: &str, words: &str, actions: &[String]) -> Result<Clause, String> {
-    let item = format!("{name}({words})");
-    let (name, words) = fault(&item, actions)?;
+pub fn steady_clause(name: &str, arguments: &[Argument<'_>], actions: &[String]) -> Result<Clause, String> {
+    let words = arguments.iter().flat_map(|argument| argument.words()).collect();
+    let (name, words) = fault_or_action(name, words, actions);
     let steady = match name {
         kill::NAME => kill::ON_HEAL,
         PARTITION => partition::STEADY,
@@ -213,10 +214,12 @@ fn drawn(item: &str, actions: &[String]) -> Result<Vec<Clause>, String> {
 /// A fault and its arguments in brackets; `compact(n1)` means `action(compact, n1)`.
 fn fault<'a>(item: &'a str, actions: &[String]) -> Result<(&'a str, Words), String> {
     let (name, words) = brackets(item)?;
-    if !is_action(name, actions) {
-        return Ok((name, words));
-    }
-    Ok((action::NAME, Words::parse(name).and(words)))
+    Ok(fault_or_action(name, words, actions))
+}
+
+/// An action is the first argument of the fault that runs actions.
+fn fault_or_action<'a>(name: &'a str, words: Words, actions: &[String]) -> (&'a str, Words) {
+    if is_action(name, actions) { (action::NAME, Words::parse(name).and(words)) } else { (name, words) }
 }
 
 /// A name, and the arguments in brackets after it.

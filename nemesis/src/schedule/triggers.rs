@@ -100,7 +100,7 @@ mod tests {
         let run = RunFacts { nodes: 3, has_primary: false, functions: Some(&["read", "transfer"]) };
         let check = |fault: &str, args: Value, event: Option<&str>, run| {
             let trigger = event.map(|event| crate::fault::trigger_words::parse(event).unwrap());
-            check_triggers(&[FaultStep { at_ms: 0, for_ms: 1, fault: fault.to_owned(), args, trigger }], run)
+            check_triggers(&[FaultStep { trigger, ..FaultStep::marked(fault, args, 0, 1).unwrap() }], run)
         };
         for (fault, args, event, why) in [
             ("kill", json!({"nodes": "primary"}), None, "name a node"),

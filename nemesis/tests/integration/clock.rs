@@ -13,7 +13,7 @@ use crate::cluster::{
 };
 use nix::libc;
 use nix::time::{ClockNanosleepFlags, clock_nanosleep};
-use ordeal_core::{Cluster, FaultStep, Nemesis, Probe, SetupStage, Step};
+use ordeal_core::{Cluster, FaultStep, Nemesis, Probe, SetupStage};
 use ordeal_nemesis::{Fault, FaultContext};
 use serde_json::{Value, json};
 
@@ -88,7 +88,7 @@ fn beat(name: &str, clock: libc::clockid_t, period_ms: i64) -> ! {
 }
 
 fn step_of(fault: &Fault, args: &Value) -> FaultStep {
-    FaultStep { at_ms: 0, for_ms: 4_000, fault: fault.name().to_owned(), args: args.clone(), trigger: None }
+    FaultStep::new(fault.name(), args.clone(), 0, 4_000)
 }
 
 /// Injects and probes. Panics if the fault is not proved.
@@ -241,8 +241,7 @@ fn the_monotonic_clock_is_skewed_on_request() {
         inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 60_000, "monotonic": true})).await;
         prints(&cluster, 0, (60_000, 60_000)).await;
         let second = step_of(&strobe, &json!({"nodes": [0], "offset_ms": 5, "period_ms": 5}));
-        let error =
-            strobe.inject(&cluster, &Step::of(&FaultStep { for_ms: 20, ..second }), None).await.unwrap_err();
+        let error = strobe.inject(&cluster, &FaultStep { for_ms: 20, ..second }, None).await.unwrap_err();
         assert!(error.to_string().contains("clock-step is in force"));
         assert!(strobe.heal(&cluster).await.unwrap().proved, "it has nothing to heal");
         prints(&cluster, 0, (60_000, 60_000)).await;
@@ -288,9 +287,7 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
                 assert!((begun_ms - now_ms..1_000).contains(&off), "node {node}: {line} is off by {off} ms");
             }
         }
-        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": [0]}))), None)
-            .await
-            .expect("killed");
+        kill.inject(&cluster, &step_of(&kill, &json!({"nodes": [0]})), None).await.expect("killed");
         let from = lines(0);
         assert!(kill.heal(&cluster).await.expect("started").proved);
         until("dates are printed", || lines(0) > from + 50).await;
@@ -302,9 +299,7 @@ fn processes_and_nodes_that_start_during_a_skew_are_skewed() {
         strobe.set_up(&cluster, SetupStage::AfterStop).await.expect("dismantled");
         let from = lines(0);
         until("programs still start", || lines(0) > from + 5).await;
-        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": "all"}))), None)
-            .await
-            .expect("killed");
+        kill.inject(&cluster, &step_of(&kill, &json!({"nodes": "all"})), None).await.expect("killed");
         until("nothing is left", || {
             (0..2).all(|node| cluster.init_pid(node).is_none()) && threads("clock-waits") == 0
         })
@@ -329,13 +324,9 @@ fn programs_of_unprepared_nodes_are_patched() {
         assert!(step.probe(&cluster).await.proved);
         // If all nodes are down, the injection waits for one.
         heal(&step, &cluster).await;
-        kill.inject(&cluster, &Step::of(&step_of(&kill, &json!({"nodes": [0]}))), None)
-            .await
-            .expect("killed");
+        kill.inject(&cluster, &step_of(&kill, &json!({"nodes": [0]})), None).await.expect("killed");
         let short = FaultStep { for_ms: 20, ..step_of(&step, &json!({"nodes": [0], "offset_ms": 60_000})) };
-        assert!(
-            step.inject(&cluster, &Step::of(&short), None).await.unwrap_err().to_string().contains("is down")
-        );
+        assert!(step.inject(&cluster, &short, None).await.unwrap_err().to_string().contains("is down"));
         let back = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
             kill.heal(&cluster).await.expect("started")
@@ -373,10 +364,7 @@ fn a_heartbeat_on_either_clock_follows_steps_strobes_and_drifts() {
         heal(&strobe, &cluster).await;
         // The kernel resumes a wait after a pause, without the filter.
         inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 1_000, "monotonic": true})).await;
-        pause
-            .inject(&cluster, &Step::of(&step_of(&pause, &json!({"nodes": [0]}))), None)
-            .await
-            .expect("paused");
+        pause.inject(&cluster, &step_of(&pause, &json!({"nodes": [0]})), None).await.expect("paused");
         inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 7_200_000, "monotonic": true})).await;
         assert!(pause.heal(&cluster).await.expect("resumed").proved);
         goes_on("wall").await;
@@ -394,10 +382,7 @@ fn a_paused_node_is_skewed_and_stays_paused() {
         let context = Arc::default();
         let (step, pause) = (build("clock-step", &context), build("pause", &context));
         for _ in 0..3 {
-            pause
-                .inject(&cluster, &Step::of(&step_of(&pause, &json!({"nodes": [0]}))), None)
-                .await
-                .expect("paused");
+            pause.inject(&cluster, &step_of(&pause, &json!({"nodes": [0]})), None).await.expect("paused");
             inject(&step, &cluster, json!({"nodes": [0], "offset_ms": 60_000})).await;
             let probe = pause.probe(&cluster).await;
             assert!(probe.proved, "{}", probe.seen);
@@ -438,7 +423,7 @@ fn a_thousand_skews_leave_nothing_behind() {
         };
         let once = || async {
             let step = step_of(&fault, &json!({"nodes": [0], "offset_ms": 60_000}));
-            fault.inject(&cluster, &Step::of(&step), None).await.expect("injected");
+            fault.inject(&cluster, &step, None).await.expect("injected");
             assert!(fault.heal(&cluster).await.expect("healed").proved);
         };
         once().await;

@@ -11,7 +11,7 @@ use crate::cluster::{
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ordeal_core::{Cluster, FaultStep, LaunchChange, Nemesis, Rng, Step, Words};
+use ordeal_core::{Cluster, FaultStep, LaunchChange, Nemesis, Rng, Words};
 use ordeal_nemesis::Fault;
 use serde_json::json;
 
@@ -397,9 +397,8 @@ fn a_hundred_random_injections_leave_nothing_behind() {
             if fault.name() == "restart-with" {
                 args["args"] = json!(["new"]);
             }
-            let step =
-                FaultStep { at_ms: 0, for_ms: 100, fault: fault.name().to_owned(), args, trigger: None };
-            let installed = fault.inject(&cluster, &Step::of(&step), None).await;
+            let step = FaultStep::new(fault.name(), args, 0, 100);
+            let installed = fault.inject(&cluster, &step, None).await;
             let context = format!("round {round}: {} {}: {installed:?}", fault.name(), step.args);
             if installed.is_ok() {
                 injected.insert(fault.name());
@@ -407,9 +406,9 @@ fn a_hundred_random_injections_leave_nothing_behind() {
             let killed = rng.chance(0.3);
             if killed {
                 let args = json!({"nodes": [rng.below(3)], "restart": *rng.pick(&["at-once", "on-heal"])});
-                let step = FaultStep { at_ms: 0, for_ms: 100, fault: "kill".to_owned(), args, trigger: None };
+                let step = FaultStep::new("kill", args, 0, 100);
                 // This fails if the node is already down.
-                _ = meanwhile.inject(&cluster, &Step::of(&step), None).await;
+                _ = meanwhile.inject(&cluster, &step, None).await;
             }
             for _ in 0..2 {
                 let healed = fault.heal(&cluster).await.unwrap_or_else(|why| panic!("{context}: {why}"));

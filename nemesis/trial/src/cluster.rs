@@ -69,9 +69,7 @@ pub(crate) async fn try_one(
         false => fault.read(words, rng, nodes, false),
     };
     let step = match args {
-        Ok(args) => {
-            FaultStep { at_ms: 0, for_ms: FOR_MS, fault: fault.name().to_owned(), args, trigger: None }
-        }
+        Ok(args) => FaultStep::new(fault.name(), args, 0, FOR_MS),
         Err(why) => return Try { inject_us: 0, heal_us: 0, failed: Some(why) },
     };
     let (mut inject_us, mut heal_us, mut failed) = (0, 0, Vec::new());

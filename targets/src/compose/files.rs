@@ -82,7 +82,8 @@ impl Selection {
 
     /// That of a plan.
     pub fn of(plan: &Plan) -> Self {
-        let Settings { compose_files, compose_without, compose_services, suite_in, .. } = Settings::of(plan);
+        let Settings { compose_files, compose_without, compose_services, suite_in, .. } =
+            plan.settings.clone();
         Selection {
             files: compose_files.unwrap_or_default(),
             without: compose_without.unwrap_or_default(),
@@ -94,11 +95,9 @@ impl Selection {
     /// Replaces that of a plan.
     pub fn store(&self, plan: &mut Plan) {
         let filled = |names: &[String]| (!names.is_empty()).then(|| names.to_vec());
-        Settings::edit(plan, |settings| {
-            settings.compose_files = filled(&self.files);
-            settings.compose_without = filled(&self.without);
-            settings.compose_services = filled(&self.named);
-        });
+        plan.settings.compose_files = filled(&self.files);
+        plan.settings.compose_without = filled(&self.without);
+        plan.settings.compose_services = filled(&self.named);
     }
 
     /// The paths of the files; none if the target is no Compose project. A target that is a file is the first.

@@ -54,7 +54,7 @@ impl Manifest {
         let promises: Vec<_> = workloads.iter().flat_map(|workload| workload.promises()).collect();
         for (name, value) in self.promised() {
             if Settings::PROMISED.contains(&name.as_str()) {
-                let checked = Settings::parse(&[(name.clone(), value)].into());
+                let checked = Settings::default().set(&name, &value);
                 checked.map_err(|e| self.refuse(&format!("[promise] {name}: {}", e.expected)))?;
                 continue;
             }

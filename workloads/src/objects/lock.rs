@@ -11,7 +11,7 @@ pub(crate) mod promises;
 mod rounds;
 
 use ordeal_checkers::{LockExclusivity, Stats};
-use ordeal_core::{Checker, Effect, Effects, EndState, Generator, Op, Plan, Sequence, TypedPlan, Workload};
+use ordeal_core::{Checker, Effect, Effects, EndState, Generator, Op, Plan, Sequence, Workload};
 use serde_json::Value;
 
 use self::expiry::{CLOCKS, End, Expiry};
@@ -80,7 +80,7 @@ impl Workload for Locks {
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
         let session_wait = match awaited_end(plan).ok()? {
             End::Lease { .. } => None,
-            End::Session { .. } => Some(TypedPlan::of(plan).recovery_wait()),
+            End::Session { .. } => Some(plan.recovery_wait()),
         };
         Some(Box::new(Ungranted::new(plan.all_nodes(), session_wait)))
     }
@@ -112,6 +112,6 @@ fn awaited_end(plan: &Plan) -> Result<End, &'static str> {
         }
         _ if plan.faults.iter().any(|step| Effects::of_step(step).has(Effect::ClockWrong)) => Err(CLOCKS),
         Some(ms) => Ok(End::Lease { ms }),
-        None => Ok(End::Session { recovery_ms: TypedPlan::of(plan).settings().recovery_ms }),
+        None => Ok(End::Session { recovery_ms: plan.settings.recovery_ms }),
     }
 }

@@ -14,8 +14,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ordeal_core::{
-    Checker, Client, Event, Generator, Key, Op, Phase, Plan, Properties, Sequence, Settings, URL_TARGET,
-    Workload,
+    Checker, Client, Event, Generator, Key, Op, Phase, Plan, Properties, Sequence, URL_TARGET, Workload,
 };
 use ordeal_os::mutex::lock;
 use serde::Deserialize;
@@ -110,7 +109,7 @@ impl Requests {
                 })?;
             Ok([first.min(second), first.max(second)])
         };
-        Settings::of(plan).known.iter().flatten().map(pair).collect()
+        plan.settings.known.iter().flatten().map(pair).collect()
     }
 }
 

@@ -9,7 +9,7 @@ mod suspects;
 use std::ops::Range;
 
 use ordeal_core::suite::{Placement, is_suite};
-use ordeal_core::{DiskModel, FaultStep, Marks, Plan, Settings, Trigger, names};
+use ordeal_core::{DiskModel, FaultStep, Plan, Trigger, names};
 use ordeal_nemesis::{Registry, Selection};
 
 pub use self::faults::{can_aim_at_a_write, close_gaps, end_load, end_load_at};
@@ -130,8 +130,8 @@ fn without_faults(best: &Best) -> Vec<Proposal> {
 
 /// The disk that loses less.
 fn on_ext4(best: &Best) -> Vec<Proposal> {
-    let is_strict = Settings::of(&best.candidate.plan).disk == Some(DiskModel::Strict);
-    let change = |plan: &mut Plan| Settings::edit(plan, |settings| settings.disk = Some(DiskModel::Ext4));
+    let is_strict = best.candidate.plan.settings.disk == Some(DiskModel::Strict);
+    let change = |plan: &mut Plan| plan.settings.disk = Some(DiskModel::Ext4);
     Vec::from_iter(is_strict.then(|| with(best, "the disk `ext4`", change)))
 }
 
@@ -370,8 +370,9 @@ fn fewer_nodes_hit(best: &Best) -> Vec<Proposal> {
     let mut proposals = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {
         for args in best.registry.narrowed(fault, plan.all_nodes()) {
-            let words = format!("{} with {}", faults::in_words(fault), names::named(&args));
-            proposals.push(with(best, words, |plan| plan.faults[place].args = args));
+            let narrowed = FaultStep { args, ..fault.clone() };
+            let words = format!("{} with {}", faults::in_words(fault), names::named(&narrowed.marked_args()));
+            proposals.push(with(best, words, |plan| plan.faults[place] = narrowed));
         }
     }
     proposals
@@ -399,7 +400,7 @@ fn smaller(number: u64, least: u64) -> Vec<u64> {
 
 /// Ends the faults of a test suite after fewer of its requests.
 fn fewer_requests_hit(best: &Best) -> Vec<Proposal> {
-    let during = |fault: &FaultStep| match Marks::of(&fault.args).placement {
+    let during = |fault: &FaultStep| match fault.marks.placement.clone() {
         Some(Placement::During { call, requests }) => Some((call, requests)),
         _ => None,
     };
@@ -408,7 +409,7 @@ fn fewer_requests_hit(best: &Best) -> Vec<Proposal> {
         for fault in &mut plan.faults {
             if let Some((call, requests)) = during(fault) {
                 let placement = Placement::During { call, requests: requests.min(most as u32) };
-                Marks::edit(&mut fault.args, |marks| marks.placement = Some(placement));
+                fault.marks.placement = Some(placement);
             }
         }
     };

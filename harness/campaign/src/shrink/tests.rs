@@ -10,12 +10,8 @@ const SETTINGS: Settings = Settings { bound: 0.8, measured: 10 };
 /// Twenty seconds with six faults.
 fn original() -> Plan {
     let kinds = ["kill", "partition", "pause", "partition", "kill", "partition"];
-    let step = |(place, kind): (usize, &&str)| FaultStep {
-        at_ms: 500 + 3_000 * place as u64,
-        for_ms: 2_000,
-        fault: (*kind).to_owned(),
-        args: json!({ "nodes": [0, place % 5] }),
-        trigger: None,
+    let step = |(place, kind): (usize, &&str)| {
+        FaultStep::new(*kind, json!({ "nodes": [0, place % 5] }), 500 + 3_000 * place as u64, 2_000)
     };
     Plan {
         nodes: 5,

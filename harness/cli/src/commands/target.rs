@@ -2,6 +2,7 @@
 
 mod rehearsal;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -208,10 +209,13 @@ fn plan_to_try(cluster: &LiveCluster, manifest: &Manifest, name: &str) -> anyhow
     let unconfigured = workload_of(&Plan::nothing(name, ""), Some(manifest))?;
     let mut plan = Plan {
         workload: name.to_owned(),
-        promise: manifest.promised_for(&*unconfigured),
+        promise: BTreeMap::new(),
         keys: cluster.config().target.objects_max(name).unwrap_or(KEYS).min(KEYS),
         ..cluster.config().plan.clone()
     };
+    for (name, text) in manifest.promised_for(&*unconfigured) {
+        plan.set_promise(&name, &text)?;
+    }
     record_options(&mut plan, &*unconfigured, manifest);
     record_roles(&mut plan, cluster.topology());
     Ok(cluster.topology().workload_plan(&plan))

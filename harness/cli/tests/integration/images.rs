@@ -40,7 +40,7 @@ ordeal logs n1
     assert_eq!(user.read("run/nodes/n1/data/data/seed"), "seed\n");
 
     let plan: Value = serde_json::from_str(&user.read("run/plan.json")).unwrap();
-    let (_, digest) = plan["promise"]["images"].as_str().unwrap().split_once('=').unwrap();
+    let digest = plan["settings"]["images"].as_object().unwrap().values().next().unwrap().as_str().unwrap();
     let said =
         user.expect("ordeal image list; ordeal target check web; rm -r run", 0, &[digest, "1 image in"]);
     assert!(!said.contains("unpacking"), "{said}");

@@ -134,7 +134,7 @@ fn a_disk_fault_that_was_named_needs_data() {
     dir.call(&format!("run -q --target . {idle} --out usual")).exits(3).prints("no data to act on");
     // Earlier versions did not record the faults that a manifest had named.
     let mut plan: Value = serde_json::from_str(&dir.read("usual/plan.json")).unwrap();
-    plan["promise"].as_object_mut().unwrap().remove("named-steps").unwrap();
+    plan["settings"].as_object_mut().unwrap().remove("named_steps").unwrap();
     std::fs::write(dir.path("earlier.json"), plan.to_string()).unwrap();
     dir.call("run -q --plan earlier.json --out again").exits(0).prints("Left out: power-loss");
 }
@@ -208,7 +208,9 @@ fn a_named_clause_without_a_time_has_its_own_steps() {
     let plan =
         dir.call("run --dry-run --target . --for 30s --seed 1 --faults 'kill; kill at 1s for 1s'").exits(0);
     let plan: Value = serde_json::from_str(&plan.stdout).unwrap();
-    let times = plan["faults"].as_array().unwrap().iter().map(|step| step["at_ms"].to_string());
-    let drawn: Vec<String> = times.filter(|at_ms| at_ms != "1000").collect();
-    assert_eq!(plan["promise"]["named-steps"], format!("kill=1000,kill={}", drawn.join("+")));
+    let times = plan["faults"].as_array().unwrap().iter().map(|step| &step["at_ms"]);
+    let drawn = Vec::from_iter(times.filter(|at_ms| **at_ms != 1000));
+    let named =
+        serde_json::json!([{ "fault": "kill", "at_ms": [1000] }, { "fault": "kill", "at_ms": drawn }]);
+    assert_eq!(plan["settings"]["named_steps"], named);
 }

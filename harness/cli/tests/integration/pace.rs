@@ -30,12 +30,12 @@ fn only_drawn_faults_wait_for_the_system() {
         *args,
         json!({ "shape": "primary", "pick": pick, "stage": "failover", "after": "ready", "until": "new-primary" })
     );
-    assert_eq!((&usual["duration_ms"], &usual["promise"]["extra-ms"]), (&json!(87_000), &json!("294000")));
+    assert_eq!((&usual["duration_ms"], &usual["settings"]["extra_ms"]), (&json!(87_000), &json!(294_000)));
     assert_eq!(after_trials(&plan("patients"))["until"], "writes");
     assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(87_000));
 
     let limited = plan("iot --for 15s");
-    assert!(limited["promise"]["extra-ms"].is_null() && with(&limited, "after").len() > 1, "{limited}");
+    assert!(limited["settings"]["extra_ms"].is_null() && with(&limited, "after").len() > 1, "{limited}");
     let timed = plan("iot --faults 'partition; kill at 3s'");
     assert!(with(&timed, "after").is_empty() && with(&timed, "until").is_empty(), "{timed}");
 }
@@ -54,7 +54,7 @@ fn a_fault_waits_until_a_slow_system_works_again() {
     let stack = Stack::new(&[SLOW]);
     let dry = stack.ordeal("run", "--faults 'kill(db) at 100ms, 400ms for 100ms' --dry-run");
     let mut plan: Value = serde_json::from_str(&dry.both()).unwrap();
-    plan["promise"] = json!({ "extra-ms": "600000" });
+    plan["settings"] = json!({ "extra_ms": 600_000 });
     plan["faults"][1]["args"]["after"] = json!("writes");
     stack.dir.write("plan.json", plan.to_string());
     let printed = stack.ordeal("run", "--plan plan.json");
@@ -84,7 +84,7 @@ fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
     let mut never = step(900, 100, "pause", json!({ "nodes": "that-node", "scenario": { "wait_ms": 100 } }));
     never["trigger"] = json!({ "event": "logged", "text": "never logged" });
     let mut plan = plan("iot --nodes 5 --rate 20 --warmup 0s --for 1s --faults none");
-    plan["promise"] = json!({ "extra-ms": "600000" });
+    plan["settings"] = json!({ "extra_ms": 600_000 });
     plan["faults"] = json!([
         step(
             100,
@@ -116,7 +116,7 @@ fn the_steps_of_a_scenario_hit_the_next_primary_and_the_same_node() {
 fn clients_that_wait_for_their_turn_send_nothing_when_a_burst_has_ended() {
     need_sandbox();
     let mut plan = plan("iot --nodes 3 --rate 20 --concurrency 18 --warmup 0s --for 1s --faults none");
-    plan["promise"] = json!({ "extra-ms": "600000", "bursts": "true" });
+    plan["settings"] = json!({ "extra_ms": 600_000, "bursts": true });
     let mark = json!({
         "number": 1, "armed": true, "writes_before": 3, "rest_ms": 200, "part": "recording", "linger_ms": 1_000
     });

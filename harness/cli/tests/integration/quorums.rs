@@ -38,7 +38,7 @@ fn stopped(stack: &Stack) -> Vec<String> {
 /// Runs these faults, after a change to their plan.
 fn run_edited(stack: &Stack, faults: &str, edit: impl FnOnce(&mut Value)) {
     let mut plan = stack.ordeal("run", &format!("--faults '{faults}' --dry-run")).json();
-    plan["promise"] = json!({ "extra-ms": "600000" });
+    plan["settings"] = json!({ "extra_ms": 600_000 });
     edit(&mut plan);
     stack.dir.write("plan.json", plan.to_string());
     stack.ordeal("run", "--plan plan.json");
@@ -93,15 +93,15 @@ fn a_failover_takes_one_of_several_primaries_and_waits_for_its_successor() {
 fn a_system_rests_after_an_outage_and_only_scripts_do_not_ask_for_that() {
     let slow = "before = [[\"sh\", \"-c\", \"test ! -e {dir}/schema || sleep 4\"]]\nsetup =";
     let stack = Stack::new(&[("target.toml", "setup =", slow), ("target.toml", "faults =", "# faults =")]);
-    let promise =
-        |more: &str| stack.ordeal("run", &format!("--for 20s --dry-run {more}")).json()["promise"].take();
-    assert_eq!(promise("")["in-service"], "60%");
-    assert_eq!(promise("--promise in-service=0%")["in-service"], "0%");
-    assert_eq!(promise("--faults kill")["in-service"], "60%");
-    assert!(promise("--faults 'kill at 1s'")["in-service"].is_null());
+    let settings =
+        |more: &str| stack.ordeal("run", &format!("--for 20s --dry-run {more}")).json()["settings"].take();
+    assert_eq!(settings("")["in_service"], 0.6);
+    assert_eq!(settings("--promise in-service=0%")["in_service"], 0.0);
+    assert_eq!(settings("--faults kill")["in_service"], 0.6);
+    assert!(settings("--faults 'kill at 1s'")["in_service"].is_null());
 
     run_edited(&stack, "kill(db) at 100ms for 100ms; pause(worker) at 400ms for 100ms", |plan| {
-        plan["promise"]["in-service"] = json!("60%");
+        plan["settings"]["in_service"] = json!(0.6);
         plan["faults"][1]["args"]["after"] = json!("writes");
     });
     let times_ns =

@@ -107,7 +107,8 @@ fn a_manifest_promises_a_time_for_the_faults_that_it_survives() {
 
     let dir = Folder::with(&[("target.toml", &manifest), ("node.py", NODE)]);
     let plan = dir.call("run --target . --load true --faults kill,pause --dry-run").exits(0).json();
-    let unclaimed = Vec::from_iter(plan["promise"]["unclaimed"].as_str().unwrap().split(','));
+    let unclaimed =
+        Vec::from_iter(plan["settings"]["unclaimed"].as_array().unwrap().iter().filter_map(|it| it.as_str()));
     assert!(unclaimed.contains(&"pause") && !unclaimed.contains(&"kill"), "{unclaimed:?}");
     dir.replace("target.toml", "'7s'", "7");
     dir.call("run --target . --load true --dry-run").exits(2).says("`recovery`: expected a duration");

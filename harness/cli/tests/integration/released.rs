@@ -164,11 +164,9 @@ fn seeds_give_the_plans_that_they_gave() {
         let printed = ordeal(&["run", "--dry-run"]).args(args).current_dir(root()).output().unwrap();
         assert!(printed.status.success(), "{}: {}", case["args"], stderr(&printed));
         let plan = json(&stdout(&printed).replace(root().to_str().unwrap(), "."));
-        let steps = |plan: &Value| plan["faults"].as_array().unwrap().clone();
-        for (now, then) in steps(&plan).iter().zip(&steps(&case["plan"])) {
-            assert_eq!(now, then, "{}", case["args"]);
-        }
-        assert_eq!(plan, case["plan"], "{}", case["args"]);
+        assert_eq!(plan["faults"], case["plan"]["faults"], "{}", case["args"]);
+        let migrated = ordeal_core::stored::plan(&case["plan"].to_string()).unwrap();
+        assert_eq!(plan, json(&migrated.to_json()), "{}", case["args"]);
     }
 }
 

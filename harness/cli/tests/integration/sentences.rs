@@ -106,8 +106,8 @@ fn every_example_shows_the_anomaly_it_is_named_after() {
         let (nodes, target) = if entry.name == "stocks" { (6, "lease-coordination") } else { (2, "memory") };
         let mut plan = Plan { nodes, keys: 2, ..Plan::nothing(entry.name, target) };
         ordeal_targets::record_stated_options(&mut plan);
-        plan.promise
-            .extend([("serve-ms", "1000"), ("recovery", "1s")].map(|(k, v)| (k.to_owned(), v.to_owned())));
+        plan.set_promise("serve-ms", "1000").unwrap();
+        plan.settings.recovery_ms = Some(1_000);
         let judges = (entry.build)().checkers(&plan);
         let further = further_checkers(entry, plan);
         for file in files(&folder) {

@@ -7,7 +7,7 @@ use ordeal_checkers::{
     Budget, Choice, Functions, JUDGES, JudgeEntry, MODELS, Options, Renamed, SetFull, SetPromises, SetReads,
     Understood, UnknownOperations,
 };
-use ordeal_core::{Checker, Finding, Limits, Plan, Workload, names};
+use ordeal_core::{Checker, Finding, Limits, Plan, Settings, Workload, names};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_formats::{Format, Profile, ReadOptions, whole_numbers};
 use ordeal_workloads::{Program, derived_availability, is_eventual, variant_of};
@@ -209,11 +209,13 @@ fn promises(request: &CheckRequest, workload: &dyn Workload) -> Result<BTreeMap<
         None => usage(format!("--promise takes NAME=VALUE, not `{text}`")),
     };
     let named = request.promise.iter().map(pair).collect::<Result<BTreeMap<_, _>>>()?;
-    ordeal_planner::check_promise(workload, &named)?;
-    match named.keys().find(|name| workload.promises().iter().all(|own| own.name != *name)) {
-        Some(setting) => usage(format!("--promise: `{setting}` is only for runs, not for history files")),
-        None => Ok(named),
+    if let Some((name, _)) =
+        named.iter().find(|(name, text)| Settings::default().set(name, text) != Ok(false))
+    {
+        return usage(format!("--promise: `{name}` is only for runs, not for history files"));
     }
+    ordeal_planner::check_promise(workload, &named)?;
+    Ok(named)
 }
 
 fn of_workload(request: &CheckRequest, name: &str) -> Result<Vec<Box<dyn Checker>>> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Plan, Settings};
+use ordeal_core::Plan;
 use ordeal_targets::manifest::{BINARY, IMAGE, VERSION};
 use serde_json::{Map, Value, json};
 
@@ -42,8 +42,11 @@ pub(super) fn difference(builds: [&[MeasuredRun]; 2]) -> Option<String> {
 /// The fields of a plan that depend on neither the seed nor the build.
 fn shared(plan: &Plan) -> Map<String, Value> {
     let mut without_digests = plan.clone();
-    Settings { images: None, compose: None, stages_left_out: None, ..Settings::of(plan) }
-        .store(&mut without_digests);
+    without_digests.settings.images = None;
+    without_digests.settings.compose = None;
+    if let Some(stages) = &mut without_digests.stages {
+        stages.left_out.clear();
+    }
     let mut fields = json!(without_digests).as_object().cloned().unwrap_or_default();
     fields.retain(|name, _| !["version", "seed", "faults", "faults_skipped", "bug"].contains(&name.as_str()));
     fields.insert("target".to_owned(), json!(system(&plan.target)));
@@ -74,7 +77,7 @@ pub(super) fn in_words(plan: &Plan) -> String {
 
 /// The options, without those that select the version.
 fn options(plan: &Plan) -> Vec<String> {
-    let is_image = |name: &str| name == IMAGE && Settings::of(plan).images.is_some();
+    let is_image = |name: &str| name == IMAGE && plan.settings.images.is_some();
     let options = plan
         .options
         .iter()

@@ -21,7 +21,7 @@ use serde_json::json;
 
 use super::service::{Service, WriteOutage};
 use super::{Decision, FixedPlan, Observation, Order, Scheduler, Wait};
-use crate::{Condition, Effects, Plan, RANDOM_STAGE, Step, TypedPlan};
+use crate::{Condition, Effects, FaultStep, Plan, RANDOM_STAGE};
 
 /// The longest wait for a condition. Few systems take longer to fail over with their default settings.
 const WAIT_MS: u64 = 45_000;
@@ -50,22 +50,22 @@ pub struct StepFacts {
 }
 
 /// The facts for callers without a registry of faults.
-fn by_name(step: &Step) -> StepFacts {
+fn by_name(step: &FaultStep) -> StepFacts {
     let action = step.args["action"].as_str().map(str::to_owned);
-    StepFacts { is_lasting: Effects::of_step(&step.stored()).is_lasting(), action }
+    StepFacts { is_lasting: Effects::of_step(step).is_lasting(), action }
 }
 
 /// The scheduler that follows this plan.
 pub fn scheduler_for(plan: &Plan) -> Box<dyn Scheduler> {
-    scheduler_with(&TypedPlan::of(plan), by_name)
+    scheduler_with(plan, by_name)
 }
 
 /// The same, with another source of facts about faults.
-pub fn scheduler_with(plan: &TypedPlan, facts: fn(&Step) -> StepFacts) -> Box<dyn Scheduler> {
+pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dyn Scheduler> {
     if plan.is_paced() {
         Box::new(PacedPlan::with(plan, facts))
     } else {
-        Box::new(FixedPlan::of(plan.steps()))
+        Box::new(FixedPlan::new(&plan.faults))
     }
 }
 
@@ -73,12 +73,12 @@ pub fn scheduler_with(plan: &TypedPlan, facts: fn(&Step) -> StepFacts) -> Box<dy
 #[derive(Debug)]
 pub struct PacedPlan {
     steps: FixedPlan,
-    facts: fn(&Step) -> StepFacts,
+    facts: fn(&FaultStep) -> StepFacts,
     /// The times at which the clock waits for the faults before them and a condition. The last is the end of the load.
     gates: VecDeque<(u64, Option<Condition>)>,
     state: Gate,
     /// The planned steps of the orders that are not finished, by tag.
-    active: BTreeMap<usize, Step>,
+    active: BTreeMap<usize, FaultStep>,
     /// The kinds that have not taken effect yet.
     unproved: BTreeMap<String, Unproved>,
     unmet: BTreeSet<Condition>,
@@ -105,27 +105,27 @@ enum Gate {
     /// Waits for its condition.
     Waiting,
     /// Waits for the nodes, to inject this step again.
-    BeforeRetry(Step),
+    BeforeRetry(FaultStep),
     /// Orders that step.
-    RetryDue(Step),
+    RetryDue(FaultStep),
 }
 
 #[derive(Debug, Default)]
 struct Unproved {
     /// The steps that can be tried again.
-    steps: Vec<Step>,
+    steps: Vec<FaultStep>,
     retries: usize,
 }
 
 impl Unproved {
     /// Its first step from this time on.
-    fn next_turn(&self, at_ms: u64) -> Option<&Step> {
+    fn next_turn(&self, at_ms: u64) -> Option<&FaultStep> {
         self.steps.get(self.steps.partition_point(|step| step.at_ms < at_ms))
     }
 }
 
 /// Each action of an operator counts as a kind of its own, and so do the failovers by each fault, and each long step.
-fn kind(step: &Step, facts: fn(&Step) -> StepFacts) -> String {
+fn kind(step: &FaultStep, facts: fn(&FaultStep) -> StepFacts) -> String {
     match step.marks.until {
         Some(reaction) => format!("{reaction} {}", step.fault),
         None if step.is_long() => format!("{} {}", step.fault, step.args),
@@ -133,8 +133,8 @@ fn kind(step: &Step, facts: fn(&Step) -> StepFacts) -> String {
     }
 }
 
-fn random_ms(steps: &[Step]) -> Option<Range<u64>> {
-    let is_random = |step: &Step| step.marks.stage.as_deref() == Some(RANDOM_STAGE);
+fn random_ms(steps: &[FaultStep]) -> Option<Range<u64>> {
+    let is_random = |step: &FaultStep| step.marks.stage.as_deref() == Some(RANDOM_STAGE);
     let first = steps.iter().find(|step| is_random(step))?;
     let next = steps.get(steps.iter().rposition(is_random)? + 1)?;
     next.marks.stage.as_ref().map(|_| first.at_ms..next.at_ms)
@@ -143,20 +143,20 @@ fn random_ms(steps: &[Step]) -> Option<Range<u64>> {
 impl PacedPlan {
     /// Follows the faults of this plan, which are sorted by time.
     pub fn new(plan: &Plan) -> Self {
-        PacedPlan::with(&TypedPlan::of(plan), by_name)
+        PacedPlan::with(plan, by_name)
     }
 
-    fn with(plan: &TypedPlan, facts: fn(&Step) -> StepFacts) -> Self {
+    fn with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Self {
         let (lasting, repeatable): (Vec<_>, Vec<_>) =
-            plan.steps().iter().partition(|step| facts(step).is_lasting);
-        let gates = plan.steps().iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?))));
+            plan.faults.iter().partition(|step| facts(step).is_lasting);
+        let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?))));
         let mut unproved = BTreeMap::<String, Unproved>::new();
-        let is_owed = |step: &&Step| step.trigger.is_none() && step.marks.extra != Some(true);
+        let is_owed = |step: &&FaultStep| step.trigger.is_none() && step.marks.extra != Some(true);
         for step in repeatable.into_iter().filter(is_owed) {
             unproved.entry(kind(step, facts)).or_default().steps.push(step.clone());
         }
         PacedPlan {
-            steps: FixedPlan::of(plan.steps()),
+            steps: FixedPlan::new(&plan.faults),
             facts,
             gates: gates.chain([(plan.duration_ms, None)]).collect(),
             state: Gate::Closed,
@@ -168,12 +168,9 @@ impl PacedPlan {
             delay_ms: 0,
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
-            failover_ms: plan
-                .settings()
-                .failover_ms
-                .map(|ms| ms + BEYOND_FAILOVER_MS + 3 * plan.op_timeout_ms),
-            lasting_ms: lasting.into_iter().map(Step::end_ms).max().unwrap_or(0),
-            random_ms: random_ms(plan.steps()),
+            failover_ms: plan.settings.failover_ms.map(|ms| ms + BEYOND_FAILOVER_MS + 3 * plan.op_timeout_ms),
+            lasting_ms: lasting.into_iter().map(FaultStep::end_ms).max().unwrap_or(0),
+            random_ms: random_ms(&plan.faults),
             has_ended: false,
         }
     }
@@ -184,7 +181,7 @@ impl PacedPlan {
     }
 
     /// The same if only those kinds need their turn whose next step is wanted.
-    fn latest_for(&self, at_ms: u64, is_wanted: fn(&&Step) -> bool) -> u64 {
+    fn latest_for(&self, at_ms: u64, is_wanted: fn(&&FaultStep) -> bool) -> u64 {
         let (horizon_ms, limit_ms) = match &self.random_ms {
             Some(random) if random.contains(&at_ms) => (random.end, random.end + self.spare_ms()),
             // The stages before the random faults have priority over those after them.
@@ -193,7 +190,7 @@ impl PacedPlan {
         };
         let first_turns = self.unproved.values().filter_map(|kind| kind.next_turn(at_ms)).filter(is_wanted);
         let first_turns = first_turns.filter(|step| step.at_ms < horizon_ms);
-        let end_ms = first_turns.map(Step::end_ms).fold(at_ms.max(self.lasting_ms), u64::max);
+        let end_ms = first_turns.map(FaultStep::end_ms).fold(at_ms.max(self.lasting_ms), u64::max);
         limit_ms.saturating_sub(end_ms - at_ms)
     }
 
@@ -209,8 +206,8 @@ impl PacedPlan {
         if self.delay_ms <= self.spare_ms() || !is_before_it || !matches!(self.state, Gate::Closed) {
             return;
         }
-        let fits = |step: &Step| step.end_ms() + self.delay_ms <= end + self.spare_ms();
-        let is_needed = |step: &Step| {
+        let fits = |step: &FaultStep| step.end_ms() + self.delay_ms <= end + self.spare_ms();
+        let is_needed = |step: &FaultStep| {
             step.at_ms < start
                 || (self.facts)(step).is_lasting
                 || self.unproved.contains_key(&kind(step, self.facts))
@@ -253,7 +250,7 @@ impl PacedPlan {
     }
 
     /// Takes a step of a kind that has had all its turns without effect, if there is time for it at this gate.
-    fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<Step> {
+    fn retry(&mut self, at_ms: u64, now_ms: u64) -> Option<FaultStep> {
         let room_ms = self.latest_ms(at_ms).saturating_sub(now_ms);
         let pending: BTreeSet<String> =
             self.steps.upcoming().chain(self.active.values()).map(|step| kind(step, self.facts)).collect();
@@ -265,7 +262,7 @@ impl PacedPlan {
             let for_ms = step.for_ms.max(RETRY_MS << *retries);
             (*retries < RETRIES && for_ms < room_ms).then(|| {
                 *retries += 1;
-                Step { for_ms, ..step.clone() }
+                FaultStep { for_ms, ..step.clone() }
             })
         })
     }
@@ -276,10 +273,10 @@ impl PacedPlan {
         match std::mem::replace(&mut self.state, Gate::Closed) {
             Gate::Closed => {}
             Gate::RetryDue(step) => {
-                let step = Step { at_ms: now_ms, ..step };
-                self.active.insert(RETRY, Step { at_ms, for_ms: 0, ..step.clone() });
+                let step = FaultStep { at_ms: now_ms, ..step };
+                self.active.insert(RETRY, FaultStep { at_ms, for_ms: 0, ..step.clone() });
                 let until = step.marks.until.and_then(|until| self.wait(until, at_ms, now_ms + step.for_ms));
-                return Some(Decision::Inject(Order { until, ..Order::new(RETRY, step.stored()) }));
+                return Some(Decision::Inject(Order { until, ..Order::new(RETRY, step) }));
             }
             waiting => {
                 self.state = waiting;
@@ -287,7 +284,8 @@ impl PacedPlan {
             }
         }
         // A fault with a trigger may wait for ever.
-        let is_before = |step: &Step| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
+        let is_before =
+            |step: &FaultStep| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
         let is_busy = self.active.contains_key(&RETRY)
             || self.steps.upcoming().chain(self.active.values()).any(is_before);
         if is_busy && now_ms < self.latest_ms(at_ms) {
@@ -324,14 +322,17 @@ impl PacedPlan {
     }
 
     /// Whether it lasts to the end of the load, however late that is.
-    fn stays(&self, step: &Step) -> bool {
+    fn stays(&self, step: &FaultStep) -> bool {
         step.end_ms() >= self.duration_ms && step.marks.until.is_none()
     }
 
     /// The time at which the clock stands still next.
     fn barrier_ms(&self) -> u64 {
         let held = self.active.values().filter(|step| step.trigger.is_none() && step.marks.until.is_some());
-        held.map(Step::end_ms).chain(self.gates.front().map(|(at_ms, _)| *at_ms)).min().unwrap_or(u64::MAX)
+        held.map(FaultStep::end_ms)
+            .chain(self.gates.front().map(|(at_ms, _)| *at_ms))
+            .min()
+            .unwrap_or(u64::MAX)
     }
 }
 
@@ -345,7 +346,7 @@ impl Scheduler for PacedPlan {
         let clock_ms = now_ms.saturating_sub(self.delay_ms);
         match self.steps.next(clock_ms.min(last_ms)) {
             Decision::Inject(mut order) => {
-                let step = Step::of(&order.step);
+                let step = order.step.clone();
                 order.until = step.marks.until.and_then(|until| self.wait(until, step.end_ms(), now_ms));
                 order.stays = self.stays(&step);
                 self.active.insert(order.tag, step);

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::{Event, EventKind, Plan, Process, TypedPlan};
+use crate::{Event, EventKind, Plan, Process};
 
 /// The system is out of service if no write succeeds for this long, and for as long as this many operations take.
 const OUTAGE_MS_MIN: u64 = 1_000;
@@ -70,10 +70,10 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn new(plan: &TypedPlan) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         let rest_ms_min =
             if plan.load_limit_ms() > plan.duration_ms { REST_MS_MIN } else { COSTLY_REST_MS_MIN };
-        Service { share: plan.settings().in_service.unwrap_or(0.0), rest_ms_min, ..Service::default() }
+        Service { share: plan.settings.in_service.unwrap_or(0.0), rest_ms_min, ..Service::default() }
     }
 
     pub(super) fn observe(&mut self, outage: WriteOutage) {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::{DiskModel, Settings};
+use ordeal_core::DiskModel;
 use ordeal_crash_test_decisions::CrashKind;
 use ordeal_engine::campaign::Campaign;
 use ordeal_engine::campaign::budget::Budget;
@@ -75,11 +75,10 @@ fn is_stale(campaign: &CrashCampaign, request: &CrashTestRequest) -> bool {
 fn save_plan(target: &TargetPlan, file: &Path) -> Result<()> {
     let mut plan = target.plan.clone();
     // The trials that an earlier release has saved here lack this time in their orders, and `--again` needs it.
-    let had_hang_setting =
-        ordeal_planner::read_plan(file).is_ok_and(|old| Settings::of(&old).hang_ms.is_some());
+    let had_hang_setting = ordeal_planner::read_plan(file).is_ok_and(|old| old.settings.hang_ms.is_some());
     if had_hang_setting {
         let hang_ms = target.hang_time_min.map(|time| time.as_millis() as u64);
-        Settings::edit(&mut plan, |settings| settings.hang_ms = hang_ms);
+        plan.settings.hang_ms = hang_ms;
     }
     saved::replace(file, plan.to_json().as_bytes())
 }
@@ -88,7 +87,7 @@ fn save_plan(target: &TargetPlan, file: &Path) -> Result<()> {
 fn empty_results(request: &CrashTestRequest, target: Option<&TargetPlan>) -> CrashResults {
     let mut disks = request.disks.clone();
     if disks.is_empty() {
-        let of_target = target.and_then(|target| Settings::of(&target.plan).disk);
+        let of_target = target.and_then(|target| target.plan.settings.disk);
         disks.push(of_target.unwrap_or_default());
     }
     disks.sort();

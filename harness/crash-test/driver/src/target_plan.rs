@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use ordeal_core::{CheckTime, FaultStep, Plan, Settings};
+use ordeal_core::{CheckTime, FaultStep, Plan};
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::event::Events;
 use ordeal_engine::pool::run_backend::RunCommand;
@@ -56,10 +56,8 @@ impl TargetPlan {
             Some(scenarios) => Plan { fault_kinds: Vec::new(), ..scenarios.clone() },
             None => plain_load(&resolved, given, request, events)?,
         };
-        Settings::edit(&mut plan, |settings| {
-            settings.disk = given.disk.or(named_disk(&resolved));
-            settings.hang_ms = None;
-        });
+        plan.settings.disk = given.disk.or(named_disk(&resolved));
+        plan.settings.hang_ms = None;
         plan.max_outage_ms = None;
         plan.checks.retain(|check| check.when == CheckTime::Healed);
         Ok(TargetPlan { plan, hang_time_min: hang_time_min(&resolved, given) })

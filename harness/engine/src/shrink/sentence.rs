@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Effect, FaultStep, FaultWindow, Hit, Marks, Plan, name_and_hit};
+use ordeal_core::{Effect, FaultStep, FaultWindow, Hit, Plan, name_and_hit};
 use ordeal_nemesis::Registry;
 
 /// More faults than this are only counted.
@@ -80,7 +80,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         }
     };
     let when = step.trigger.as_ref().map_or_else(String::new, |trigger| format!(" right after {trigger}"));
-    let marks = Marks::of(&step.args);
+    let marks = step.marks.clone();
     let until = match (marks.until, marks.scenario.and_then(|mark| mark.writes)) {
         (Some(_), Some(writes)) => format!(" and {writes} writes"),
         (Some(condition), None) => format!(" and until {condition}"),
@@ -106,13 +106,7 @@ mod tests {
 
     #[test]
     fn the_faults_of_a_plan_are_described_in_a_sentence() {
-        let step = |fault: &str, at_ms, for_ms| FaultStep {
-            at_ms,
-            for_ms,
-            fault: fault.to_owned(),
-            args: Value::Null,
-            trigger: None,
-        };
+        let step = |fault: &str, at_ms, for_ms| FaultStep::new(fault, Value::Null, at_ms, for_ms);
         let phrase = |steps: Vec<FaultStep>, installed: Vec<Value>| {
             let windows = steps.iter().zip(installed).map(|(step, installed)| FaultWindow {
                 fault: step.fault.clone(),

@@ -1,6 +1,6 @@
 //! A stored campaign may be somebody else's, so a step that is read from it must not decide which program is started.
 
-use ordeal_core::{Effect, FaultStep, Marks, Plan};
+use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::Registry;
 use serde_json::Value;
 
@@ -15,10 +15,7 @@ pub fn starts_only_programs_of(step: &FaultStep, own: &Plan) -> bool {
     if !kind.has(Effect::Restarted) || kind.has(Effect::DataDamaged) {
         return true;
     }
-    // The marks say when the step happens, and to which scenario it belongs.
-    let mut without_marks = step.args.clone();
-    Marks::default().store(&mut without_marks);
-    let mut arguments = without_marks.as_object().into_iter().flatten();
+    let mut arguments = step.args.as_object().into_iter().flatten();
     arguments.all(|(name, value)| is_harmless(name, value, own))
 }
 
@@ -38,13 +35,7 @@ mod tests {
     #[test]
     fn a_restart_may_choose_its_nodes_but_not_its_program() {
         let own = Plan::nothing("register", "mine");
-        let step = |fault: &str, args| FaultStep {
-            at_ms: 0,
-            for_ms: 1,
-            fault: fault.to_owned(),
-            args,
-            trigger: None,
-        };
+        let step = |fault: &str, args| FaultStep::new(fault, args, 0, 1);
         assert!(starts_only_programs_of(&step("kill", json!({ "restart": "at-once" })), &own));
         assert!(starts_only_programs_of(&step("rolling-restart", json!({ "nodes": [1] })), &own));
         assert!(!starts_only_programs_of(

@@ -1,7 +1,7 @@
 //! Finds the doubts that the history, the files and the findings of a run give rise to.
 
 use ordeal_core::rules::{CheckerRules, RuleOutcome};
-use ordeal_core::{Caveat, Event, HarnessEvent, History, Phase, RunEvent, TypedPlan, Verdict, names};
+use ordeal_core::{Caveat, Event, HarnessEvent, History, Phase, Plan, RunEvent, Verdict, names};
 use ordeal_runner::RunDir;
 
 use super::{Doubt, Unfinished, Unreadable, needs_claim};
@@ -49,7 +49,7 @@ pub(crate) enum Stage {
 }
 
 /// The doubts from the events of the harness and the nodes' records, in the order in which they apply.
-pub(crate) fn of_run(dir: &RunDir, plan: &TypedPlan, history: &History, stage: Stage) -> Vec<Doubt> {
+pub(crate) fn of_run(dir: &RunDir, plan: &Plan, history: &History, stage: Stage) -> Vec<Doubt> {
     let events = &history.events;
     let is_crash_test = crash_test::is_recovery(events);
     let mut doubts = Vec::from_iter(is_crash_test.then_some(Doubt::CrashTest));
@@ -125,7 +125,7 @@ pub(crate) fn of_end(events: &[Event], stage: Stage) -> Vec<Doubt> {
 }
 
 /// `None` unless a promised time was missed, and the faults excuse that as they would a node that does not recover.
-pub(crate) fn excused(plan: &TypedPlan, history: &History, findings: &Findings) -> Option<Doubt> {
+pub(crate) fn excused(plan: &Plan, history: &History, findings: &Findings) -> Option<Doubt> {
     findings.iter().flat_map(|(_, finding)| &finding.anomalies).find(|anomaly| needs_claim(anomaly))?;
     recovery::excuse(plan, &history.events).map(|why| Doubt::Excused { why })
 }

@@ -142,9 +142,9 @@ fn a_fault_that_is_not_claimed_excuses_only_a_late_recovery() {
         ("kill", "several-primaries", Invalid),
     ] {
         let mut plan = Plan::nothing("lock", "mine");
-        plan.promise.insert("unclaimed".to_owned(), unclaimed.to_owned());
+        plan.settings.unclaimed = Some(unclaimed.split(',').map(str::to_owned).collect());
         let mut findings = vec![(Answers, invalid("checker", &[anomaly]))];
-        if let Some(doubt) = detect::excused(&ordeal_core::TypedPlan::of(&plan), &history, &findings) {
+        if let Some(doubt) = detect::excused(&plan, &history, &findings) {
             doubt.apply(&mut findings, &history);
         }
         assert_eq!(judgement(findings).verdict, expected, "{unclaimed} {anomaly}");

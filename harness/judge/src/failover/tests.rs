@@ -1,7 +1,7 @@
 use std::ops::Range;
 
 use ordeal_core::rules::RuleOutcome;
-use ordeal_core::{Condition, FaultReport, HarnessEvent, History, Plan, Role, RunEvent, Settings};
+use ordeal_core::{Condition, FaultReport, HarnessEvent, History, Plan, Role, RunEvent};
 use serde_json::Value;
 
 use super::*;
@@ -80,9 +80,9 @@ impl Run {
         plan.faults =
             serde_json::from_value(json!([{ "at_ms": 0, "for_ms": 1, "fault": "pause", "args": {} }]))
                 .unwrap();
-        Settings::edit(&mut plan, |settings| settings.failover_ms = Some(self.promised_s * 1_000));
+        plan.settings.failover_ms = Some(self.promised_s * 1_000);
         let workload = (ordeal_workloads::find(self.workload).unwrap().build)();
-        checker(&TypedPlan::of(&plan), &*workload).unwrap().check(&history.unwrap())
+        checker(&plan, &*workload).unwrap().check(&history.unwrap())
     }
 
     fn outcome(&self) -> &'static str {
@@ -182,5 +182,5 @@ fn failures_with_another_explanation_are_no_evidence() {
 #[test]
 fn a_stored_plan_without_the_promise_has_no_checker() {
     let workload = (ordeal_workloads::find("set").unwrap().build)();
-    assert!(checker(&TypedPlan::of(&Plan::nothing("set", "etcd")), &*workload).is_none());
+    assert!(checker(&Plan::nothing("set", "etcd"), &*workload).is_none());
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::seconds;
-use ordeal_core::{Event, FaultReport, FaultStep, HarnessEvent, InjectionId, Plan, Reach, names};
+use ordeal_core::{Event, FaultReport, FaultStep, HarnessEvent, InjectionId, NamedSteps, Plan, Reach, names};
 use serde_json::Value;
 
 /// An injection or a skipped step.
@@ -70,13 +70,9 @@ impl Clause<'_> {
 }
 
 /// The clauses with these kinds and times. Steps at the same time are in the order of their clauses.
-pub(super) fn clauses<'a>(
-    plan: &'a Plan,
-    named: &[(String, Vec<u64>)],
-    attempts: &'a [Attempt],
-) -> Vec<Clause<'a>> {
+pub(super) fn clauses<'a>(plan: &'a Plan, named: &[NamedSteps], attempts: &'a [Attempt]) -> Vec<Clause<'a>> {
     let mut left: Vec<_> = plan.faults.iter().zip(reports(&plan.faults, attempts)).collect();
-    let clause = |(kind, times_ms): &(String, Vec<u64>)| {
+    let clause = |NamedSteps { fault: kind, at_ms: times_ms }: &NamedSteps| {
         let take = |at_ms: &u64| {
             let at = left.iter().position(|(step, _)| step.fault == *kind && step.at_ms == *at_ms)?;
             Some(left.remove(at))
@@ -90,7 +86,7 @@ pub(super) fn clauses<'a>(
 /// The report of each step.
 fn reports<'a>(steps: &[FaultStep], attempts: &'a [Attempt]) -> Vec<Option<&'a FaultReport>> {
     let planned: Vec<Value> =
-        steps.iter().map(|step| comparable(&step.clone().without_conditions().args)).collect();
+        steps.iter().map(|step| comparable(&step.clone().without_conditions().marked_args())).collect();
     let mut reports = vec![None; steps.len()];
     // A step whose proof another fault has spoilt is injected again, so there can be more attempts than steps.
     let mut attempts = Vec::from_iter(attempts);

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Event, FaultReport, Plan, Reach, RunEvent, TypedPlan};
+use ordeal_core::{Event, FaultReport, Plan, Reach, RunEvent};
 use ordeal_nemesis::{Feature, Registry};
 
 use super::clauses::{self, Clause};
@@ -20,7 +20,7 @@ pub fn skipped_faults(plan: &Plan) -> Vec<String> {
 }
 
 /// Why it is not met. Unless the run has recorded the obligation, nothing tells which faults it had by name.
-pub(super) fn unmet(plan: &TypedPlan, events: &[Event], is_recorded: bool, tally: &mut Tally) -> Vec<Unmet> {
+pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mut Tally) -> Vec<Unmet> {
     let in_order = clauses::attempts(events);
     let attempts: Vec<&FaultReport> = in_order.iter().map(|attempt| &attempt.report).collect();
     let proved: BTreeSet<&str> = attempts.iter().filter(|it| it.proved).map(|it| &*it.fault).collect();
@@ -38,14 +38,15 @@ pub(super) fn unmet(plan: &TypedPlan, events: &[Event], is_recorded: bool, tally
         attempts.iter().filter(|it| it.was_skipped() && proved.contains(&*it.fault) && !plan.is_paced());
     let skipped: BTreeSet<&str> = skipped.map(|it| &*it.fault).collect();
     tally.left_out.extend(skipped.iter().map(|kind| format!("some injections of {kind} (see `faults`)")));
-    let named = plan.settings().named_steps.as_deref().unwrap_or_default();
+    let named = plan.settings.named_steps.as_deref().unwrap_or_default();
     let planned = plan.all_fault_kinds();
     // A paced schedule has one clause of each kind.
     let mut clauses = clauses::clauses(plan, named, &in_order);
     clauses.retain(|clause| is_recorded && !plan.is_paced() && proved.contains(&*clause.first.fault));
     let unused = without_data(events);
-    let is_named =
-        |kind: &str| named.iter().any(|(name, _)| name == kind) || !planned.iter().any(|name| name == kind);
+    let is_named = |kind: &str| {
+        named.iter().any(|steps| steps.fault == kind) || !planned.iter().any(|name| name == kind)
+    };
     let mut unmet = without_traffic(&attempts, &clauses, is_named, tally);
     for kind in proved.iter().filter(|kind| Registry::BUILT_IN.spec(kind).is(Feature::NeedsData)) {
         let all = hit(attempts.iter().copied().filter(|it| it.fault == *kind));
@@ -75,7 +76,7 @@ pub(super) fn unmet(plan: &TypedPlan, events: &[Event], is_recorded: bool, tally
         }));
     }
     unmet.extend(clauses.iter().filter_map(unproved));
-    for group in plan.settings().missing_groups.iter().flatten() {
+    for group in plan.settings.missing_groups.iter().flatten() {
         let of_group = |(kind, _): &(&String, &String)| Registry::BUILT_IN.spec(kind).group.name() == group;
         let why = plan.faults_skipped.iter().find(of_group).map(|(_, why)| why.clone());
         unmet.extend(why.map(|why| Unmet::MissingGroup { group: group.clone(), why }));

@@ -126,14 +126,14 @@ impl FinalReads {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{HarnessEvent, Phase, Plan, TypedPlan};
+    use ordeal_core::{HarnessEvent, Phase, Plan};
     use serde_json::json;
 
     use super::*;
 
     fn reason(error: &str) -> String {
         let workload = (ordeal_workloads::find("register").unwrap().build)();
-        let plan = TypedPlan::of(&Plan::nothing("register", "x"));
+        let plan = Plan::nothing("register", "x");
         let mut reads = FinalReads::new(ordeal_workloads::read_back(&*workload, &plan), false);
         reads.mark(&Event { index: 2, ..HarnessEvent::Phase(Phase::FinalReads).at(2) });
         for (call, f, kind) in [(0, "write", EventKind::Ok), (3, "read", EventKind::Fail)] {

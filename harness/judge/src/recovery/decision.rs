@@ -1,6 +1,6 @@
 //! Decides whether a symptom is a violation, or why it is in doubt. `words` says the result.
 
-use ordeal_core::{Damage, Effect, Event, HarnessEvent, RunEvent, Timeline, Topology, TypedPlan, names};
+use ordeal_core::{Damage, Effect, Event, HarnessEvent, Plan, RunEvent, Timeline, Topology, names};
 use ordeal_runner::{LogTimes, RunDir, is_lasting};
 
 use super::symptoms::{Seen, Symptom};
@@ -45,7 +45,7 @@ pub(super) enum Reason {
 /// A run after its healing.
 pub(super) struct Healed<'a> {
     pub(super) dir: &'a RunDir,
-    pub(super) plan: &'a TypedPlan,
+    pub(super) plan: &'a Plan,
     pub(super) topology: &'a Topology,
     pub(super) events: &'a [Event],
     pub(super) timeline: Timeline,
@@ -105,7 +105,7 @@ impl Healed<'_> {
             (Seen::RefusedWrite { .. }, _) => Err(Reason::RepeatedWrite),
             (_, Some((sign, node))) => Err(Reason::Progress { node, sign }),
             _ if !self.is_stuck(symptom) => Err(Reason::NoPromise),
-            _ if self.plan.settings().stuck_before == Some(true) => Ok(Violation::StuckAgain),
+            _ if self.plan.settings.stuck_before == Some(true) => Ok(Violation::StuckAgain),
             _ => Err(Reason::Stuck),
         }
     }
@@ -200,7 +200,7 @@ fn is_damaged(timeline: &Timeline, node: &str) -> bool {
 
 /// Checks that all faults were healed, and that the system claims to survive them.
 pub(super) fn check_faults(
-    plan: &TypedPlan,
+    plan: &Plan,
     topology: &Topology,
     events: &[Event],
     timeline: &Timeline,
@@ -212,8 +212,8 @@ pub(super) fn check_faults(
             return Err(Reason::Unhealed { fault: report.fault });
         }
     }
-    let unclaimed = plan.settings().unclaimed.as_deref().unwrap_or_default();
-    let is_handled = plan.settings().damage == Some(Damage::Handled);
+    let unclaimed = plan.settings.unclaimed.as_deref().unwrap_or_default();
+    let is_handled = plan.settings.damage == Some(Damage::Handled);
     for fault in &timeline.injections {
         if unclaimed.contains(&fault.fault) || fault.effects.has(Effect::DataDamaged) && !is_handled {
             return Err(Reason::Unclaimed { fault: fault.fault.clone() });

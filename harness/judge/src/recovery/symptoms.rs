@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::cut;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{
-    CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, RunEvent, TypedPlan,
-};
+use ordeal_core::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, Plan, RunEvent};
 use ordeal_runner::is_timeout;
 use ordeal_workloads::find_pattern;
 
@@ -124,12 +122,12 @@ impl Service {
     }
 
     /// The symptoms, at most one for each node and then one for the system. `events`: those of the harness.
-    pub(super) fn symptoms(&self, plan: &TypedPlan, events: &[Event]) -> Vec<Symptom> {
+    pub(super) fn symptoms(&self, plan: &Plan, events: &[Event]) -> Vec<Symptom> {
         let Some(healed_ns) = self.healed_ns else { return Vec::new() };
         let waits = Waits {
             healed_ns,
             timeout_ms: plan.ready_timeout().as_millis() as u64,
-            promised_ms: plan.settings().recovery_ms,
+            promised_ms: plan.settings.recovery_ms,
         };
         let refused = events.iter().filter(|_| self.has_written);
         let refused = refused.filter_map(|event| waits.no_write(event, plan.op_timeout_ms));

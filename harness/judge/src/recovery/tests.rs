@@ -86,7 +86,10 @@ impl Run {
     }
 
     fn promise(mut self, name: &str, value: &str) -> Run {
-        self.plan.promise.insert(name.to_owned(), value.to_owned());
+        match name {
+            "unclaimed" => self.plan.settings.unclaimed = Some(vec![value.to_owned()]),
+            _ => self.plan.set_promise(name, value).unwrap(),
+        }
         self
     }
 
@@ -116,7 +119,7 @@ impl Run {
         (0..).zip(&mut self.events).for_each(|(index, event)| event.index = index);
         let history = History { events: self.events, truncated: None };
         let workload = (ordeal_workloads::find("register").unwrap().build)();
-        let plan = TypedPlan::of(&self.plan);
+        let plan = self.plan.clone();
         let finding = checker(&dir, &plan, &self.topology, &*workload).check(&history);
         assert!(finding.anomalies.iter().all(|anomaly| RECOVERS.anomalies.contains(&&*anomaly.name)));
         let mut findings = vec![(Subject::Recovery, finding)];

@@ -34,7 +34,7 @@ fn stored(violation: Option<Violation>, folder: &Path) -> (Run, RunDir) {
     run = run.with(HarnessEvent::Phase(Phase::FinalReads).at(6 * S));
     run = run.op(7, "read", json!(if has(Violation::StaleRead) { 1 } else { 4 }), "ok", None);
     run = run.end(5, 20, has(Violation::NoWrite).then_some("no leader"));
-    run.plan.promise.insert("recovery".into(), if has(Violation::NoWrite) { "5s" } else { "25s" }.into());
+    run.plan.set_promise("recovery", if has(Violation::NoWrite) { "5s" } else { "25s" }).unwrap();
     run.plan.ready_timeout_ms = 20_000;
     run.plan.checks.push(Check { name: CHECK.to_owned(), command: Vec::new(), when: CheckTime::Healed });
     let mut check = Finding::new(CHECK, Verdict::Valid, "");

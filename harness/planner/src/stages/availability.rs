@@ -2,7 +2,8 @@
 //!
 //! Each is brief, and then lasts for as long as the system does not serve. The long trial is the split.
 
-use ordeal_core::{Condition, Disruption, names};
+use ordeal_core::{Condition, Disruption};
+use ordeal_nemesis::Argument::Nodes;
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -30,7 +31,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     };
     let mut script = Script::new(facts, "trials");
     if requirement.during == Disruption::Move {
-        script.add(&["join"], "", REST_MS, JOIN_MS);
+        script.add(&["join"], &[], REST_MS, JOIN_MS);
         return Ok(Steps { recovery: Some(Condition::Service), ..script.finish(REST_MS + JOIN_MS)? });
     }
     let mut nodes = facts.lasting_nodes();
@@ -39,9 +40,9 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     for (number, group) in (1..).zip(&groups) {
         let (faults, for_ms) =
             if number == groups.len() { (["kill", "pause"], KILL_MS) } else { (["pause", "kill"], PAUSE_MS) };
-        if let Some(step) = script.add(&faults, &names::list(group), script.end_ms() + REST_MS, for_ms) {
-            step.set_after(Condition::Ready);
-            step.set_until(Condition::Service);
+        if let Some(step) = script.add(&faults, &[Nodes(group)], script.end_ms() + REST_MS, for_ms) {
+            step.marks.after = Some(Condition::Ready);
+            step.marks.until = Some(Condition::Service);
         }
     }
     let duration_ms = script.end_ms();

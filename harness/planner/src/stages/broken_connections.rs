@@ -1,7 +1,8 @@
 //! Connections that break and are made again. What goes wrong there stays in the memory of a process, so this is last.
 
+use ordeal_core::Condition;
 use ordeal_core::arguments::log_between;
-use ordeal_core::{Condition, names};
+use ordeal_nemesis::Argument::{All, Bytes, Nodes};
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -34,17 +35,17 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let turns = if servers.len() > 1 { TURNS } else { 0 };
     let mut at_ms = 0;
     for &server in &servers[..turns] {
-        script.add(&[FAULT], &names::node(server), at_ms, AT_ONCE_MS);
+        script.add(&[FAULT], &[Nodes(&[server])], at_ms, AT_ONCE_MS);
         at_ms += RECOVERY_MS;
     }
     // This also reaches idle connections, so all that are open after it are new.
-    script.add(&[FAULT], "all", at_ms, AT_ONCE_MS);
+    script.add(&[FAULT], &[All], at_ms, AT_ONCE_MS);
     for (least, most) in [EARLY_BYTES, LATE_BYTES] {
-        let words = format!("all, bytes={}", log_between(&mut script.rng, least, most));
-        script.add(&[FAULT], &words, script.end_ms(), BREAK_MS);
+        let bytes = log_between(&mut script.rng, least, most);
+        script.add(&[FAULT], &[All, Bytes(bytes)], script.end_ms(), BREAK_MS);
     }
     if let [.., late] = &mut script.steps[..] {
-        late.set_after(Condition::Ready);
+        late.marks.after = Some(Condition::Ready);
     }
     script.mark_as_extra();
     let duration_ms = script.end_ms() + RECOVERY_MS;

@@ -1,6 +1,6 @@
 //! A burst of clients in the warm-up. It is no fault, so it has no steps.
 
-use ordeal_core::{BURST_STAGE, FaultStep, Marks, Plan, Settings};
+use ordeal_core::{BURST_STAGE, FaultStep, Plan, Settings};
 
 use super::stage::{Facts, LeftOut, Stage, Steps, WITHOUT_LIMITS};
 
@@ -20,16 +20,16 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
 }
 
 /// Whether the run has limits which an overloaded system need not meet.
-pub(crate) fn is_excluded(plan: &Plan, settings: &Settings) -> bool {
-    plan.max_outage_ms.is_some() || settings.availability.is_some_and(|it| it.share() > 0.0)
+pub(crate) fn is_excluded(plan: &Plan) -> bool {
+    plan.max_outage_ms.is_some() || plan.settings.availability.is_some_and(|it| it.share() > 0.0)
 }
 
 /// The clients of a burst. `may_add_clients`: whether it has one without being asked.
-pub(crate) fn clients(plan: &Plan, settings: &Settings, may_add_clients: bool) -> Result<u16, LeftOut> {
+pub(crate) fn clients(plan: &Plan, may_add_clients: bool) -> Result<u16, LeftOut> {
     let usual = u16::try_from(plan.keys.saturating_mul(CLIENTS_PER_KEY_MAX)).unwrap_or(CLIENTS).min(CLIENTS);
-    let remedy = match settings.burst_clients {
+    let remedy = match plan.settings.burst_clients {
         _ if plan.load_command().is_some() => return Err(LeftOut::Unsuited),
-        _ if is_excluded(plan, settings) => WITHOUT_LIMITS.to_owned(),
+        _ if is_excluded(plan) => WITHOUT_LIMITS.to_owned(),
         _ if plan.warmup_ms == 0 => "give `--warmup 2s`".to_owned(),
         Some(clients @ 1..) => return Ok(clients),
         None if may_add_clients => return Ok(usual),
@@ -39,9 +39,9 @@ pub(crate) fn clients(plan: &Plan, settings: &Settings, may_add_clients: bool) -
 }
 
 /// Sets the clients of a run with these stages. A server that a step slows down gets them even without this stage.
-pub(crate) fn record(settings: &mut Settings, facts: &Facts<'_>, stages: &[&str], steps: &[FaultStep]) {
-    let Ok(clients) = facts.burst_clients else { return };
-    let has_slow_server = steps.iter().any(|step| !Marks::of(&step.args).crowded.is_empty());
+pub(crate) fn record(settings: &mut Settings, clients: Option<u16>, stages: &[&str], steps: &[FaultStep]) {
+    let Some(clients) = clients else { return };
+    let has_slow_server = steps.iter().any(|step| !step.marks.crowded.is_empty());
     if stages.contains(&BURST_STAGE) {
         settings.burst_clients = Some(clients);
     } else {

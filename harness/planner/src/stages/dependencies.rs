@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Marks, Rng, Role, names};
+use ordeal_core::{Rng, Role};
+use ordeal_nemesis::Argument::{LatencyMs, Links, Percent};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut};
 
 /// Low enough for a request with several calls to reach its last one.
-const LOST_SHARE: &str = "15%";
+const LOST_PERCENT: u8 = 15;
 
 /// The nodes of a role, and those of a role that it uses.
 pub(super) struct Dependency {
@@ -37,36 +38,35 @@ impl Dependencies {
         Ok(Dependencies { all, first, slow: servers.get(1).copied() })
     }
 
-    /// The links between the stores and all servers but the slow one, as arguments of a fault.
-    fn usual_links(&self) -> String {
+    /// The links between the stores and all servers but the slow one.
+    fn usual_links(&self) -> Vec<(usize, usize)> {
         self.links(|server| Some(server) != self.slow)
     }
 
     /// Adds a step in which those links lose responses.
     pub(super) fn lose_responses(&self, script: &mut Script<'_>, at_ms: u64, for_ms: u64) {
-        script.add(&["lose-response"], &format!("{}, {LOST_SHARE}", self.usual_links()), at_ms, for_ms);
+        script.add(&["lose-response"], &[Links(&self.usual_links()), Percent(LOST_PERCENT)], at_ms, for_ms);
     }
 
     /// Begins the stage with a delay between the slow server and its stores. Returns that server if this is possible.
     pub(super) fn slow_down(&self, script: &mut Script<'_>, latency_ms: u64, for_ms: u64) -> Option<usize> {
         let slow = self.slow?;
-        let words = format!("{latency_ms}ms, {}", self.links(|server| server == slow));
-        let delay = script.add(&["delay"], &words, 0, for_ms)?;
+        let links = self.links(|server| server == slow);
+        let delay = script.add(&["delay"], &[LatencyMs(latency_ms), Links(&links)], 0, for_ms)?;
         // Its own clients wait for their answers, so it would get only a few requests.
-        Marks::edit(&mut delay.args, |marks| marks.crowded = vec![slow]);
+        delay.marks.crowded = vec![slow];
         Some(slow)
     }
 
-    /// The links between some servers and their stores, as arguments of a fault.
-    pub(super) fn links(&self, is_wanted: impl Fn(usize) -> bool) -> String {
+    /// The links between some servers and their stores.
+    pub(super) fn links(&self, is_wanted: impl Fn(usize) -> bool) -> Vec<(usize, usize)> {
         let mut links = BTreeSet::new();
         for Dependency { servers, store, .. } in &self.all {
             for &server in servers.iter().filter(|server| is_wanted(**server)) {
                 links.extend(store.iter().map(|&node| (server.min(node), server.max(node))));
             }
         }
-        let link = |(a, b)| format!("{}-{}", names::node(a), names::node(b));
-        Vec::from_iter(links.into_iter().map(link)).join(", ")
+        links.into_iter().collect()
     }
 }
 

@@ -7,7 +7,8 @@
 //! - The store fails when a restarted server has just begun to use it.
 
 use ordeal_core::arguments::log_between;
-use ordeal_core::{Condition, FirstUse, Marks, Trigger, names};
+use ordeal_core::{Condition, FirstUse, Trigger, names};
+use ordeal_nemesis::Argument::Nodes;
 
 use super::dependencies::{Dependencies, Dependency};
 use super::script::Script;
@@ -38,7 +39,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "dependency faults");
     dependencies.lose_responses(&mut script, 0, LOSE_MS);
     match dependencies.slow_down(&mut script, LATENCY_MS, PAUSE_AFTER_MS + PAUSE_MS) {
-        Some(slow) => _ = script.add(&["pause"], &names::node(slow), PAUSE_AFTER_MS, PAUSE_MS),
+        Some(slow) => _ = script.add(&["pause"], &[Nodes(&[slow])], PAUSE_AFTER_MS, PAUSE_MS),
         None => pause_during_a_write(&mut script, facts, dependencies.first),
     }
     let mut duration_ms = script.end_ms();
@@ -51,7 +52,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
 
 fn pause_during_a_write(script: &mut Script<'_>, facts: &Facts<'_>, server: usize) {
     let gets_writes = facts.has_writes && facts.topology.role_of(server).is_some_and(|role| role.clients);
-    if let Some(pause) = script.add(&["pause"], &names::node(server), script.end_ms(), PAUSE_MS)
+    if let Some(pause) = script.add(&["pause"], &[Nodes(&[server])], script.end_ms(), PAUSE_MS)
         && gets_writes
     {
         pause.trigger = Some(Trigger::During { f: None, node: Some(names::node(server)) });
@@ -64,13 +65,11 @@ fn restart(script: &mut Script<'_>, dependencies: &Dependencies, at_ms: u64) -> 
     let node = *script.rng.pick(servers);
     let lag_ms = log_between(&mut script.rng, LAG_MS.0, LAG_MS.1);
     // The server should have work to resume.
-    script.add(&["kill"], &names::node(node), at_ms, SERVER_DOWN_MS)?.set_after(Condition::Writes);
-    let Some(failure) = script.add(&["kill"], &names::list(store), at_ms, STORE_DOWN_MS) else {
+    script.add(&["kill"], &[Nodes(&[node])], at_ms, SERVER_DOWN_MS)?.marks.after = Some(Condition::Writes);
+    let Some(failure) = script.add(&["kill"], &[Nodes(store)], at_ms, STORE_DOWN_MS) else {
         script.steps.pop();
         return None;
     };
-    Marks::edit(&mut failure.args, |marks| {
-        marks.first_use = Some(FirstUse { node, to: store.clone(), lag_ms });
-    });
+    failure.marks.first_use = Some(FirstUse { node, to: store.clone(), lag_ms });
     Some(())
 }

@@ -1,6 +1,7 @@
 //! A failover by each kind of fault. Random faults are too short to replace most primaries.
 
 use ordeal_core::{Condition, FAILOVER_STAGE};
+use ordeal_nemesis::Argument::Primary;
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -24,9 +25,9 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     }
     let mut script = Script::new(facts, "failovers");
     for fault in FAULTS {
-        if let Some(step) = script.add(&[fault], "one, primary", script.end_ms() + REST_MS, FAILOVER_MS) {
-            step.set_after(Condition::Ready);
-            step.set_until(Condition::NewPrimary);
+        if let Some(step) = script.add(&[fault], &[Primary], script.end_ms() + REST_MS, FAILOVER_MS) {
+            step.marks.after = Some(Condition::Ready);
+            step.marks.until = Some(Condition::NewPrimary);
         }
     }
     let duration_ms = script.end_ms();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::names;
+use ordeal_nemesis::Argument::Nodes;
 
 use super::dependencies::Dependencies;
 use super::script::{LONG_MS, RECOVERY_MS, Script};
@@ -21,7 +21,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "hang");
     let mut duration_ms = 0;
     for store in stores {
-        if script.add_long(&["pause"], &names::list(&store), duration_ms).is_some() {
+        if script.add_long(&["pause"], &[Nodes(&store)], duration_ms).is_some() {
             duration_ms += LONG_MS + RECOVERY_MS;
         }
     }

@@ -1,6 +1,7 @@
 //! Interrupts each write of a file of requests. Other faults hit whichever request happens to be running.
 
 use ordeal_core::{Condition, Trigger, names};
+use ordeal_nemesis::Argument::{LatencyMs, Links, Nodes};
 
 use super::dependencies::Dependencies;
 use super::script::{RECOVERY_MS, Script};
@@ -36,13 +37,13 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         let first = script.steps.len();
         let at_ms = script.end_ms();
         if let Some(links) = dependencies.as_ref().map(|it| it.links(|node| node == server)) {
-            script.add(&["delay"], &format!("{LATENCY_MS}ms, {links}"), at_ms, 2 * SLOW_MS);
+            script.add(&["delay"], &[LatencyMs(LATENCY_MS), Links(&links)], at_ms, 2 * SLOW_MS);
         }
-        if let Some(kill) = script.add(&["kill"], &names::node(server), at_ms + SLOW_MS, DOWN_MS) {
+        if let Some(kill) = script.add(&["kill"], &[Nodes(&[server])], at_ms + SLOW_MS, DOWN_MS) {
             kill.trigger = Some(Trigger::During { f: Some(write.clone()), node: Some(names::node(server)) });
         }
         if let Some(step) = script.steps.get_mut(first) {
-            step.set_after(Condition::Ready);
+            step.marks.after = Some(Condition::Ready);
         }
     }
     script.mark_as_extra();

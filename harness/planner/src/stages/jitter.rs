@@ -1,5 +1,7 @@
 //! Slow and uneven links. A change then reaches one node long before another, and requests meet it on its way.
 
+use ordeal_nemesis::Argument::{All, JitterMs, LatencyMs};
+
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
@@ -10,7 +12,7 @@ pub(super) const STAGE: Stage = Stage {
 };
 
 /// A request with a few round trips still ends before its client gives up.
-const WORDS: &str = "100ms, jitter=100ms, all";
+const LATENCY_MS: u64 = 100;
 const DURATION_MS: u64 = 8_000;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
@@ -19,7 +21,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
-    script.append_long("delay", WORDS, DURATION_MS);
+    script.append_long("delay", &[LatencyMs(LATENCY_MS), JitterMs(LATENCY_MS), All], DURATION_MS);
     script.mark_as_extra();
     script.finish(DURATION_MS)
 }

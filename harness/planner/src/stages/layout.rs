@@ -3,7 +3,7 @@
 //! Stages are taken in the order of their priority until the next does not fit, so a longer run never loses one.
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{BURST_STAGE, Condition, FaultStep, Marks, RANDOM_STAGE};
+use ordeal_core::{BURST_STAGE, Condition, FaultStep, RANDOM_STAGE};
 
 use super::script::RECOVERY_MS;
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -132,11 +132,11 @@ impl Layout {
                 recovery.or(Some(Condition::Ready))
             };
             if let (Some(first), Some(condition)) = (steps.first_mut(), condition) {
-                first.set_after(condition);
+                first.marks.after = Some(condition);
             }
             for mut step in steps {
                 step.at_ms += start_ms;
-                Marks::edit(&mut step.args, |marks| marks.stage = Some(name.to_owned()));
+                step.marks.stage = Some(name.to_owned());
                 all.push(if is_paced { step } else { step.without_conditions() });
             }
             start_ms += planned.duration_ms;

@@ -1,5 +1,7 @@
 //! The holders of a lock that renews itself: they keep it without faults, and then lose it without noticing at once.
 
+use ordeal_nemesis::Argument::{Clients, Percent};
+
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
@@ -21,8 +23,7 @@ const BEYOND_LEASE_MS: u64 = 1_000;
 const GAP_MS: u64 = 1_000;
 /// Not each fault hits a holder whose lock another client then takes.
 const ROUNDS: usize = 3;
-const ON_PROGRAMS: [(&str, &str); 3] =
-    [("pause-clients", ""), ("pause-clients", ""), ("cut-off-clients", "")];
+const ON_PROGRAMS: [&str; 3] = ["pause-clients", "pause-clients", "cut-off-clients"];
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let lease_ms = facts.properties.renewed_lease_ms.ok_or(LeftOut::Unsuited)?;
@@ -34,8 +35,9 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let rounds = if facts.has_client_programs { ROUNDS } else { 0 };
     let mut at_ms = EXCUSED_MS + QUIET_LEASES * lease_ms;
     let for_ms = lease_ms + BEYOND_LEASE_MS;
-    for (fault, words) in ON_PROGRAMS.repeat(rounds).into_iter().chain([("loss", "100%, clients")]) {
-        if script.add(&[fault], words, at_ms, for_ms).is_some() {
+    let on_programs = ON_PROGRAMS.repeat(rounds).into_iter().map(|fault| (fault, &[][..]));
+    for (fault, arguments) in on_programs.chain([("loss", &[Percent(100), Clients][..])]) {
+        if script.add(&[fault], arguments, at_ms, for_ms).is_some() {
             at_ms += for_ms + GAP_MS;
         }
     }

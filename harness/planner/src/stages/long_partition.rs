@@ -3,7 +3,8 @@
 //! Such a system needs no failover, so no other fault lasts until its nodes give up on each other, and repair what they
 //! have missed. Meanwhile, the other nodes go on deleting, and run their actions, such as a compaction.
 
-use ordeal_core::{Condition, Reads, names};
+use ordeal_core::{Condition, Reads};
+use ordeal_nemesis::Argument::Nodes;
 
 use super::script::{RECOVERY_MS, Script, mark_as_long};
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -45,21 +46,21 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     // The partition is last, because a restart might repair what it has left.
     for ((fault, for_ms), &away) in [("kill", DOWN_MS), ("partition", PARTITION_MS)].into_iter().zip(&serving)
     {
-        let Some(step) = script.add(&[fault], &names::node(away), now_ms, for_ms) else { continue };
-        step.set_after(Condition::Ready);
+        let Some(step) = script.add(&[fault], &[Nodes(&[away])], now_ms, for_ms) else { continue };
+        step.marks.after = Some(Condition::Ready);
         if fault == "partition" {
             mark_as_long(step);
         }
         now_ms += for_ms;
         let others = Vec::from_iter(serving.iter().copied().filter(|node| *node != away));
         for action in actions {
-            script.add(&[action], &names::list(&others), now_ms - ACTIONS_BEFORE_MS, ACTION_MS);
+            script.add(&[action], &[Nodes(&others)], now_ms - ACTIONS_BEFORE_MS, ACTION_MS);
         }
         now_ms += RECOVERY_MS;
     }
     // An action may need all nodes, and one that never works leaves the run undecided.
     for action in actions {
-        script.add(&[action], &names::node(serving[0]), now_ms, ACTION_MS);
+        script.add(&[action], &[Nodes(&[serving[0]])], now_ms, ACTION_MS);
     }
     if script.steps.iter().all(|step| step.fault != "partition") {
         script.steps.clear();

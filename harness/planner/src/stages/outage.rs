@@ -1,5 +1,7 @@
 //! A long outage of each role without clients, which exposes programs that give up reconnecting.
 
+use ordeal_nemesis::Argument::Role;
+
 use super::script::{LONG_MS, RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
@@ -17,7 +19,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         if role.clients || role.nodes.iter().all(|node| facts.jobs.contains(node)) {
             continue;
         }
-        if script.add_long(&FAULTS, &role.name, duration_ms).is_some() {
+        if script.add_long(&FAULTS, &[Role(&role.name)], duration_ms).is_some() {
             duration_ms += LONG_MS + RECOVERY_MS;
         }
     }

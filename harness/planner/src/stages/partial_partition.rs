@@ -1,6 +1,6 @@
 //! Two groups of replicas cannot reach each other, but both reach one more node. So each may count a majority.
 
-use ordeal_core::names;
+use ordeal_nemesis::Argument::Links;
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -26,7 +26,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     facts.may_be_unavailable()?;
     for _ in 0..TURNS {
         let links = Vec::from_iter(groups.iter().flat_map(|replicas| links_around_the_first(replicas)));
-        script.append_long("partition", &links.join(", "), TURN_MS);
+        script.append_long("partition", &[Links(&links)], TURN_MS);
         groups.iter_mut().for_each(|replicas| replicas.rotate_left(1));
     }
     let duration_ms = script.end_ms() + RECOVERY_MS;
@@ -34,8 +34,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
 }
 
 /// The links between two halves of the other nodes.
-fn links_around_the_first(replicas: &[usize]) -> impl Iterator<Item = String> {
+fn links_around_the_first(replicas: &[usize]) -> impl Iterator<Item = (usize, usize)> {
     let (left, right) = replicas[1..].split_at(replicas.len() / 2);
-    left.iter()
-        .flat_map(move |&a| right.iter().map(move |&b| format!("{}-{}", names::node(a), names::node(b))))
+    left.iter().flat_map(move |&a| right.iter().map(move |&b| (a, b)))
 }

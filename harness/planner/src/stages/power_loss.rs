@@ -1,6 +1,7 @@
 //! A power loss of all nodes. A kill leaves the kernel's cache, so only this shows whether a write was synced.
 
 use ordeal_core::{Condition, POWER_LOSS_STAGE};
+use ordeal_nemesis::Argument::All;
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, MissingFault, Stage, Steps};
@@ -27,8 +28,8 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     }
     let mut script = Script::new(facts, "power loss");
     for _ in 0..TIMES {
-        if let Some(step) = script.add(&[FAULT], "all", script.end_ms(), DOWN_MS) {
-            step.set_after(Condition::Ready);
+        if let Some(step) = script.add(&[FAULT], &[All], script.end_ms(), DOWN_MS) {
+            step.marks.after = Some(Condition::Ready);
         }
     }
     let duration_ms = script.end_ms() + RECOVERY_MS;

@@ -1,7 +1,7 @@
 //! Records in a plan which stages it has, and says for each other one what brings it back.
 
 use ordeal_core::names::meant;
-use ordeal_core::{Marks, Plan, RANDOM_STAGE, Settings};
+use ordeal_core::{Plan, RANDOM_STAGE, StageLeftOut, Stages};
 
 use super::layout::Layout;
 use super::stage::{LeftOut, MissingFault};
@@ -35,26 +35,26 @@ pub(crate) fn check_selected(
     invalid(format!("--stages: {why}"))
 }
 
-pub(crate) fn in_settings(settings: &mut Settings, layout: &Layout, requested: &RequestedFaults) {
-    let left_out =
-        layout.left_out().into_iter().map(|(name, why)| (name.to_owned(), remedy(&why, requested)));
-    settings.stages = Some(layout.names().into_iter().map(str::to_owned).collect());
-    settings.stages_left_out = Some(Vec::from_iter(left_out)).filter(|all| !all.is_empty());
+/// The stages of this layout, as a plan has them.
+pub(crate) fn stages(layout: &Layout, requested: &RequestedFaults) -> Stages {
+    let left_out = layout.left_out().into_iter();
+    Stages {
+        planned: layout.names().into_iter().map(str::to_owned).collect(),
+        left_out: left_out
+            .map(|(stage, why)| StageLeftOut { stage: stage.to_owned(), remedy: remedy(&why, requested) })
+            .collect(),
+    }
 }
 
 /// Records the stages of a stored plan that a load of this duration cuts short.
 pub(crate) fn cut_short(plan: &mut Plan, duration_ms: u64) {
-    let remedy = remedy_for_time(plan.duration_ms);
+    let Some(Stages { planned, left_out }) = &mut plan.stages else { return };
     let late = plan.faults.iter().filter(|step| step.end_ms() > duration_ms);
-    let late = Vec::from_iter(late.filter_map(|step| Marks::of(&step.args).stage));
-    Settings::edit(plan, |settings| {
-        let Some(stages) = &mut settings.stages else { return };
-        for name in stages.extract_if(.., |name| name != RANDOM_STAGE && late.contains(name)) {
-            let left_out = settings.stages_left_out.get_or_insert_default();
-            left_out.retain(|(stage, _)| *stage != name);
-            left_out.push((name, remedy.clone()));
-        }
-    });
+    let late = Vec::from_iter(late.filter_map(|step| step.marks.stage.as_ref()));
+    for stage in planned.extract_if(.., |stage| stage != RANDOM_STAGE && late.contains(&&*stage)) {
+        left_out.retain(|it| it.stage != stage);
+        left_out.push(StageLeftOut { stage, remedy: remedy_for_time(plan.duration_ms) });
+    }
 }
 
 fn remedy_for_time(needed_ms: u64) -> String {

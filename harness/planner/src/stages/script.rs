@@ -1,8 +1,8 @@
 //! Collects the steps of a stage, as far as their faults are allowed and available.
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Condition, FaultStep, Marks, Rng};
-use ordeal_nemesis::{Asked, arguments};
+use ordeal_core::{Condition, FaultStep, Rng};
+use ordeal_nemesis::{Argument, Asked};
 
 use super::stage::{Facts, LeftOut, MissingFault, Steps};
 
@@ -24,18 +24,17 @@ impl<'a> Script<'a> {
         Script { facts, rng: Rng::fork(facts.setting.seed, topic), steps: Vec::new(), missing: Vec::new() }
     }
 
-    /// Adds a step with the first of these faults or actions that is possible. `words` are its arguments, as in
-    /// `--faults`.
+    /// Adds a step with the first of these faults or actions that is possible.
     pub(super) fn add(
         &mut self,
         faults: &[&str],
-        words: &str,
+        arguments: &[Argument<'_>],
         at_ms: u64,
         for_ms: u64,
     ) -> Option<&mut FaultStep> {
         let mut first_missing = None;
         for fault in faults {
-            match self.step(fault, words) {
+            match self.step(fault, arguments) {
                 Ok(step) => {
                     self.steps.push(FaultStep { at_ms, for_ms, ..step });
                     return self.steps.last_mut();
@@ -49,36 +48,39 @@ impl<'a> Script<'a> {
 
     /// Adds a fault of [`LONG_MS`] in the same way. It begins when all nodes are ready, and meanwhile the clients contend
     /// for the same few keys.
-    pub(super) fn add_long(&mut self, faults: &[&str], words: &str, at_ms: u64) -> Option<&mut FaultStep> {
-        let step = self.add(faults, words, at_ms, LONG_MS)?;
-        step.set_after(Condition::Ready);
+    pub(super) fn add_long(
+        &mut self,
+        faults: &[&str],
+        arguments: &[Argument<'_>],
+        at_ms: u64,
+    ) -> Option<&mut FaultStep> {
+        let step = self.add(faults, arguments, at_ms, LONG_MS)?;
+        step.marks.after = Some(Condition::Ready);
         mark_as_long(step);
-        Marks::edit(&mut step.args, |marks| marks.few_keys = Some(true));
+        step.marks.few_keys = Some(true);
         Some(step)
     }
 
     /// Adds such a fault at the end, for another time.
-    pub(super) fn append_long(&mut self, fault: &str, words: &str, for_ms: u64) {
-        if let Some(step) = self.add_long(&[fault], words, self.end_ms()) {
+    pub(super) fn append_long(&mut self, fault: &str, arguments: &[Argument<'_>], for_ms: u64) {
+        if let Some(step) = self.add_long(&[fault], arguments, self.end_ms()) {
             step.for_ms = for_ms;
         }
     }
 
-    fn step(&mut self, name: &str, words: &str) -> Result<FaultStep, MissingFault> {
+    fn step(&mut self, name: &str, arguments: &[Argument<'_>]) -> Result<FaultStep, MissingFault> {
         let Facts { setting, topology, actions, allowed, build, .. } = self.facts;
         let not_allowed = || MissingFault::NotAllowed(name.to_owned());
         let unavailable = |why| MissingFault::Unavailable { fault: name.to_owned(), why };
-        let wanted = ordeal_nemesis::steady_clause(name, words, actions).map_err(unavailable)?;
+        let wanted = ordeal_nemesis::steady_clause(name, arguments, actions).map_err(unavailable)?;
         let clause = match allowed {
             Some(allowed) => allowed.fit(&wanted).ok_or_else(not_allowed)?,
             None => wanted.clone(),
         };
         let fault = build(clause.kind).map_err(unavailable)?;
         let asked = Asked { clause: &clause.on_request(), fault: &fault };
-        match arguments(&asked, &mut self.rng, *setting, topology) {
-            Ok(args) => {
-                Ok(FaultStep { at_ms: 0, for_ms: 0, fault: fault.name().to_owned(), args, trigger: None })
-            }
+        match asked.step(&mut self.rng, *setting, topology) {
+            Ok(step) => Ok(step),
             // The arguments of the list contradict those of the stage.
             Err(_) if clause.words != wanted.words => Err(not_allowed()),
             Err(why) => Err(unavailable(why)),
@@ -93,7 +95,7 @@ impl<'a> Script<'a> {
     /// Marks all steps as ones that may find nothing to hit.
     pub(super) fn mark_as_extra(&mut self) {
         for step in &mut self.steps {
-            Marks::edit(&mut step.args, |marks| marks.extra = Some(true));
+            step.marks.extra = Some(true);
         }
     }
 
@@ -111,5 +113,5 @@ impl<'a> Script<'a> {
 
 /// Marks a step as one that is meant to outlast timeouts and retries.
 pub(super) fn mark_as_long(step: &mut FaultStep) {
-    Marks::edit(&mut step.args, |marks| marks.long = Some(true));
+    step.marks.long = Some(true);
 }

@@ -2,7 +2,8 @@
 //!
 //! It is also the long trial of a promised availability: what the others queue for the minority may fill a buffer.
 
-use ordeal_core::{Condition, Rng, names};
+use ordeal_core::{Condition, Rng};
+use ordeal_nemesis::Argument::{Primary, Side};
 
 use super::long_partition;
 use super::script::{LONG_MS, RECOVERY_MS, Script};
@@ -24,15 +25,11 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let covered = (1..=away.len()).rfind(|count| facts.must_serve_without(&away[..*count]));
     away.truncate(covered.unwrap_or(away.len()));
     // A primary has more to get wrong, and it falls behind like any other node.
-    let side = if away.len() == 1 && facts.can_fail_over() {
-        "one, primary".to_owned()
-    } else {
-        Vec::from_iter(away.into_iter().map(names::node)).join("+")
-    };
-    if let Some(step) = script.add_long(&["partition"], &side, 0)
+    let side = if away.len() == 1 && facts.can_fail_over() { Primary } else { Side(&away) };
+    if let Some(step) = script.add_long(&["partition"], &[side], 0)
         && covered.is_some()
     {
-        step.set_until(Condition::Service);
+        step.marks.until = Some(Condition::Service);
     }
     script.finish(LONG_MS + RECOVERY_MS)
 }

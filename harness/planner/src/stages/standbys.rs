@@ -1,6 +1,7 @@
 //! Keeps standbys away for longer than a failover took, so that their sessions and leases end while the primary stays.
 
-use ordeal_core::{Condition, Marks};
+use ordeal_core::Condition;
+use ordeal_nemesis::Argument::AnyNode;
 
 use super::failover;
 use super::script::Script;
@@ -30,9 +31,9 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut duration_ms = 0;
     for position in 0..STANDBYS_MAX.min(facts.initial_members() - 1) {
         // The run puts the standby in the place of this node.
-        if let Some(step) = script.add(&["pause"], "one", duration_ms, AWAY_MS) {
-            step.set_after(Condition::Ready);
-            Marks::edit(&mut step.args, |marks| marks.standby = Some(position));
+        if let Some(step) = script.add(&["pause"], &[AnyNode], duration_ms, AWAY_MS) {
+            step.marks.after = Some(Condition::Ready);
+            step.marks.standby = Some(position);
             duration_ms += AWAY_MS + REST_MS;
         }
     }

@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_core::{Condition, FaultStep, FirstUse, Marks, Plan, Settings, Step, Trigger};
+use ordeal_core::{Condition, FaultStep, FirstUse, Plan, Trigger};
 use serde_json::json;
 
 use super::table::STAGES;
@@ -63,15 +63,15 @@ fn only(stages: &str) -> impl FnOnce(&mut RunRequest) {
 }
 
 fn stages(plan: &Plan) -> Vec<String> {
-    Settings::of(plan).stages.unwrap()
+    plan.stages.clone().unwrap().planned
 }
 
 fn remedy(plan: &Plan, stage: &str) -> Option<String> {
-    Settings::of(plan).stages_left_out?.into_iter().find(|(name, _)| name == stage).map(|(_, why)| why)
+    plan.stages.clone()?.left_out.into_iter().find(|it| it.stage == stage).map(|it| it.remedy)
 }
 
 fn steps<'a>(plan: &'a Plan, stage: &str) -> Vec<&'a FaultStep> {
-    plan.faults.iter().filter(|step| step.args["stage"] == stage).collect()
+    plan.faults.iter().filter(|step| step.marks.stage.as_deref() == Some(stage)).collect()
 }
 
 fn kinds<'a>(plan: &'a Plan, stage: &str) -> Vec<&'a str> {
@@ -96,7 +96,7 @@ fn each_system_gets_its_stages_and_each_step_names_one() {
     for (system, expected) in systems().iter().zip(expected) {
         let plan = plan(system, "", |_| {});
         let mut names = stages(&plan);
-        assert!(plan.faults.iter().all(|step| names.contains(&Marks::of(&step.args).stage.unwrap())));
+        assert!(plan.faults.iter().all(|step| names.contains(&step.marks.stage.clone().unwrap())));
         // Not every machine has their faults.
         names.retain(|name| !["power-loss", "jitter", "slow-calls", "broken-connections"].contains(&&**name));
         assert_eq!(names.join(" "), expected);
@@ -194,7 +194,7 @@ fn a_flag_and_its_key_in_the_manifest_give_the_same_plan() {
 fn no_default_step_exceeds_what_the_system_survives() {
     fn nodes_at_most(step: &FaultStep, most: usize) -> bool {
         let nodes = &step.args["nodes"];
-        let is_single = step.args["pick"].is_number() || nodes == "last-acknowledged" || nodes == "that-node";
+        let is_single = step.marks.pick.is_some() || nodes == "last-acknowledged" || nodes == "that-node";
         nodes.as_array().map_or(is_single, |nodes| nodes.len() <= most)
     }
     type IsSurvived = fn(&FaultStep, usize) -> bool;
@@ -220,7 +220,7 @@ fn no_default_step_exceeds_what_the_system_survives() {
                 for step in &plan.faults {
                     assert!(is_survived(step, plan.nodes), "{claim}: {step:?}");
                 }
-                assert_eq!(Settings::of(&plan).unclaimed, None, "{claim}");
+                assert_eq!(plan.settings.unclaimed, None, "{claim}");
             }
         }
     }
@@ -230,7 +230,7 @@ fn no_default_step_exceeds_what_the_system_survives() {
 fn named_faults_may_exceed_what_the_system_survives() {
     let named = plan(&servers(2), "survives = 'pause'", faults("kill"));
     assert_eq!(kinds(&named, "outage"), ["kill"]);
-    assert_eq!(Settings::of(&named).unclaimed.unwrap(), ["kill"]);
+    assert_eq!(named.settings.unclaimed.unwrap(), ["kill"]);
     let default = plan(&replicas(), "survives = 'kill'", |_| {});
     assert!(remedy(&default, "long-partition").unwrap().contains("partition` in the manifest's `survives`"));
     assert!(default.faults_skipped["pause"].contains("`survives`"));
@@ -249,7 +249,7 @@ fn a_list_limits_the_stages_to_its_faults_and_a_script_has_none() {
 
     let script = plan(&with_primary(), "", faults("kill; pause(n2) at 5s for 1s"));
     assert!(stages(&script).is_empty() && remedy(&script, "failover").is_some());
-    assert!(script.faults.iter().all(|step| Marks::of(&step.args).stage.is_none()) && !script.is_paced());
+    assert!(script.faults.iter().all(|step| step.marks.stage.is_none()) && !script.is_paced());
     assert_eq!(script.faults.iter().find(|step| step.fault == "pause").unwrap().at_ms, 5_000);
 }
 
@@ -261,7 +261,7 @@ fn only_the_selected_stages_run() {
         (vec!["outage".to_owned()], 1, 21_000)
     );
     assert_eq!(outage.fault_kinds, ["kill"]);
-    assert_eq!(Settings::of(&outage).burst_clients, None);
+    assert_eq!(outage.settings.burst_clients, None);
     assert_eq!(remedy(&outage, "random").unwrap(), "leave out `--stages`");
     for (lines, selected, expected) in [
         ("", "outrage", "there is no stage `outrage`"),
@@ -283,7 +283,7 @@ fn each_role_without_clients_is_away_before_those_that_it_needs() {
     let system = ("register", roles);
     let outages = |plan: &Plan| {
         let steps = steps(plan, "outage");
-        assert!(steps.iter().all(|step| Step::of(step).is_long() && step.after() == Some(Condition::Ready)));
+        assert!(steps.iter().all(|step| step.is_long() && step.marks.after == Some(Condition::Ready)));
         // The roles with clients have the first nodes.
         let node = |step: &FaultStep| {
             ["api", "api", "broker", "worker"][step.args["nodes"][0].as_u64().unwrap() as usize]
@@ -315,7 +315,7 @@ fn the_split_cuts_off_a_minority_of_each_role_and_nothing_else_happens_meanwhile
         let overlaps = |other: &&FaultStep| other.at_ms < step.end_ms() && step.at_ms < other.end_ms();
         assert_eq!(plan.faults.iter().filter(overlaps).count(), 1);
         assert_eq!((&*step.fault, step.for_ms, &step.args["style"]), ("partition", 15_000, &json!(null)));
-        Step::of(step)
+        step.clone()
     };
     let quorums = ("patients", format!("nodes = 5\n{NODE}"));
     for lines in ["", "survives = 'partition(minority)'"] {
@@ -368,7 +368,7 @@ fn only_a_contract_or_a_written_claim_brings_the_power_loss_and_clock_faults() {
         assert_eq!(has("power-loss"), loses_power && machine.no_fuse.is_none(), "{lines}");
         assert_eq!(has("clock-step"), has_clocks && machine.no_skew.is_none(), "{lines}");
         assert_eq!(remedy(&plan, "power-loss").is_some(), !has("power-loss"), "{lines}");
-        assert_eq!(Settings::of(&plan).disk.is_some(), has("power-loss"), "{lines}");
+        assert_eq!(plan.settings.disk.is_some(), has("power-loss"), "{lines}");
     }
 }
 
@@ -402,14 +402,14 @@ fn a_server_is_paused_between_two_calls_and_its_store_fails_while_it_starts() {
         if let Some(delay) = steps.iter().find(|step| step.fault == "delay") {
             let again = self::steps(&plan, "slow-calls")[0];
             assert_eq!(delay.args["links"]["pairs"][0][0], pause.args["nodes"][0]);
-            assert_eq!([&delay.args["crowded"], &again.args["crowded"]], [&pause.args["nodes"]; 2]);
+            assert_eq!([&json!(delay.marks.crowded), &json!(again.marks.crowded)], [&pause.args["nodes"]; 2]);
             assert!(delay.at_ms < pause.at_ms && pause.end_ms() == delay.end_ms());
         } else {
             assert!(count == 1 || remedy(&plan, "dependency-faults").is_some());
             assert!(matches!(pause.trigger, Some(Trigger::During { .. })));
         }
         let [.., restart, failure] = &steps[..] else { panic!("{steps:?}") };
-        let FirstUse { node, to, .. } = Marks::of(&failure.args).first_use.unwrap();
+        let FirstUse { node, to, .. } = failure.marks.first_use.clone().unwrap();
         assert_eq!((&restart.args["nodes"], &failure.args["nodes"]), (&json!([node]), &json!([count])));
         assert!(node < count && to == [count]);
     }
@@ -420,9 +420,9 @@ fn a_client_program_gets_the_burst_only_on_request() {
     let system = |more: &str| ("register", format!("nodes = 3\nclient = ['true']\n{NODE}{more}"));
     assert_eq!(remedy(&plan(&system(""), "", |_| {}), "burst").unwrap(), "give `--promise burst-clients=32`");
     let asking = system("[promise]\nburst-clients = 8\n");
-    assert_eq!(Settings::of(&plan(&asking, "", |_| {})).burst_clients, Some(8));
+    assert_eq!(plan(&asking, "", |_| {}).settings.burst_clients, Some(8));
     let limited = plan(&asking, "", |request| request.max_outage = Some(Duration::from_secs(5)));
-    assert_eq!(Settings::of(&limited).burst_clients, None);
+    assert_eq!(limited.settings.burst_clients, None);
 }
 
 #[test]
@@ -463,7 +463,7 @@ fn an_object_gets_the_trials_of_availability_if_it_promises_that() {
 
 #[test]
 fn a_named_group_without_a_possible_fault_is_recorded() {
-    let missing = |list| Settings::of(&plan(&with_primary(), "", faults(list))).missing_groups;
+    let missing = |list| plan(&with_primary(), "", faults(list)).settings.missing_groups;
     assert_eq!(missing("kill, membership").unwrap(), ["membership"]);
     assert_eq!((missing("all"), missing("kill, membership, -membership")), (None, None));
 }

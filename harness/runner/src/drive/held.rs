@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{Arming, Nemesis, RunEvent, Step, TrialPart, names};
+use ordeal_core::{Arming, FaultStep, Nemesis, RunEvent, TrialPart, names};
 use tokio::sync::{mpsc, watch};
 
 use super::injections::{Attempt, Injections, Permit};
@@ -35,7 +35,7 @@ impl Held {
         injections: &Injections,
         journal: &Journal,
         fault: &Arc<dyn Nemesis>,
-        step: &Step,
+        step: &FaultStep,
         permit: Permit,
         mut released: watch::Receiver<bool>,
     ) -> Result<Option<Attempt>, RecorderError> {
@@ -70,7 +70,7 @@ impl Held {
         &self,
         injections: &Injections,
         fault: &Arc<dyn Nemesis>,
-        step: &Step,
+        step: &FaultStep,
         permit: Permit,
         mut released: watch::Receiver<bool>,
     ) -> Result<Option<Attempt>, RecorderError> {

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ordeal_core::{
-    Aimed, Arming, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Nemesis, Probe, Step,
+    Aimed, Arming, Effect, Effects, FaultReport, FaultStep, HarnessEvent, InjectionId, Nemesis, Probe,
     fault_in_words, names,
 };
 use serde_json::{Value, json};
@@ -182,7 +182,7 @@ impl Injections {
     pub(crate) async fn inject(
         &self,
         kind: &Arc<dyn Nemesis>,
-        step: &Step,
+        step: &FaultStep,
         Permit { aim, ticket, cluster }: Permit,
         arming: Option<Arc<Arming>>,
     ) -> Result<Option<Attempt>, RecorderError> {
@@ -195,7 +195,7 @@ impl Injections {
             return self.skip(step, "another one of its kind was active".to_owned()).await.map(|()| None);
         };
         self.progress.enter_stage(step.marks.stage.as_deref());
-        self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.stored().args })
+        self.record(id, &HarnessEvent::Inject { fault: step.fault.clone(), args: step.marked_args() })
             .await?;
         let mut report = FaultReport { fault: step.fault.clone(), ..FaultReport::default() };
         let begun_ns = self.journal.now();
@@ -217,7 +217,7 @@ impl Injections {
         if let Some(other) = self.state().interrupter(id).filter(|_| !report.proved) {
             let error = report.error.take().map_or_else(|| report.seen["error"].clone(), Value::from);
             let seen = json!({ "interrupted_by": other, "error": error });
-            report = FaultReport { installed: aim.step.stored().args, proved: true, seen, ..report };
+            report = FaultReport { installed: aim.step.marked_args(), proved: true, seen, ..report };
         }
         let mut spoilt_by = None;
         if report.proved {
@@ -256,9 +256,13 @@ impl Injections {
     }
 
     /// Records why a step was not injected.
-    pub(super) async fn skip(&self, step: &Step, why: String) -> Result<(), RecorderError> {
-        let FaultStep { fault, args, .. } = step.stored();
-        let report = FaultReport { fault, args, error: Some(why), ..FaultReport::default() };
+    pub(super) async fn skip(&self, step: &FaultStep, why: String) -> Result<(), RecorderError> {
+        let report = FaultReport {
+            fault: step.fault.clone(),
+            args: step.marked_args(),
+            error: Some(why),
+            ..FaultReport::default()
+        };
         self.journal.note(&HarnessEvent::Injected(report)).await
     }
 

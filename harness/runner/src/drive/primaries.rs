@@ -2,7 +2,7 @@
 
 use std::sync::MutexGuard;
 
-use ordeal_core::{Cluster, Step};
+use ordeal_core::{Cluster, FaultStep};
 
 use super::{Driver, Primaries};
 
@@ -39,7 +39,7 @@ impl Driver {
     }
 
     /// Gives the step the standby at this position, and its duration. Returns whether there is such a standby.
-    pub(super) async fn aim_at_standby(&self, step: &mut Step, position: usize) -> bool {
+    pub(super) async fn aim_at_standby(&self, step: &mut FaultStep, position: usize) -> bool {
         let primaries = self.ask_for_primaries().await.unwrap_or_default();
         let known = self.known_primaries();
         let Some(&primary) = known.usual.first().or(primaries.first()) else { return false };

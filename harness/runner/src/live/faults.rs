@@ -3,7 +3,7 @@
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ordeal_core::{Arming, BoxFuture, FaultReport, FaultStep, InjectionId, Step};
+use ordeal_core::{Arming, BoxFuture, FaultReport, FaultStep, InjectionId};
 
 use super::LiveCluster;
 use super::requested::{Healed, Injected, OnRequest, Requested};
@@ -31,10 +31,9 @@ impl LiveCluster {
         let _open = self.admit().await?;
         let driver = self.driver()?;
         let kind = driver.fault(&step.fault)?;
-        let parsed = Step::of(&step);
-        let permit = driver.permit_now(&*kind, &parsed, AIM_TIMEOUT, self.config.interrupt.clone()).await?;
+        let permit = driver.permit_now(&*kind, &step, AIM_TIMEOUT, self.config.interrupt.clone()).await?;
         let at_ms = self.load_ms();
-        let done = driver.injections.inject(&kind, &parsed, permit, arming).await.map_err(RunError::from)?;
+        let done = driver.injections.inject(&kind, &step, permit, arming).await.map_err(RunError::from)?;
         let done = done.ok_or_else(|| CallError::Conflict { active: self.config.progress.fault_words() })?;
         if !done.report.proved {
             driver.injections.heal(done.id).await.map_err(RunError::from)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordeal_core::{
-    Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Regions, Rng, Role, SetupStage, TimeLimit, TypedPlan,
+    Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Plan, Regions, Rng, Role, SetupStage, TimeLimit,
 };
 use tokio::task::JoinSet;
 
@@ -30,7 +30,7 @@ pub(super) type AtSetup<'a> = &'a (dyn Fn() -> Setup + Sync);
 /// Builds the network of a cluster whose nodes are all down. `None` for a target without processes.
 pub(super) fn build(
     config: &RunConfig,
-    plan: &TypedPlan,
+    plan: &Plan,
     clients: &Arc<Clients>,
     source: &Arc<Source>,
 ) -> Result<Option<Driver>, RunError> {

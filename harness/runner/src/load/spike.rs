@@ -40,7 +40,7 @@ impl Clients {
         stop: watch::Receiver<bool>,
     ) -> Result<(), RunError> {
         let place_of = |node| self.serving.iter().position(|serving| *serving == node);
-        let Settings { burst_clients, spike_clients, .. } = Settings::of(&self.plan);
+        let Settings { burst_clients, spike_clients, .. } = self.plan.settings;
         let (place, count, arrival) = match target {
             SpikeTarget::Writer => (
                 self.shared.last_acknowledged().and_then(place_of).or(Some(0)),

@@ -87,7 +87,7 @@ impl Variation {
         for step in &mut plan.faults {
             step.at_ms = scaled(step.at_ms);
             step.for_ms = scaled(step.for_ms).max(1);
-            let can_aim = can_aim_at_a_write(step, registry) && step.until().is_none();
+            let can_aim = can_aim_at_a_write(step, registry) && step.marks.until.is_none();
             if can_aim && self.rng.chance(AIM_PROBABILITY) {
                 registry.select(step, &Selection::LastAcknowledged);
             }
@@ -126,12 +126,8 @@ mod tests {
     /// A regular schedule: faults of some seconds, one after another.
     fn drawn(variation: &Variation) -> Plan {
         let kinds = ["kill", "partition", "pause", "clock-step"];
-        let step = |(place, at_ms): (usize, u64)| FaultStep {
-            at_ms,
-            for_ms: 2_500,
-            fault: kinds[place % 4].to_owned(),
-            args: json!({ "nodes": [1] }),
-            trigger: None,
+        let step = |(place, at_ms): (usize, u64)| {
+            FaultStep::new(kinds[place % 4], json!({ "nodes": [1] }), at_ms, 2_500)
         };
         let times = (500..variation.drawn_ms().saturating_sub(2_500)).step_by(4_000);
         Plan {

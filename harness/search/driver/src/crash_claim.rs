@@ -1,6 +1,6 @@
 //! Which crashes of all its nodes a system claims to survive, judging by the faults of its search.
 
-use ordeal_core::{DiskModel, Settings};
+use ordeal_core::DiskModel;
 use ordeal_crash_test::CrashKind;
 use ordeal_nemesis::{Clause, When};
 use ordeal_planner::{Resolved, named_disk};
@@ -24,7 +24,7 @@ impl CrashClaim {
         if plan.load_command().is_some() || sample.workload.properties(plan).judges_by_replay {
             return None;
         }
-        let unclaimed = Settings::of(plan).unclaimed.unwrap_or_default();
+        let unclaimed = plan.settings.unclaimed.clone().unwrap_or_default();
         let is_claimed = |kind: &str| {
             let kind = kind.to_owned();
             plan.fault_kinds.contains(&kind) && !unclaimed.contains(&kind)

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::{Marks, Plan};
+use ordeal_core::Plan;
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Events;
 use ordeal_planner::RunRequest;
@@ -67,11 +67,9 @@ fn phase_plans(mut request: RunRequest, kinds: &[String], seed: u64) -> Result<V
 
 fn without_long_lingering(mut plan: Plan) -> Plan {
     for step in &mut plan.faults {
-        Marks::edit(&mut step.args, |marks| {
-            if let Some(mark) = &mut marks.scenario {
-                mark.linger_ms = mark.linger_ms.map(|ms| ms.min(LINGER_MS_MAX));
-            }
-        });
+        if let Some(mark) = &mut step.marks.scenario {
+            mark.linger_ms = mark.linger_ms.map(|ms| ms.min(LINGER_MS_MAX));
+        }
     }
     plan
 }
@@ -109,7 +107,7 @@ mod tests {
         assert_eq!(recording(plans.len() + 2).as_ref(), plans.first());
         let steps = || plans.iter().flat_map(|plan| &plan.faults);
         assert_eq!(BTreeSet::from_iter(steps().map(|step| step.fault.clone())), kinds.clone().into());
-        let mut parts = steps().filter_map(|step| Marks::of(&step.args).scenario?.part);
+        let mut parts = steps().filter_map(|step| step.marks.scenario.clone()?.part);
         assert!(parts.all(|part| part != TrialPart::Injection));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_campaign::{Impact, Symptom};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Settings, Verdict, finding_names};
+use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict, finding_names};
 use ordeal_engine::stored::outcome::{Detection, RunOutcome, fatal_line};
 use ordeal_search_decisions::{Example, Variant};
 
@@ -39,7 +39,7 @@ pub(crate) fn variants(
     for ObservedSymptom { symptom, anomaly } in symptoms {
         let impacts = impacts_until(observed, detected_ns(detections, &symptom));
         // The model of the disk only matters after a loss of power.
-        let disk = if impacts.contains(&Impact::UnsyncedLost) { Settings::of(plan).disk } else { None };
+        let disk = if impacts.contains(&Impact::UnsyncedLost) { plan.settings.disk } else { None };
         let mut smallest = Example::new(run.clone(), headline(&outcome.judgement, anomaly), plan);
         // A sweep repeats the steps of its plan.
         smallest.faults = smallest.faults.max(observed.steps);

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::{Plan, Settings};
+use ordeal_core::Plan;
 use ordeal_engine::campaign::Options;
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::pool::run_backend::RunCommand;
@@ -69,7 +69,7 @@ impl Search<'_> {
             run: out,
             summary: smallest.summary,
             faults: smallest.plan.all_fault_kinds().into_iter().collect(),
-            disk: Settings::of(&smallest.plan).disk,
+            disk: smallest.plan.settings.disk,
             is_confirmed: smallest.is_confirmed,
         };
         self.campaign.results.explored.shrunk.insert(variant.name(), result);

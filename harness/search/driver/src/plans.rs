@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::{Shard, end_load_at};
-use ordeal_core::{Plan, Settings, Step};
+use ordeal_core::Plan;
 use ordeal_engine::campaign::tested::{Compare, Subject};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::event::Events;
@@ -216,7 +216,7 @@ fn opening_request(request: &RunRequest) -> RunRequest {
 }
 
 fn has_long_faults(plan: &Plan) -> bool {
-    plan.faults.iter().map(Step::of).any(|step| step.marks.until.is_some() || step.is_long())
+    plan.faults.iter().cloned().any(|step| step.marks.until.is_some() || step.is_long())
 }
 
 /// The request for a run in which every kind of fault gets a step.
@@ -238,13 +238,13 @@ fn fit(plan: &mut Plan, room_ms: u64) {
     if plan.load_limit_ms() > room_ms && can_be_shortened {
         end_load_at(plan, plan.duration_ms.min(room_ms));
         let extra_ms = room_ms - plan.duration_ms;
-        Settings::edit(plan, |settings| settings.extra_ms = Some(extra_ms));
+        plan.settings.extra_ms = Some(extra_ms);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{Marks, TrialPart};
+    use ordeal_core::TrialPart;
     use ordeal_search_decisions::TrialOutcome;
     use ordeal_search_decisions::explore::Event;
 
@@ -302,7 +302,7 @@ mod tests {
                 std::fs::write(&file, plan.to_json()).unwrap();
                 ordeal_planner::resolve(&stored).map(drop).unwrap();
                 let mut feedback = RunFeedback { work: 10, ..RunFeedback::default() };
-                for mark in plan.faults.iter().filter_map(|step| Marks::of(&step.args).scenario) {
+                for mark in plan.faults.iter().filter_map(|step| step.marks.scenario.clone()) {
                     let name = format!("{seed}-{}", mark.number);
                     let events = vec![(Event::Log(name.clone()), 1), (Event::File("rename".into(), name), 1)];
                     feedback.trials.extend(match mark.part {

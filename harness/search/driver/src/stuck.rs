@@ -1,7 +1,7 @@
 //! When a stuck member is a violation: it must be stuck again in a repetition of the plan on a fresh cluster.
 
 use ordeal_campaign::Threshold;
-use ordeal_core::{Finding, Judgement, Plan, Settings, Verdict};
+use ordeal_core::{Finding, Judgement, Plan, Verdict};
 use ordeal_judge::{RECOVERY, STUCK};
 
 /// There are few repetitions, because each waits as long as a node may take to become ready.
@@ -10,7 +10,7 @@ pub(crate) const THRESHOLD: Threshold = Threshold { failures: 1, attempts: 2 };
 /// Whether a run has left a member stuck, which only a repetition can make a violation.
 pub(crate) fn needs_repetition(plan: &Plan, judgement: &Judgement) -> bool {
     // With the user's `--promise stuck-before=true`, once is enough.
-    if Settings::of(plan).stuck_before == Some(true) {
+    if plan.settings.stuck_before == Some(true) {
         return false;
     }
     recovery(judgement).is_some_and(|finding| finding.measurements.contains_key(STUCK))
@@ -34,7 +34,7 @@ mod tests {
         let judgement = Judgement::of(vec![Finding::new(RECOVERY, Verdict::Unknown, "").with(STUCK, ["n1"])]);
         let mut plan = Plan::nothing("register", "memory");
         assert!(needs_repetition(&plan, &judgement));
-        Settings::edit(&mut plan, |settings| settings.stuck_before = Some(true));
+        plan.settings.stuck_before = Some(true);
         assert!(!needs_repetition(&plan, &judgement));
     }
 }

@@ -158,13 +158,7 @@ pub(super) fn requests(text: &str) -> Vec<Request> {
 
 /// A kill during the first call of this route.
 pub(super) fn kill_during(route: &str) -> PlacedFault {
-    let step = FaultStep {
-        at_ms: 0,
-        for_ms: 1,
-        fault: "kill".to_owned(),
-        args: serde_json::json!({}),
-        trigger: None,
-    };
+    let step = FaultStep::new("kill", serde_json::json!({}), 0, 1);
     PlacedFault { step, placement: Placement::During { call: first(route), requests: 1 } }
 }
 

@@ -237,7 +237,8 @@ mod tests {
             ("flap", json!({"period_ms": "1s"}), "expected {"),
         ] {
             args["links"] = json!("all");
-            let error = fault(name).check(&args, 3).unwrap_err();
+            let error =
+                fault(name).check(&ordeal_core::FaultStep::new(name, args.clone(), 0, 1), 3).unwrap_err();
             assert!(error.contains(why), "{args}: {error}");
         }
         let half = rule(&DELAY, json!({"delay_ms": 0.5}));

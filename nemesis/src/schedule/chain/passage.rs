@@ -2,13 +2,15 @@
 
 use std::collections::VecDeque;
 
+use ordeal_core::FaultStep;
+
 use super::tasks::Timed;
 
 /// The part of a scenario that is repeated: a strike with `repeat_ms`, and the steps that begin before it ends.
 pub(super) struct Passage {
     pub(super) strike: usize,
     /// Its steps as they were planned, each with its position.
-    pub(super) steps: Vec<(usize, ordeal_core::Step)>,
+    pub(super) steps: Vec<(usize, FaultStep)>,
     pub(super) tasks: Vec<Timed>,
     repeat_ms: u64,
     began_ms: Option<u64>,
@@ -25,9 +27,9 @@ pub(super) enum Course {
 }
 
 impl Passage {
-    pub(super) fn all(steps: &[ordeal_core::Step], tasks: &VecDeque<Timed>) -> Vec<Self> {
-        let number = |step: &ordeal_core::Step| step.marks.scenario.as_ref().map(|mark| mark.number);
-        let of_strike = |(strike, main): (usize, &ordeal_core::Step)| {
+    pub(super) fn all(steps: &[FaultStep], tasks: &VecDeque<Timed>) -> Vec<Self> {
+        let number = |step: &FaultStep| step.marks.scenario.as_ref().map(|mark| mark.number);
+        let of_strike = |(strike, main): (usize, &FaultStep)| {
             let repeat_ms = main.marks.scenario.as_ref()?.repeat_ms?;
             let mut own = Vec::from_iter(steps.iter().cloned().enumerate());
             own.retain(|(position, step)| {

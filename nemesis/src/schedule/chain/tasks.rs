@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Condition, Step, TrialPart};
+use ordeal_core::{Condition, FaultStep, TrialPart};
 
 /// One thing to do for a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ enum Rank {
 }
 
 /// All tasks of these steps, in order.
-pub(super) fn tasks(steps: &[Step]) -> VecDeque<Timed> {
+pub(super) fn tasks(steps: &[FaultStep]) -> VecDeque<Timed> {
     let mut groups = Vec::new();
     for (position, step) in steps.iter().enumerate() {
         let of_step = groups_of(step, steps).into_iter();
@@ -55,9 +55,9 @@ pub(super) fn tasks(steps: &[Step]) -> VecDeque<Timed> {
     groups.into_iter().flat_map(timed).collect()
 }
 
-fn groups_of(step: &Step, all: &[Step]) -> Vec<(u64, Rank, Vec<Task>)> {
+fn groups_of(step: &FaultStep, all: &[FaultStep]) -> Vec<(u64, Rank, Vec<Task>)> {
     let mark = step.marks.scenario.clone().unwrap_or_default();
-    let number = |step: &Step| step.marks.scenario.as_ref().map_or(0, |mark| mark.number);
+    let number = |step: &FaultStep| step.marks.scenario.as_ref().map_or(0, |mark| mark.number);
     let scenario = all.iter().filter(|other| number(other) == mark.number);
     let end_ms = step.end_ms().max(step.at_ms + 1);
     let mut beginning = waits(step.marks.after.map(Task::Gate), mark.writes_before);
@@ -76,7 +76,7 @@ fn groups_of(step: &Step, all: &[Step]) -> Vec<(u64, Rank, Vec<Task>)> {
     } else if step.trigger.is_some() {
         // It ends by itself. Its event may come at any time during the steps that it is armed for, or after them.
         let causes = scenario.filter(|other| other.at_ms < end_ms);
-        let last_ms = causes.map(Step::end_ms).fold(end_ms, u64::max);
+        let last_ms = causes.map(FaultStep::end_ms).fold(end_ms, u64::max);
         groups.push((last_ms, Rank::EndOfTrigger, vec![Task::AwaitBeginning, Task::AwaitEnd]));
         return groups;
     } else {
@@ -87,7 +87,7 @@ fn groups_of(step: &Step, all: &[Step]) -> Vec<(u64, Rank, Vec<Task>)> {
     groups
 }
 
-fn is_epilogue(step: &Step) -> bool {
+fn is_epilogue(step: &FaultStep) -> bool {
     step.marks.scenario.as_ref().is_some_and(|mark| mark.part == Some(TrialPart::Epilogue))
 }
 

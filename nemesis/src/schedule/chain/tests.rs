@@ -6,13 +6,13 @@ use super::*;
 fn step(fault: &str, (at_ms, for_ms): (u64, u64), mut args: Value, mut mark: Value) -> FaultStep {
     mark["number"] = json!(1);
     args["scenario"] = mark;
-    FaultStep { at_ms, for_ms, fault: fault.to_owned(), args, trigger: None }
+    FaultStep::marked(fault, args, at_ms, for_ms).unwrap()
 }
 
 fn chain(faults: Vec<FaultStep>) -> Chain {
     let duration_ms = faults.iter().map(FaultStep::end_ms).max().unwrap() + 1_000;
     Chain::new(
-        &TypedPlan::of(&Plan { faults, duration_ms, nodes: 3, ..Plan::nothing("register", "memory") }),
+        &Plan { faults, duration_ms, nodes: 3, ..Plan::nothing("register", "memory") },
         Registry::BUILT_IN,
     )
 }
@@ -93,7 +93,9 @@ fn a_name_keeps_its_nodes_in_the_next_scenario_only_on_request() {
     for (keeps_nodes, node) in [(true, 2), (false, 0)] {
         let first = step("pause", (0, 100), json!({ "nodes": "primary" }), json!({ "name": "a" }));
         let mut second = step("kill", (50, 100), json!({ "nodes": [0] }), json!({}));
-        second.args["scenario"] = json!({ "number": 2, "name": "a", "keeps_nodes": keeps_nodes });
+        second.marks = ordeal_core::Marks::of(
+            &json!({ "scenario": { "number": 2, "name": "a", "keeps_nodes": keeps_nodes } }),
+        );
         let mut chain = chain(vec![first, second]);
         chain.ordered(0);
         chain.observe(Observation::Begun { tag: 0, nodes: &[2] });

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use nix::sched::{CloneFlags, unshare};
 use ordeal_core::{
     BoxFuture, Cluster, ClusterSpec, End, Fabric, FaultStep, Launch, LaunchChange, LinkCounters, LinkRule,
-    Machine, Nemesis, NodeSpec, Probe, Step, names,
+    Machine, Nemesis, NodeSpec, Probe, names,
 };
 use ordeal_nemesis::{Fault, FaultContext, find};
 use ordeal_testing::BOUND;
@@ -82,9 +82,9 @@ pub(crate) async fn inject_for(
     args: Value,
     for_ms: u64,
 ) -> Result<(Value, Probe), String> {
-    let step = FaultStep { at_ms: 0, for_ms, fault: fault.name().to_owned(), args, trigger: None };
+    let step = FaultStep::new(fault.name(), args, 0, for_ms);
     let start = Instant::now();
-    let installed = fault.inject(cluster, &Step::of(&step), None).await.map_err(|error| error.to_string())?;
+    let installed = fault.inject(cluster, &step, None).await.map_err(|error| error.to_string())?;
     let injected = start.elapsed();
     let start = Instant::now();
     let probe = fault.probe(cluster).await;

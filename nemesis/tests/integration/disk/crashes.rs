@@ -1,6 +1,6 @@
 //! Faults that stop a node: damage to its files, rollbacks and crash points.
 
-use ordeal_core::{Arming, FaultStep, Nemesis, Step};
+use ordeal_core::{Arming, FaultStep, Nemesis};
 
 use super::*;
 
@@ -91,8 +91,7 @@ fn a_crash_point_kills_at_exactly_the_nth_call() {
             let bench = Bench::new(2, WAL, false).await;
             let fault = bench.fault("crash-point");
             let args = json!({"nodes": "all", "call": call, "path": "wal", "nth": nth, "power": power, "torn": 0.0, "seed": 1});
-            let step = FaultStep { at_ms: 0, for_ms: 1, fault: fault.name().to_owned(), args, trigger: None };
-            let step = Step::of(&step);
+            let step = FaultStep::new(fault.name(), args, 0, 1);
             let arming = Arc::new(Arming::default());
             let go = async {
                 // The trap must be set before the node makes its first call.

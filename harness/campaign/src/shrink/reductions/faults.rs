@@ -1,7 +1,7 @@
 //! Changes to the fault schedule of a plan.
 
 use ordeal_core::sorting::{sort_by_key, sort_by_number};
-use ordeal_core::{Effect, FaultStep, Plan, Settings};
+use ordeal_core::{Effect, FaultStep, Plan};
 use ordeal_nemesis::Registry;
 
 /// A fault in a few words, such as `kill at 1.2 s`.
@@ -26,9 +26,9 @@ pub(super) fn tidy(plan: &mut Plan, registry: Registry) {
     let faults = &plan.faults;
     plan.fault_kinds.retain(|kind| faults.iter().any(|fault| fault.fault == *kind));
     plan.faults_skipped.clear();
-    Settings::edit(plan, Settings::forget_stages);
+    plan.forget_stages();
     if plan.warmup_ms == 0 {
-        Settings::edit(plan, |settings| settings.burst_clients = None);
+        plan.settings.burst_clients = None;
     }
     without_idle_nodes(plan, registry);
 }
@@ -99,13 +99,8 @@ mod tests {
     use super::*;
 
     fn plan(faults: &[(u64, u64)]) -> Plan {
-        let step = |(at_ms, for_ms): &(u64, u64)| FaultStep {
-            at_ms: *at_ms,
-            for_ms: *for_ms,
-            fault: "kill".to_owned(),
-            args: json!({ "nodes": [0] }),
-            trigger: None,
-        };
+        let step =
+            |(at_ms, for_ms): &(u64, u64)| FaultStep::new("kill", json!({ "nodes": [0] }), *at_ms, *for_ms);
         let faults = faults.iter().map(step).collect();
         Plan { faults, duration_ms: 20_000, ..Plan::nothing("register", "memory") }
     }

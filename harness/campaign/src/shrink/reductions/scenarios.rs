@@ -1,11 +1,11 @@
 //! Changes to the scenarios of a plan.
 
-use ordeal_core::{FaultStep, Marks, Plan};
+use ordeal_core::{FaultStep, Plan};
 
 use super::faults;
 
 fn number(step: &FaultStep) -> Option<u32> {
-    Marks::of(&step.args).scenario.map(|mark| mark.number)
+    step.marks.scenario.as_ref().map(|mark| mark.number)
 }
 
 /// Their numbers, the most likely cause of a violation at this time first.

@@ -38,7 +38,7 @@ fn a_refusal_names_the_remedy() {
         ("search --target app --target app/none.yaml", "none.yaml: No such file"),
         ("run --target memory --target app/ci.yaml", "a second --target is for Compose files"),
         ("run --target memory --without web", "--without is for Compose files"),
-        ("run --target memory --promise compose-without=web", "records `compose-without` itself"),
+        ("run --target memory --promise compose-without=web", "no promise `compose-without`"),
         ("new target mine --without web", "only for Compose files"),
     ] {
         dir.call(line).exits(2).logs(why);

@@ -81,7 +81,7 @@ fn a_fault_that_hits_nothing_has_tested_nothing() {
         .says("end-connections tested nothing (no connection over db→api was open; `a>b` selects");
     // As if the faults had come from a group. A port never does.
     let mut plan = dir.json("run/plan.json");
-    plan["promise"].as_object_mut().unwrap().remove("named-steps").unwrap();
+    plan["settings"].as_object_mut().unwrap().remove("named_steps").unwrap();
     dir.write("run/plan.json", plan.to_string());
     dir.call("check run")
         .exits(3)

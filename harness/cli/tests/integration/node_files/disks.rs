@@ -25,7 +25,7 @@ fn forgetful() -> Folder {
 fn only_new_plans_with_disk_faults_get_a_disk() {
     let dir = forgetful();
     let new = |more: &str| dir.call(&format!("run --dry-run --target . --load true --faults {more}"));
-    let disk = |more: &str| new(more).exits(0).json()["promise"]["disk"].clone();
+    let disk = |more: &str| new(more).exits(0).json()["settings"]["disk"].clone();
     assert_eq!(disk("power-loss"), "ext4");
     assert_eq!(disk("none --prepare disk --disk strict"), "strict");
     new("kill --disk strict").exits(0).logs("--disk has no effect");
@@ -37,10 +37,10 @@ fn only_new_plans_with_disk_faults_get_a_disk() {
     assert!(disk("kill").is_null());
 
     let mut plan = new("power-loss").json();
-    plan["promise"].as_object_mut().unwrap().remove("disk");
+    plan["settings"].as_object_mut().unwrap().remove("disk");
     dir.write("plan.json", plan.to_string());
-    assert!(dir.call("run --dry-run --plan plan.json").json()["promise"]["disk"].is_null());
-    assert_eq!(dir.call("run --dry-run --plan plan.json --disk ext4").json()["promise"]["disk"], "ext4");
+    assert!(dir.call("run --dry-run --plan plan.json").json()["settings"]["disk"].is_null());
+    assert_eq!(dir.call("run --dry-run --plan plan.json --disk ext4").json()["settings"]["disk"], "ext4");
 }
 
 #[test]

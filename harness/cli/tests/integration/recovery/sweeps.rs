@@ -129,7 +129,7 @@ fn a_member_that_is_stuck_on_a_fresh_cluster_too_is_a_violation() {
         search_until(&dir, "--target . -- --ready-timeout 5s", |run| run["verdict"] == "invalid");
     assert!(said.contains("`unusable-node`") && said.contains("as in an earlier run"), "{said}");
     assert!(said.contains("The manifest has no `primary`"), "{said}");
-    assert_eq!(dir.json(&format!("s/{}/plan.json", run["seed"]))["promise"]["stuck-before"], "true");
+    assert_eq!(dir.json(&format!("s/{}/plan.json", run["seed"]))["settings"]["stuck_before"], true);
     assert_ne!(runs(&dir)[0]["verdict"], "invalid");
 }
 

@@ -2,7 +2,6 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::FaultStep;
-use crate::settings::Settings;
 
 /// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.
 struct System {
@@ -49,13 +48,7 @@ fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
 }
 
 fn plan(extra_ms: u64) -> Plan {
-    let step = |fault: &str, at_ms, args: Value| FaultStep {
-        at_ms,
-        for_ms: 2_000,
-        fault: fault.to_owned(),
-        args,
-        trigger: None,
-    };
+    let step = |fault: &str, at_ms, args: Value| FaultStep::marked(fault, args, at_ms, 2_000).unwrap();
     let mut plan = Plan {
         faults: vec![
             step("partition", 1_000, json!({ "until": "new-primary" })),
@@ -66,7 +59,7 @@ fn plan(extra_ms: u64) -> Plan {
         duration_ms: 11_000,
         ..Plan::nothing("register", "simulated")
     };
-    plan.promise.insert(Plan::EXTRA_MS.to_owned(), extra_ms.to_string());
+    plan.settings.extra_ms = Some(extra_ms);
     plan
 }
 
@@ -81,7 +74,7 @@ fn serve(in_service: Option<f64>, recovery_ms: u64, is_sparse: bool) -> (usize, 
     plan.faults = (0..8)
         .map(|turn| FaultStep { at_ms: 500 + turn * 2_400, for_ms: 800, ..plan.faults[1].clone() })
         .collect();
-    Settings::edit(&mut plan, |settings| settings.in_service = in_service);
+    plan.settings.in_service = in_service;
     let mut scheduler = PacedPlan::new(&plan);
     let (mut active, mut is_awaited, mut injected) = (None, false, 0);
     let (mut back_ms, mut outage, mut out_ms, mut now_ms) = (0, None, 0, 0);
@@ -191,7 +184,7 @@ fn a_fault_that_lasts_to_the_end_does_not_hold_up_the_others() {
 #[test]
 fn the_schedule_catches_up_after_a_short_wait() {
     let mut plan = plan(100_000);
-    plan.faults[0].args = json!({});
+    plan.faults[0].marks = crate::Marks::default();
     let (faults, end_ms) = follow(&plan, System { reacts_ms: 1_200, failures: Vec::new() });
     assert_eq!((starts(&faults), end_ms), (vec![1_000, 4_200, 5_000, 8_200], 11_000));
 }
@@ -206,13 +199,8 @@ fn a_failover_is_tried_again_although_its_fault_has_other_turns() {
 
 #[test]
 fn random_faults_yield_to_a_later_stage_if_the_load_cannot_be_prolonged() {
-    let step = |fault: &str, at_ms, for_ms, args: Value| FaultStep {
-        at_ms,
-        for_ms,
-        fault: fault.to_owned(),
-        args,
-        trigger: None,
-    };
+    let step =
+        |fault: &str, at_ms, for_ms, args: Value| FaultStep::marked(fault, args, at_ms, for_ms).unwrap();
     let random =
         |turn: u64| step("kill", 500 + turn * 3_000, 1_000, json!({ "after": "writes", "stage": "random" }));
     let mut plan = Plan { duration_ms: 48_000, ..plan(0) };

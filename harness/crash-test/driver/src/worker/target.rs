@@ -119,12 +119,12 @@ impl Target {
         context: RunContext,
         events: &Events,
     ) -> Result<Option<FinishedTrial>> {
-        let limit = step_limit(&Settings::of(&self.plan), trial.order);
+        let limit = step_limit(&self.plan.settings, trial.order);
         let mut plan = self.plan.clone();
         plan.faults.clear();
         plan.ready_timeout_ms = limit.timeout().as_millis() as u64;
         // The limit stands for this promise now.
-        Settings::edit(&mut plan, |settings| settings.recovery_ms = None);
+        plan.settings.recovery_ms = None;
 
         let files = RunFiles { out: Some(trial.dir.to_owned()), ..RunFiles::default() };
         let Some((run, resolved)) = enter_run(trial.dir, &plan, &files, events)? else { return Ok(None) };
@@ -183,7 +183,7 @@ mod tests {
         let seconds = Duration::from_secs;
         let old_order = TrialOrder { timeout: seconds(10), is_last_try: true, ..TrialOrder::default() };
         let order = TrialOrder { hang_time_min: Some(seconds(30)), ..old_order.clone() };
-        let old_settings = Settings::parse(&[("hang".to_owned(), "45s".to_owned())].into()).unwrap();
+        let old_settings = Settings { hang_ms: Some(45_000), ..Settings::default() };
 
         assert_eq!(step_limit(&Settings::default(), &old_order), TimeLimit::chosen(seconds(10)));
         assert_eq!(step_limit(&Settings::default(), &order), TimeLimit::chosen(seconds(30)));

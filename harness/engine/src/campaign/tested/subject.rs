@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Settings, folder_in_image};
+use ordeal_core::folder_in_image;
 use ordeal_planner::{Resolved, RunRequest, Scratch, first_launch};
 use ordeal_targets::{Inputs, Selection, URL_ENTRY};
 
@@ -94,11 +94,11 @@ impl Subject {
             let manifest =
                 Selection::of(plan).read(shipped.as_ref().map_or(Path::new(&plan.target), Scratch::path))?;
             inputs = Inputs::of(&manifest, &plan.options);
-            inputs.files.extend(Settings::of(plan).requests.map(Into::into));
+            inputs.files.extend(plan.settings.requests.clone().map(Into::into));
             let name = manifest.imported().map_or("the manifest", |_| "the Compose file or its variables");
             own.insert(name.to_owned(), of_text(&inputs.text));
         }
-        let mut images: Vec<_> = Settings::of(plan).images.into_iter().flatten().collect();
+        let mut images: Vec<_> = plan.settings.images.clone().into_iter().flatten().collect();
         images.sort_by(|(_, a), (_, b)| a.cmp(b));
         for (reference, digest) in images {
             let name = format!("the image {}", reference.rsplit('/').next().unwrap_or_default());

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use nix::mount::{MntFlags, umount2};
-use ordeal_core::{Container, DISK_FILES, LAYER_CHANGES, LAYER_WORK, Settings};
+use ordeal_core::{Container, DISK_FILES, LAYER_CHANGES, LAYER_WORK};
 use ordeal_os::files::cannot;
 use ordeal_os::{beneath, secrets};
 use ordeal_planner::Resolved;
@@ -53,7 +53,7 @@ impl Given {
     pub(super) fn of(resolved: &Resolved, dir: &RunDir) -> Self {
         let spec = ordeal_runner::cluster_spec(resolved.plan.nodes, resolved.plan.joining, dir);
         let mut given = Given::default();
-        let may_be_secret = Settings::of(&resolved.plan).compose.is_some();
+        let may_be_secret = resolved.plan.settings.compose.is_some();
         for node in &spec.nodes {
             given.disks.push(node.data_dir.clone());
             let Ok(Some(Container { image, layer: Some(layer), layer_on_disk, mounts, files, .. })) =

@@ -58,7 +58,7 @@ impl Absent {
         let mut unready = cluster.members();
         unready.retain(|node| !self.damaged.contains(node));
         // A node that misses the promised time may still become ready for the final reads.
-        let promised = plan.settings().recovery_ms.map(Duration::from_millis);
+        let promised = plan.settings.recovery_ms.map(Duration::from_millis);
         let earlier = promised.filter(|promised| *promised < plan.ready_timeout()).map(Deadline::fixed);
         let last = healing.renewed(healing.limit());
         for deadline in earlier.iter().chain([&last]) {

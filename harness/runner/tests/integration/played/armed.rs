@@ -25,13 +25,7 @@ pub(super) async fn play(mut config: RunConfig) -> Result<Summary, RunError> {
     for clause in ordeal_nemesis::parse(FAULTS).unwrap() {
         let fault = clause.kind.build(&context);
         let args = fault.read(clause.words, &mut Rng::new(1), config.plan.nodes, false).unwrap();
-        steps.push(FaultStep {
-            at_ms: 0,
-            for_ms: FOR_MS,
-            fault: fault.name().to_owned(),
-            args,
-            trigger: None,
-        });
+        steps.push(FaultStep::new(fault.name(), args, 0, FOR_MS));
         config.faults.push(Arc::new(fault));
     }
     let cluster = Arc::new(LiveCluster::create(config).await?);

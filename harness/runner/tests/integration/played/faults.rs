@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use ordeal_core::{
     Aimed, Arming, BoxFuture, Cluster, Decision, EventKind, FaultFuture, FaultProfile, FaultStep, Lock,
-    Nemesis, Observation, Order, Probe, Scheduler, SetupStage, Step,
+    Nemesis, Observation, Order, Probe, Scheduler, SetupStage,
 };
 use ordeal_runner::Progress;
 use serde_json::json;
@@ -20,7 +20,7 @@ pub(crate) const REACTIVE: &str = "reactive";
 /// The node joins when the clients have been at work for a while.
 pub(super) fn join_step() -> FaultStep {
     let trigger = serde_json::from_value(json!({"event": "acknowledged", "count": 80, "f": "ping"})).unwrap();
-    FaultStep { at_ms: 0, for_ms: 100, fault: JOINING.to_owned(), args: json!({}), trigger }
+    FaultStep { trigger, ..FaultStep::new(JOINING, json!({}), 0, 100) }
 }
 
 /// Starts another node, and adds it to the system.
@@ -48,11 +48,8 @@ pub(super) fn triggered_steps() -> Vec<FaultStep> {
     ];
     let triggers = triggers.into_iter().chain(std::iter::repeat_n(restart, 100));
     let step = |(fault, trigger): (&str, _)| FaultStep {
-        at_ms: 0,
-        for_ms: 1,
-        fault: fault.to_owned(),
-        args: json!({}),
         trigger: serde_json::from_value(trigger).unwrap(),
+        ..FaultStep::new(fault, json!({}), 0, 1)
     };
     triggers.map(step).collect()
 }
@@ -70,13 +67,7 @@ impl Scheduler for Reactive {
         if self.acknowledged < 20 || std::mem::replace(&mut self.ordered, true) {
             return Decision::Wait;
         }
-        let step = FaultStep {
-            at_ms: now_ms,
-            for_ms: 10,
-            fault: "pause".to_owned(),
-            args: json!({}),
-            trigger: None,
-        };
+        let step = FaultStep::new("pause", json!({}), now_ms, 10);
         Decision::Inject(Order::new(0, step))
     }
 
@@ -120,7 +111,7 @@ impl Nemesis for TestFault {
         Box::pin(async { Ok(()) })
     }
 
-    fn aim<'a>(&'a self, _: &'a dyn Cluster, step: &'a Step) -> FaultFuture<'a, Aimed> {
+    fn aim<'a>(&'a self, _: &'a dyn Cluster, step: &'a FaultStep) -> FaultFuture<'a, Aimed> {
         let aimed = Aimed {
             step: step.clone(),
             locks: vec![Lock::cluster(self.name)],
@@ -137,7 +128,7 @@ impl Nemesis for TestFault {
     fn inject<'a>(
         &'a self,
         cluster: &'a dyn Cluster,
-        _: &'a Step,
+        _: &'a FaultStep,
         _: Option<Arc<Arming>>,
     ) -> FaultFuture<'a, serde_json::Value> {
         Box::pin(async move {

@@ -1,7 +1,7 @@
 //! Makes the plan of a proposal from the one that the planner has drawn for it.
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{DiskModel, Effect, FaultStep, Plan, Rng, Settings};
+use ordeal_core::{DiskModel, Effect, FaultStep, Plan, Rng};
 use ordeal_nemesis::{Change, Need, Registry, confine_minorities};
 
 use super::layout::{Layout, On};
@@ -57,12 +57,8 @@ impl Proposal {
                 self.registry.change(step, Change::Silent);
             }
         }
-        if self.is_strict {
-            Settings::edit(&mut plan, |settings| {
-                if settings.disk.is_some() {
-                    settings.disk = Some(DiskModel::Strict);
-                }
-            });
+        if self.is_strict && plan.settings.disk.is_some() {
+            plan.settings.disk = Some(DiskModel::Strict);
         }
         plan
     }
@@ -168,7 +164,7 @@ impl Proposal {
         let rate_max = if is_steady { STEADY_RATE } else { BURST_RATE };
         plan.rate = Some(plan.rate.map_or(rate_max, |rate| rate.min(rate_max)));
         if !is_steady {
-            Settings::edit(plan, |settings| settings.bursts = settings.bursts.or(Some(true)));
+            plan.settings.bursts = plan.settings.bursts.or(Some(true));
         }
     }
 }

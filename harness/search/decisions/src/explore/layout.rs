@@ -103,8 +103,7 @@ impl<'a> Layout<'a> {
     pub(super) fn begin(&mut self, kind: &FaultKind, on: On) -> Option<StepId> {
         let mut step = self.drawn_step(kind)?;
         // Of the marks that it was drawn with, only this one still applies.
-        let minority = Marks::of(&step.args).minority;
-        Marks { minority, ..Marks::default() }.store(&mut step.args);
+        step.marks = Marks { minority: step.marks.minority, ..Marks::default() };
         for change in [Change::StayDown, Change::Abrupt, Change::StallSyncs(STALL_US)] {
             self.registry.change(&mut step, change);
         }
@@ -160,7 +159,8 @@ impl<'a> Layout<'a> {
             return None;
         }
         let mut step = (*self.rng.pick(&candidates)).clone().without_conditions();
-        Marks::edit(&mut step.args, |marks| (marks.stage, marks.long) = (None, None));
+        step.marks.stage = None;
+        step.marks.long = None;
         if let Some(action) = &kind.action {
             self.registry.change(&mut step, Change::Action(action));
         }
@@ -193,11 +193,10 @@ impl<'a> Layout<'a> {
 
     /// Changes the marks of a step.
     pub(super) fn mark(&mut self, id: StepId, change: impl FnOnce(&mut Marks, &mut ScenarioMark)) {
-        Marks::edit(&mut self.steps[id.0].args, |marks| {
-            let mut mark = marks.scenario.take().unwrap_or_default();
-            change(marks, &mut mark);
-            marks.scenario = Some(mark);
-        });
+        let marks = &mut self.steps[id.0].marks;
+        let mut mark = marks.scenario.take().unwrap_or_default();
+        change(marks, &mut mark);
+        marks.scenario = Some(mark);
     }
 
     fn add(&mut self, step: FaultStep, mut mark: ScenarioMark) -> StepId {

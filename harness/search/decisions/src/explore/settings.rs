@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::{Plan, Rng};
+use ordeal_core::Rng;
 use ordeal_nemesis::Group;
 
 use super::experience::{DISK, Experience};
@@ -63,7 +63,7 @@ pub(super) fn choose(proposal: &mut Proposal, experience: &Experience, rng: &mut
     proposal.promise = load;
 
     let latest_ms = if matches!(tactic, Tactic::Sweep | Tactic::Walk) { proposal.pace.latest_ms } else { 0 };
-    proposal.promise.insert(Plan::EXTRA_MS.to_owned(), (latest_ms + EXTRA_MS).to_string());
+    proposal.promise.insert(ordeal_core::Settings::EXTRA_MS.to_owned(), (latest_ms + EXTRA_MS).to_string());
     choose_disk(proposal, experience);
 }
 

@@ -3,7 +3,7 @@ mod sweep;
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{FaultStep, Marks, Settings};
+use ordeal_core::FaultStep;
 use serde_json::json;
 
 use self::simulated::{
@@ -32,13 +32,12 @@ fn every_plan_is_possible_and_damages_only_one_node() {
                 "{plan:?}"
             );
             assert_eq!(ordeal_nemesis::once_at_a_time(&plan.faults), Ok(()), "{}", plan.to_json());
-            assert!(plan.faults.iter().all(|step| step.check_conditions(true).is_ok()), "{plan:?}");
+            assert!(plan.faults.iter().all(|step| step.marks.check_conditions(true).is_ok()), "{plan:?}");
             let damage = Vec::from_iter(plan.faults.iter().filter(|step| step.fault == "bit-rot"));
             assert!(damage.iter().all(|step| step.args["nodes"] == damage[0].args["nodes"]), "{plan:?}");
             // These would let the run choose other nodes.
-            let may_move = |step: &&FaultStep| {
-                Marks::of(&step.args).follower.is_some() || !mark(step).besides.is_empty()
-            };
+            let may_move =
+                |step: &&FaultStep| step.marks.follower.is_some() || !mark(step).besides.is_empty();
             assert!(!damage.iter().any(may_move), "{plan:?}");
         }
     }
@@ -62,7 +61,7 @@ fn the_sweep_gets_twice_the_time_of_the_walks_and_these_twice_that_of_all_others
 fn most_clusters_have_the_smallest_thresholds_and_a_load_in_bursts() {
     let runs = search(&mut explorer(), 200);
     let is_small = |run: &&Run| run.proposal.options.get("snapshots").is_some_and(|value| value == "10");
-    let has_bursts = |run: &&Run| Settings::of(&run.plan).bursts == Some(true);
+    let has_bursts = |run: &&Run| run.plan.settings.bursts == Some(true);
     let (sweeps, others): (Vec<&Run>, Vec<&Run>) =
         runs.iter().partition(|run| run.proposal.tactic == Tactic::Sweep);
     assert!(sweeps.iter().all(|run| is_small(run) && has_bursts(run)));

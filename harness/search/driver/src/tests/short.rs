@@ -16,7 +16,7 @@ fn of_manifest(budget_s: u64, lines: &str) -> Fixture {
 }
 
 fn failovers(plan: &Plan) -> Vec<&str> {
-    let first = plan.faults.iter().take_while(|step| step.until() == Some(Condition::NewPrimary));
+    let first = plan.faults.iter().take_while(|step| step.marks.until == Some(Condition::NewPrimary));
     first.map(|step| step.fault.as_str()).collect()
 }
 

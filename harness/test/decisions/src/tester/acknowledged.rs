@@ -10,7 +10,6 @@
 //!
 //! `NeverCompleted` is a violation only with `--completes-within`. Without it, the run is undecided.
 
-use ordeal_core::Settings;
 use ordeal_core::suite::Examination;
 
 use super::attempts::{Attempt, Attempts, Reproduction};
@@ -48,7 +47,7 @@ impl<S: Stack> Tester<'_, S> {
                 None => Ok(self.confirm_wrong_answer(trial, trial.injected()).await?),
             };
         }
-        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
+        let has_promise = self.plan.settings.suite_completes_ms.is_some();
         let examination_after = |waited: &CallFailure| {
             // After the promised time, the answer is wrong whatever the reason. Without one, it may still be late.
             if waited.evidence.shows_missing_work || (waited.evidence.is_unfinished && !has_promise) {
@@ -82,7 +81,7 @@ impl<S: Stack> Tester<'_, S> {
         if may_be_late && !evidence.is_direct {
             return Ok(Mismatch::PossiblyLate);
         }
-        let promised_ms = Settings::of(self.plan).suite_completes_ms;
+        let promised_ms = self.plan.settings.suite_completes_ms;
         let wait_ms = promised_ms.unwrap_or(WRONG_FOR_MS.max(self.short_wait_ms()));
         self.ensure_working_stack().await?;
         let waited = self.expect_failure(&failure.script.with_wait(Wait::AtReads, wait_ms)).await?;

@@ -11,7 +11,6 @@
 //! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict. A
 //! confirmed failure with an [unusual answer](crate::baseline::Baseline::unusual_answer) is a question, and no violation.
 
-use ordeal_core::Settings;
 use ordeal_core::suite::{Call, CallFault, CallResult, Examination};
 
 use super::stack::Stack;
@@ -62,7 +61,7 @@ impl<S: Stack> Tester<'_, S> {
             self.record_confirmed(trial, examination, trial.injected().to_vec()).await?;
             examination
         };
-        if is_violation(&Settings::of(self.plan), &trial.record, confirmed) {
+        if is_violation(&self.plan.settings, &trial.record, confirmed) {
             return Ok(CallResult::Failed);
         }
         let why = match confirmed {

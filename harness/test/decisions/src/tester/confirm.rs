@@ -7,8 +7,8 @@
 //! | recur often enough | pass those tests | `Stuck`; `WrongAnswer` if most recurrences prove it, or else `Unproven` |
 //! | stay away too often | pass those tests | `NotRecurring`; `Unproven` if it has recurred, and may be a race |
 
+use ordeal_core::Rng;
 use ordeal_core::suite::{Examination, InconclusiveReason, Purpose};
-use ordeal_core::{Rng, Settings};
 
 use super::attempts::{Attempt, Attempts, RECURRENCES_MAX, RECURRENCES_MIN, Reproduction};
 use super::recovery::RECOVERY_PAUSE_MS;
@@ -112,7 +112,7 @@ impl<S: Stack> Tester<'_, S> {
     /// must not depend on the moment of the fault.
     pub(super) async fn confirm_stuck(&mut self, stuck: &RepetitionResult) -> Result<Examination, S::Error> {
         let mut rng = Rng::fork(self.plan.seed ^ u64::from(stuck.number()), "elsewhere");
-        let is_promised = breaks_promise(&Settings::of(self.plan), stuck.record.reconnection);
+        let is_promised = breaks_promise(&self.plan.settings, stuck.record.reconnection);
         let has_hung = stuck.observed.exit_code.is_none();
         let attempts = Attempts::without_miss(if is_promised { RECURRENCES_MIN } else { 1 });
         let reproduction = attempts.run::<S::Error>(async |attempts| {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_campaign::FaultShare;
 use ordeal_core::suite::{CallFault, Point, Purpose, SuiteEvent};
-use ordeal_core::{FaultStep, Plan, Step};
+use ordeal_core::{FaultStep, Plan};
 
 use super::stack::Stack;
 use super::state::Tester;
@@ -147,10 +147,10 @@ fn share_out(
 fn split_placed_steps(plan: &Plan) -> (Vec<Script>, Vec<FaultStep>) {
     let mut placed = Vec::new();
     let mut unplaced = Vec::new();
-    for mut step in plan.faults.iter().map(Step::of) {
+    for mut step in plan.faults.iter().cloned() {
         match step.marks.placement.take() {
-            Some(placement) => placed.push(PlacedFault { step: step.stored(), placement }),
-            None => unplaced.push(step.stored()),
+            Some(placement) => placed.push(PlacedFault { step, placement }),
+            None => unplaced.push(step),
         }
     }
     // A fault at a call is the only one of its repetition.

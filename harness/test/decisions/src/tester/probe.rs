@@ -13,7 +13,6 @@
 //! | the same | does not, that recurs, and nothing shows that work is missing | **`WrongAnswer`** |
 //! | the same | cannot tell when the answer is right, and the failure recurs | `Unproven` |
 
-use ordeal_core::Settings;
 use ordeal_core::suite::{Call, Examination, Purpose};
 
 use super::recovery::Recovery;
@@ -62,7 +61,7 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Whether work that is still to come can make this wrong answer right.
     pub(super) fn may_be_late(&self, failed: &RepetitionResult, call: &Call) -> bool {
-        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
+        let has_promise = self.plan.settings.suite_completes_ms.is_some();
         // What a service answers while its own call fails is a fallback, and was given for good.
         let is_after_fault = |request: &Request| !request.has_met_fault && can_be_probed(request);
         self.lacks_writes(failed, call)
@@ -78,7 +77,7 @@ impl<S: Stack> Tester<'_, S> {
     ) -> Result<Option<Examination>, S::Error> {
         let Some(request) = self.last_request(failed, call) else { return Ok(None) };
         let baseline = &self.recording.baseline;
-        let has_promise = Settings::of(self.plan).suite_completes_ms.is_some();
+        let has_promise = self.plan.settings.suite_completes_ms.is_some();
         // A test that polls may also wait in vain because the work was done twice.
         let may_lack_work = !has_promise || baseline.looks_unfinished(call, request);
         let is_unfinished = self.lacks_writes(failed, call)

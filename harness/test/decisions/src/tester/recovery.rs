@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use ordeal_core::TimeLimit;
 use ordeal_core::suite::{InconclusiveReason, Placement, Purpose, Repetition};
-use ordeal_core::{Settings, TimeLimit};
 
 use super::repeat::RECOVERY_REPETITIONS_MIN;
 use super::stack::Stack;
@@ -31,7 +31,7 @@ impl<S: Stack> Tester<'_, S> {
     /// Repeats the suite on the healed stack until it passes, or the stack has had its time.
     pub(super) async fn await_recovery(&mut self) -> Result<Recovery, S::Error> {
         let began_ms = self.stack.elapsed_ms();
-        let settings = Settings::of(self.plan);
+        let settings = &self.plan.settings;
         let promised_ms = settings.recovery_ms.max(settings.suite_completes_ms).unwrap_or(0);
         let mut failures = 0;
         let mut wrong_in_a_row = 0;

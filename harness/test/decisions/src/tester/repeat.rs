@@ -1,6 +1,6 @@
 //! Runs the suite once, within the limits of the plan.
 
-use ordeal_core::{Plan, Settings};
+use ordeal_core::Plan;
 
 use super::stack::Stack;
 use crate::baseline::Baseline;
@@ -27,5 +27,5 @@ pub(super) async fn run_suite<S: Stack>(
 
 /// Whether a fresh stack must be prepared by the command of `--setup`.
 pub(super) fn needs_setup(plan: &Plan) -> bool {
-    Settings::of(plan).suite_setup.is_some()
+    plan.settings.suite_setup.is_some()
 }

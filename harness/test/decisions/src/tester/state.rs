@@ -1,7 +1,7 @@
 //! The state of a test once its baseline is recorded, and the steps of which all examinations consist.
 
+use ordeal_core::Plan;
 use ordeal_core::suite::{CallResult, Examination, Purpose, SuiteEvent};
-use ordeal_core::{Plan, Settings};
 
 use super::attempts::RecurrencesNeeded;
 use super::findings::{ConfirmedFailure, Findings};
@@ -128,12 +128,12 @@ impl<'a, S: Stack> Tester<'a, S> {
 
     /// How long after the healing the stack may still fail.
     pub(super) fn recovery_ms(&self) -> u64 {
-        Settings::of(self.plan).recovery_ms.unwrap_or(self.plan.ready_timeout_ms)
+        self.plan.settings.recovery_ms.unwrap_or(self.plan.ready_timeout_ms)
     }
 
     /// Whether a stack that has used up that time is still making progress, and the user has not promised the time.
     pub(super) async fn is_only_slow(&mut self) -> bool {
-        let is_promised = Settings::of(self.plan).recovery_ms.is_some();
+        let is_promised = self.plan.settings.recovery_ms.is_some();
         !is_promised && self.stack.is_progressing().await
     }
 

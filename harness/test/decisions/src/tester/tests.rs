@@ -17,7 +17,7 @@ mod unusable;
 mod waits;
 
 use ordeal_core::suite::{CallResult, Examination, Placement, Point, Purpose, Repetition, SuiteEvent};
-use ordeal_core::{Event, Finding, LEFT_OUT, Rng, Settings, Verdict};
+use ordeal_core::{Event, Finding, LEFT_OUT, Rng, Verdict};
 use serde_json::json;
 
 use self::simulated::{Simulated, StackHistory, finish, recorded, recorded_on};
@@ -75,7 +75,7 @@ fn run_with_kinds<T: AsRef<str>>(
 /// A plan without faults, and with this time of `--completes-within`.
 fn plan(completes_ms: Option<u64>) -> Plan {
     let mut plan = Plan { duration_ms: 60_000, ready_timeout_ms: 30_000, ..Plan::nothing("suite", "") };
-    Settings { suite_completes_ms: completes_ms, ..Settings::of(&plan) }.store(&mut plan);
+    plan.settings.suite_completes_ms = completes_ms;
     plan
 }
 
@@ -202,7 +202,7 @@ fn a_healed_stack_has_the_promised_time_to_catch_up() {
         (Some(15_000), Some(90_000), DOWN, true),
     ] {
         let mut plan = Plan { fault_kinds: vec!["kill".to_owned()], ..plan(completes_ms) };
-        Settings { recovery_ms, ..Settings::of(&plan) }.store(&mut plan);
+        plan.settings.recovery_ms = recovery_ms;
         let mut since_fault = 0;
         let tested = run_plan(&plan, api_and_store(), |_, history| {
             since_fault = if history.faults > 0 { since_fault + 1 } else { 0 };

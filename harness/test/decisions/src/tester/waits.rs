@@ -2,7 +2,6 @@
 //!
 //! Each `expect_…` function returns only if the suspicion stands. Otherwise it ends the examination with an [`EarlyEnd`].
 
-use ordeal_core::Settings;
 use ordeal_core::suite::Examination;
 
 use super::attempts::{Attempt, Attempts, MISSES_MAX, Reproduction};
@@ -266,7 +265,7 @@ impl<S: Stack> Tester<'_, S> {
     pub(super) fn whole_wait_ms(&self) -> u64 {
         let default_ms =
             if self.recording.has_background_jobs() { self.recovery_ms() } else { PLAIN_WAIT_MS };
-        Settings::of(self.plan).suite_completes_ms.unwrap_or(default_ms)
+        self.plan.settings.suite_completes_ms.unwrap_or(default_ms)
     }
 
     /// How long tests that pass are held for an unfinished job to come again.

@@ -98,7 +98,7 @@ fn one_of_each_kind_first(suspects: Vec<&RepetitionResult>) -> Vec<&RepetitionRe
     let mut kinds = Counter::default();
     let mut ranked = Vec::from_iter(suspects.into_iter().map(|trial| {
         let step = &trial.injected()[0].step;
-        (kinds.add((&step.fault, step.args.to_string())), trial)
+        (kinds.add((&step.fault, step.marked_args().to_string())), trial)
     }));
     sort_by_key(&mut ranked, |(turn, _)| *turn);
     ranked.into_iter().map(|(_, trial)| trial).take(SUSPECTS_MAX).collect()

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_core::FaultStep;
 use ordeal_core::suite::{Call, CallFault, OnError, Placement, Point, Purpose};
-use ordeal_core::{FaultStep, Marks};
 
 use crate::observation::request::Request;
 use crate::observation::test_span::Selection;
@@ -40,7 +40,7 @@ impl PlacedFault {
 pub(crate) fn plan_steps(faults: &[PlacedFault], at_ms: u64) -> Vec<FaultStep> {
     let plan_step = |fault: &PlacedFault| {
         let mut step = FaultStep { at_ms, ..fault.step.clone() };
-        Marks::edit(&mut step.args, |marks| marks.placement = Some(fault.placement.clone()));
+        step.marks.placement = Some(fault.placement.clone());
         step
     };
     faults.iter().map(plan_step).collect()

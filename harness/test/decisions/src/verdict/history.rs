@@ -68,7 +68,7 @@ pub(super) struct ServiceFaultCounts {
 
 impl SuiteHistory {
     pub(super) fn of(plan: &Plan, events: &[Event]) -> Self {
-        let mut history = SuiteHistory { settings: Settings::of(plan), ..SuiteHistory::default() };
+        let mut history = SuiteHistory { settings: plan.settings.clone(), ..SuiteHistory::default() };
         history.asks_for_faults = !plan.all_fault_kinds().is_empty() || !plan.faults_skipped.is_empty();
         for event in events {
             if let Some(suite_event) = SuiteEvent::of(event) {

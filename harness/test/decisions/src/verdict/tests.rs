@@ -1,6 +1,5 @@
 mod account;
 
-use ordeal_core::Settings;
 use ordeal_core::rules::{RuleOutcome, rule_results};
 use ordeal_core::suite::{
     Call, CallFault, CallResult, Difference, Examination, InconclusiveReason, InjectedFault, OnError,
@@ -56,7 +55,7 @@ fn after_baselines(later: &[SuiteEvent]) -> Vec<Event> {
 /// The finding with this time of `--completes-within`.
 fn judged_within(completes_ms: Option<u64>, later: &[SuiteEvent]) -> Finding {
     let mut plan = Plan { fault_kinds: vec!["kill".to_owned()], ..Plan::nothing("suite", "") };
-    Settings { suite_completes_ms: completes_ms, ..Settings::of(&plan) }.store(&mut plan);
+    plan.settings.suite_completes_ms = completes_ms;
     finding(&plan, &after_baselines(later))
 }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
 
+use ordeal_core::FaultStep;
 use ordeal_core::suite::SUITE_FOLDER;
-use ordeal_core::{FaultStep, Marks};
 use ordeal_engine::stored::folder::STATE_BYTES_MAX;
 use ordeal_os::beneath;
 use ordeal_test_decisions::PlacedFault;
@@ -33,7 +33,7 @@ pub(crate) fn append(run: &Path, repetition: u32, faults: &[PlacedFault]) -> io:
 
 fn step_with_placement(fault: &PlacedFault) -> FaultStep {
     let mut step = fault.step.clone();
-    Marks::edit(&mut step.args, |marks| marks.placement = Some(fault.placement.clone()));
+    step.marks.placement = Some(fault.placement.clone());
     step
 }
 

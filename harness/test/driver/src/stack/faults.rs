@@ -114,7 +114,8 @@ impl Injector for Faults {
 
     fn record(&self, step: FaultStep, link: (usize, usize)) -> BoxFuture<'_, Option<Injection>> {
         Box::pin(async move {
-            let FaultStep { fault, args, .. } = step;
+            let args = step.marked_args();
+            let fault = step.fault;
             let installed = serde_json::json!({ "links": [link] });
             let words = NodeNames::of(self.cluster.topology()).fault(&fault, &installed);
             let injection = SwitchInjection {

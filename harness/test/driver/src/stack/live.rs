@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use ordeal_campaign::FaultShare;
 use ordeal_core::suite::{Point, Purpose, SUITE_FOLDER, SuiteEvent, plan_file};
-use ordeal_core::{Effect, FaultStep, HarnessEvent, NodeNames, Phase, Plan, Settings, names};
+use ordeal_core::{Effect, FaultStep, HarnessEvent, NodeNames, Phase, Plan, names};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::{Event, Events};
 use ordeal_nemesis::{Registry, Spec, Targets};
@@ -88,7 +88,6 @@ fn save_plan(config: &RunConfig, file: &Path, faults: Vec<FaultStep>) -> Result<
     let duration_ms = faults.iter().map(FaultStep::end_ms).max().unwrap_or_default();
     let mut plan = Plan { faults, duration_ms, fault_kinds: Vec::new(), ..plan.clone() };
     plan.fault_kinds = plan.all_fault_kinds();
-    Settings { suite_part: None, suite_done: None, ..Settings::of(&plan) }.store(&mut plan);
     let saved = beneath::replace(dir.path(), file, plan.to_json().as_bytes());
     saved.map_err(|e| RunError::Harness(format!("cannot save the plan: {e}")))
 }
@@ -150,7 +149,7 @@ impl<'a> LiveStack<'a> {
         events: &'a Events,
     ) -> Result<Self, RunError> {
         let stack = ordeal_planner::stack(resolved).clone();
-        let settings = Settings::of(&cluster.config().plan);
+        let settings = &cluster.config().plan.settings;
         let host = Arc::new(SuiteHost::new(cluster, stack.home)?);
         let refusals = settings.suite_refusals.iter().flatten().map(|form| Refusal::parse(form)).collect();
         let observer = Arc::new(Observer::new(tracer, Arc::new(Kernel(Arc::clone(&host))), refusals));
@@ -160,7 +159,7 @@ impl<'a> LiveStack<'a> {
             observer,
             host,
             proxy: proxy.map_err(|e| RunError::Harness(e.to_string()))?,
-            setup: settings.suite_setup,
+            setup: settings.suite_setup.clone(),
             planner: resolved.on_request.take(),
             nodes: stack.services,
             events,

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::{Plan, Settings};
+use ordeal_core::Plan;
 use ordeal_engine::campaign::results::portable;
 use ordeal_engine::error::Result;
 use serde_json::{Map, Value, json};
@@ -26,11 +26,9 @@ const IGNORED_FIELDS: [&str; 6] = [
 pub(super) fn of_plan(plan: &Plan) -> Result<BTreeMap<String, String>> {
     let mut plan = plan.clone();
     // The digests cover the images and the Compose files, wherever they are.
-    Settings::edit(&mut plan, |settings| {
-        settings.images = None;
-        settings.compose = None;
-        settings.compose_files = None;
-    });
+    plan.settings.images = None;
+    plan.settings.compose = None;
+    plan.settings.compose_files = None;
     let mut fields: Map<String, Value> = serde_json::from_str(&plan.to_json())?;
     fields.retain(|name, _| !IGNORED_FIELDS.contains(&name.as_str()));
     // A plan omits these unless they are set, but a setting is only compared if both records have it.

@@ -67,7 +67,7 @@ impl ClusterDriver for StackDriver<'_> {
         config: RunConfig,
         resolved: &mut Resolved,
     ) -> Result<Option<Following>> {
-        let share = FaultShare::of(&config.plan, self.order);
+        let share = FaultShare::of(self.order);
         runtime.block_on(stack::drive(config, &share, resolved, self.events))?;
         Ok(None)
     }

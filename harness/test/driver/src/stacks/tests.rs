@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ordeal_campaign::Shard;
 use ordeal_core::suite::{Examination, Placement, Purpose};
-use ordeal_core::{Marks, Plan, Verdict};
+use ordeal_core::{Plan, Verdict};
 use ordeal_engine::campaign::merge::merge;
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::exit::{Conclusion, Exit};
@@ -54,7 +54,7 @@ fn valid_stacks(count: u16) -> Vec<StackHistory> {
 }
 
 fn placements(plan: &Plan) -> Vec<Placement> {
-    plan.faults.iter().filter_map(|step| Marks::of(&step.args).placement).collect()
+    plan.faults.iter().filter_map(|step| step.marks.placement.clone()).collect()
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn stacks_get_their_shares_in_their_orders_and_not_in_their_plans() {
         let share = stack.share.as_ref().unwrap();
         assert_eq!((share.part, share.parts), (number, 3));
         assert_eq!((stack.plan.seed, stack.plan.duration_ms), (6 + number, 60_000));
-        assert!(stack.plan.promise.is_empty(), "{:?}", stack.plan.promise);
+        assert_eq!(stack.plan.settings, Default::default());
     }
 }
 
@@ -170,7 +170,7 @@ fn a_setting_that_changes_what_a_run_means_is_neither_continued_nor_merged() {
     let changes: [(&str, Change); 3] = [
         ("ready_timeout_ms (`60000` and `90000`)", |run| run.ready_timeout = Some(Duration::from_secs(90))),
         ("max_outage_ms (`null` and `5000`)", |run| run.max_outage = Some(Duration::from_secs(5))),
-        ("promise", |run| run.availability = Some("total".to_owned())),
+        ("settings", |run| run.availability = Some("total".to_owned())),
     ];
     for (difference, change) in changes {
         let project = Project::new();

@@ -9,8 +9,8 @@ use std::ops::Range;
 use ordeal_checkers::format::count;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
-    AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Settings,
-    Timeline, Topology, Workload, judge_operations, names,
+    AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline,
+    Topology, Workload, judge_operations, names,
 };
 
 use super::{NS_PER_MS, Request, SERVING, Stream, requests};
@@ -147,7 +147,7 @@ impl<'a> Absences<'a> {
         topology: &Topology,
         requests: &[Request<'_>],
     ) -> Option<Absence> {
-        let is_claimed = !Settings::of(&self.plan).unclaimed.unwrap_or_default().contains(&fault.fault);
+        let is_claimed = !self.plan.settings.unclaimed.iter().flatten().any(|kind| *kind == fault.fault);
         if !fault.proved || !is_claimed {
             return None;
         }

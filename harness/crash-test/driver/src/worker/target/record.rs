@@ -217,8 +217,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
     }
     let args = json!({ "nodes": "all", "signal": "SIGTERM" });
     // The fault waits for half of its duration.
-    let stop =
-        FaultStep { at_ms: 0, for_ms: 2 * STOP_TIMEOUT_MS, fault: KILL.to_owned(), args, trigger: None };
+    let stop = FaultStep::new(KILL, args, 0, 2 * STOP_TIMEOUT_MS);
     match cluster.inject(stop).await {
         Err(CallError::Run(error)) => return Err(error.into()),
         Ok(stopped) if stopped.installed["killed"][0].is_null() => {}

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{CallSequence, FaultStep, Marks, Plan, ScenarioMark, TrialPart};
+use ordeal_core::{CallSequence, FaultStep, Plan, ScenarioMark, TrialPart};
 use ordeal_nemesis::disk::{CallClass, CallKind, Classifier, WantedClass};
 use serde_json::json;
 
@@ -46,7 +46,7 @@ pub(super) fn step(fault: &str, at_ms: u64) -> FaultStep {
         "disk-error" => json!({ "nodes": [0], "calls": [], "errno": "EROFS", "chance": 0.5, "seed": 1 }),
         _ => json!({ "nodes": [at_ms / 1_000 % 3] }),
     };
-    FaultStep { at_ms, for_ms: 1_000, fault: fault.to_owned(), args, trigger: None }
+    FaultStep::new(fault, args, at_ms, 1_000)
 }
 
 pub(super) fn space(is_free: bool, nodes: usize) -> Space {
@@ -92,7 +92,7 @@ pub(super) fn label(step: &FaultStep) -> &str {
 }
 
 pub(super) fn mark(step: &FaultStep) -> ScenarioMark {
-    Marks::of(&step.args).scenario.unwrap_or_default()
+    step.marks.scenario.clone().unwrap_or_default()
 }
 
 /// What a node does until a step of a scenario ends. Under load, it writes and syncs its log. A compaction replaces `db`,

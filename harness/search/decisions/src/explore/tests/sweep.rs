@@ -231,7 +231,7 @@ fn the_primary_is_cut_off_one_way_with_and_without_a_delay_and_its_successor_is_
     }
     assert_eq!(ways.len(), 4);
 
-    let is_second = |step: &FaultStep| step.args["after"] == "new-primary" && step.fault == "kill";
+    let is_second = |step: &FaultStep| step.marked_args()["after"] == "new-primary" && step.fault == "kill";
     let [first, second, strike, ..] = scenario_with(&runs, is_second)[..] else { panic!("other steps") };
     assert_eq!([&first.args["nodes"], &second.args["nodes"]], ["primary"; 2]);
     assert!(second.end_ms() < first.end_ms() && first.end_ms() < strike.at_ms);

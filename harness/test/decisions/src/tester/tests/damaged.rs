@@ -74,7 +74,7 @@ fn at_service(plan: Plan, usual: &'static str, with_fault: &'static str) -> Stor
 
 fn stuck() -> Stored {
     let mut plan = kills(None);
-    Settings { suite_reconnects: Some(true), ..Settings::of(&plan) }.store(&mut plan);
+    plan.settings.suite_reconnects = Some(true);
     let mut trials = 0;
     Stored::simulated(plan, |script, _| {
         trials += u32::from(script.purpose == Purpose::Faults);

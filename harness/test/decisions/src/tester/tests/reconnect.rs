@@ -10,7 +10,7 @@ const STUCK: (i32, &str) = (1, "TEST a::1; TCP hit cut; FAILED; TEST a::2; FAILE
 /// `with_fault`: what the suite does with a fault, by the number of those so far.
 fn tried(is_promised: bool, with_fault: impl Fn(u32) -> (i32, &'static str)) -> TestRun {
     let mut plan = Plan { fault_kinds: vec!["kill".to_owned()], duration_ms: 12_000, ..plan(None) };
-    Settings { suite_reconnects: Some(is_promised), ..Settings::of(&plan) }.store(&mut plan);
+    plan.settings.suite_reconnects = Some(is_promised);
     let mut faults = 0;
     run_plan(&plan, api_and_store(), |script, _| {
         if script.faults.is_empty() {
@@ -65,7 +65,7 @@ fn each_seed_repeats_a_failure_at_other_moments() {
     for failure in [STUCK, ENDS] {
         let moments = |seed| {
             let mut plan = Plan { seed, ..plan(None) };
-            Settings { suite_reconnects: Some(true), ..Settings::of(&plan) }.store(&mut plan);
+            plan.settings.suite_reconnects = Some(true);
             let mut tester =
                 recorded(plan, |script, _| if script.faults.is_empty() { (0, &*usual) } else { failure });
             let fault = crate::testing::kill_during(&crate::turns_at(5432));

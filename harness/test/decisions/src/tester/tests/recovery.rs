@@ -153,7 +153,7 @@ fn only_a_suite_whose_answers_are_hidden_gets_the_time_for_a_recovery_within_a_r
 fn each_fresh_stack_gets_the_setup() {
     for (suite_setup, expected) in [(None, "Fresh"), (Some("./migrate".to_owned()), "Fresh Setup")] {
         let mut plan = plan(None);
-        Settings { suite_setup, ..Settings::of(&plan) }.store(&mut plan);
+        plan.settings.suite_setup = suite_setup;
         let mut tester = recorded(plan, |_, _| PASSES);
         finish(tester.renew());
         assert_eq!(tester.stack.take_purposes(), expected);

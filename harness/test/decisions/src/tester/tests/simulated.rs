@@ -156,6 +156,6 @@ impl Stack for Simulated<'_> {
             return Err(UnavailableFault::new(spec, &"it has no disk"));
         }
         let name = spec.to_string();
-        Ok(FaultStep { at_ms: 0, for_ms: 0, args: json!({ "name": name }), fault: name, trigger: None })
+        Ok(FaultStep::new(&name, json!({ "name": name }), 0, 0))
     }
 }

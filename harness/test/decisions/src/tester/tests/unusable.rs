@@ -6,7 +6,7 @@ use super::*;
 fn a_suite_that_needs_an_empty_database_is_told_where_to_empty_it() {
     for suite_setup in [None, Some("./migrate".to_owned())] {
         let mut plan = plan(None);
-        Settings { suite_setup, ..Settings::of(&plan) }.store(&mut plan);
+        plan.settings.suite_setup = suite_setup;
         let mut baselines = 0;
         let tested = run_plan(&plan, api_and_store(), |script, _| {
             baselines += u32::from(script.purpose == Purpose::Baseline);

@@ -7,13 +7,7 @@ use crate::trials::candidates::TimingWeights;
 const WRITES: TimingWeights = &[(Timing::Writes, 1)];
 
 fn queues_for(suite: &str, faults: &[(&str, TimingWeights)]) -> RequestQueues {
-    let step = |fault: &str| FaultStep {
-        at_ms: 0,
-        for_ms: 0,
-        fault: fault.to_owned(),
-        args: Value::Null,
-        trigger: None,
-    };
+    let step = |fault: &str| FaultStep::new(fault, Value::Null, 0, 0);
     let faults = faults
         .iter()
         .map(|&(fault, weights)| {

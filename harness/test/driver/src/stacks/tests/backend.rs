@@ -155,7 +155,7 @@ impl StackHistory {
             let SuiteEvent::Repetition(repetition) = event else { continue };
             for fault in &repetition.faults {
                 let args = json!({ "nodes": ["n1"] });
-                let step = FaultStep { at_ms: 0, for_ms: 1, fault: "kill".to_owned(), args, trigger: None };
+                let step = FaultStep::new("kill", args, 0, 1);
                 let placed = PlacedFault { step, placement: fault.placement.clone() };
                 fault_log::append(run, repetition.number, &[placed])?;
             }

@@ -1,6 +1,6 @@
 //! The recipes in which the primary is lost.
 
-use ordeal_core::{Condition, Marks, TrialPart};
+use ordeal_core::{Condition, TrialPart};
 use ordeal_nemesis::{Change, Feature};
 
 use super::{EndOfPhase, LAG, LOCAL_MS, PRIMARY, SUBJECT, Scenario};
@@ -61,7 +61,7 @@ impl Scenario<'_, '_> {
         self.come_back(away, Absence::Isolated)?;
         if let Some(delay) = delay {
             // Of several primaries, both faults must take the same.
-            let pick = Marks::of(&self.layout.step(away).args).pick;
+            let pick = self.layout.step(away).marks.pick;
             self.layout.mark(delay, |marks, _| marks.pick = pick);
             self.layout.end(delay);
         }

@@ -1,0 +1,5 @@
+//! Reads what any release has stored, and turns it into today's types. No other code knows an earlier format.
+
+mod plan;
+
+pub use plan::plan;
