@@ -74,8 +74,7 @@ fn stored_runs_are_judged_as_they_were_and_their_plans_are_accepted() {
 }
 
 #[test]
-#[ignore = "long"]
-fn a_stored_search_is_merged_and_keeps_its_runs_with_a_larger_budget() {
+fn a_stored_search_is_merged_but_not_continued() {
     let folder = unpack("be676f1");
     let search = folder.path().join("search");
     let merged = ordeal(&["merge"]).arg(&search).output().unwrap();
@@ -84,8 +83,8 @@ fn a_stored_search_is_merged_and_keeps_its_runs_with_a_larger_budget() {
     let mut more = ordeal(&["search", "register", "--target", "memory", "--faults", "none", "--seed", "1"]);
     let continued =
         more.args(["--budget", "35s", "--out"]).arg(&search).args(["--", "--rate", "30"]).output().unwrap();
-    assert!(continued.status.success(), "{continued:?}");
-    assert!(fs::read_to_string(search.join("runs.jsonl")).unwrap().starts_with(&stored));
+    assert!(stderr(&continued).contains("another release of ordeal"), "{continued:?}");
+    assert_eq!(fs::read_to_string(search.join("runs.jsonl")).unwrap(), stored);
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Begins a crash test in a new directory, or continues the same one.
 
-use std::path::Path;
 use std::time::Duration;
 
 use ordeal_core::DiskModel;
@@ -53,7 +52,7 @@ pub(crate) fn open(
     }
     if let Some(target) = target {
         campaign.remove(layout::COMMANDS);
-        save_plan(target, &campaign.dir.join(layout::PLAN))?;
+        saved::replace(&campaign.dir.join(layout::PLAN), target.plan.to_json().as_bytes())?;
     }
     Ok((campaign, journal))
 }
@@ -70,17 +69,6 @@ fn is_stale(campaign: &CrashCampaign, request: &CrashTestRequest) -> bool {
         return false;
     }
     campaign.results.report(&campaign.dir).exit(&request.options.known, true) != Exit::Violation
-}
-
-fn save_plan(target: &TargetPlan, file: &Path) -> Result<()> {
-    let mut plan = target.plan.clone();
-    // The trials that an earlier release has saved here lack this time in their orders, and `--again` needs it.
-    let had_hang_setting = ordeal_planner::read_plan(file).is_ok_and(|old| old.settings.hang_ms.is_some());
-    if had_hang_setting {
-        let hang_ms = target.hang_time_min.map(|time| time.as_millis() as u64);
-        plan.settings.hang_ms = hang_ms;
-    }
-    saved::replace(file, plan.to_json().as_bytes())
 }
 
 /// The results before the first trial.

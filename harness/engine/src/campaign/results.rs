@@ -53,7 +53,7 @@ pub trait Format: Serialize + Sized {
     fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
         let ours = self.header();
         let theirs = earlier.header();
-        if !is_same(&theirs.what, &ours.what) {
+        if theirs.what != ours.what {
             return Self::KIND.refuse(dir);
         }
         shard::expect_same(theirs.shard, ours.shard, dir).map(|()| earlier)
@@ -70,11 +70,6 @@ pub trait Results: Format {
 
     /// The results of these parts together, with paths that start where their directories do.
     fn merged(first: (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self>;
-}
-
-/// Whether stored arguments are these. Earlier versions stored them with their secrets.
-pub fn is_same(stored: &str, what: &str) -> bool {
-    stored == what || ordeal_os::secrets::conceal(stored) == what
 }
 
 /// The arguments of a campaign without what differs between machines: the target, and the folders of paths. The digests

@@ -10,6 +10,8 @@ mod subject;
 
 use std::path::{Path, PathBuf};
 
+use ordeal_report::RELEASE;
+
 use self::digests::Digests;
 use self::record::listed;
 pub use self::record::{Compare, FILE, Tested};
@@ -26,22 +28,27 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Records the subject in the locked folder of a campaign. If that has runs, it refuses another subject than theirs.
+    /// Records the subject in the locked folder of a campaign. If that has runs, it refuses another subject or release than
+    /// theirs.
     pub fn begin(subject: Box<dyn Survey>, dir: &Path, has_runs: bool) -> Result<Watch> {
         let mut digests = Digests::default();
         let now = subject.survey(&mut digests)?;
-        let mut tested = Tested::default();
+        let mut tested = Tested { release: Some(RELEASE.to_owned()), ..Tested::default() };
         if has_runs {
-            let before = Tested::read(dir)?;
-            if let Some(what) = before.as_ref().and_then(|before| before.difference(&now, subject.compare()))
-            {
+            let Some(before) = Tested::read(dir)?.filter(|before| before.release == tested.release) else {
+                return usage(format!(
+                    "the runs in {} were made by another release of ordeal, so they cannot be continued. Use a new --out",
+                    dir.display()
+                ));
+            };
+            if let Some(what) = before.difference(&now, subject.compare()) {
                 return usage(format!(
                     "the runs in {} have tested something else, so they cannot be continued; what differs: {what}. Use \
                      another --out for each build, or delete the folder to begin again",
                     dir.display()
                 ));
             }
-            tested = before.unwrap_or_else(Tested::unknown);
+            tested = before;
         }
         tested.extend(now);
         let watch = Watch { subject, digests, file: dir.join(FILE), tested };

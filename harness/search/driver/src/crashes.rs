@@ -38,7 +38,6 @@ struct Turn {
 impl Search<'_> {
     /// Makes runs and tries crash states in turns, up to the last turn of the crash test.
     pub(crate) fn take_turns(&mut self) -> Result<Completion> {
-        self.recall_single_crash_test();
         let Some(claim) = self.plans.crash_claim.clone() else { return Ok(Completion::Finished) };
         let is_open = self.campaign.results.explored.crash_turns.is_open;
         if ordeal_os::secrets::any() && (is_open || self.next_turn().is_some()) {
@@ -82,17 +81,6 @@ impl Search<'_> {
         let Some(later) = postponed(waiting_since, budget.total, budget.used()) else { return false };
         self.time_for_crashes = budget.total - later;
         true
-    }
-
-    /// Earlier releases had one crash test, after all runs.
-    fn recall_single_crash_test(&mut self) {
-        let explored = &mut self.campaign.results.explored;
-        let Some(from_s) = explored.crashes_from_s.take() else { return };
-        let has_ended =
-            self.was_finished || explored.crashes.as_ref().is_some_and(|results| results.is_finished);
-        explored.crash_turns.from_s = vec![from_s];
-        explored.crash_turns.scheduled_s = from_s;
-        explored.crash_turns.is_open = !has_ended;
     }
 
     fn next_turn(&self) -> Option<Duration> {

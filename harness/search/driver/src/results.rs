@@ -84,9 +84,6 @@ pub(crate) struct Exploration {
     pub(crate) rules: RuleTally,
     #[serde(skip_serializing_if = "CrashTurns::is_empty")]
     pub(crate) crash_turns: CrashTurns,
-    /// Earlier releases stored only this: the time of the search at which its crash test began.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) crashes_from_s: Option<u64>,
     /// The results of all recordings of the crash test. Their paths start where those of the runs do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) crashes: Option<CrashResults>,

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use ordeal_core::Plan;
 use ordeal_engine::campaign::kind::Kind;
-use ordeal_engine::campaign::results::{Format, Header, is_same, portable};
-use ordeal_engine::campaign::{journal, shard, tested};
+use ordeal_engine::campaign::results::{Format, Header, portable};
+use ordeal_engine::campaign::{journal, shard};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::stored::{folder, saved};
 use ordeal_runner::RunDir;
@@ -76,12 +76,8 @@ impl Format for SearchResults {
     }
 
     fn continuing(self, earlier: Self, dir: &Path) -> Result<Self> {
-        // The target may have moved, if its digests can show that it is the same.
-        let has_moved = portable(&earlier.what) == portable(&self.what) && dir.join(tested::FILE).exists();
-        let is_same_search = is_same(&earlier.what, &self.what) || has_moved;
-        // The earliest releases stored no faults, and drew their runs in another way.
-        let is_too_old = earlier.explored.schedule.is_empty();
-        if !is_same_search || is_too_old {
+        // The target may have moved; its digests show whether it is the same.
+        if portable(&earlier.what) != portable(&self.what) {
             return Self::KIND.refuse(dir);
         }
         shard::expect_same(earlier.shard, self.shard, dir)?;

@@ -132,11 +132,8 @@ impl<'a> Search<'a> {
         let due = self.due();
         let explored = &mut self.campaign.results.explored;
         explored.due = due;
-        // The journal of an earlier version does not have all that its results say.
-        if self.campaign.has_run || explored.sweep.recipes == 0 {
-            explored.events = self.plans.explorer.events();
-            explored.sweep = self.plans.explorer.sweep_progress();
-        }
+        explored.events = self.plans.explorer.events();
+        explored.sweep = self.plans.explorer.sweep_progress();
         explored.manifest_gaps = self.plans.manifest_gaps;
         self.campaign.save()
     }

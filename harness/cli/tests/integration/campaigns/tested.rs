@@ -144,12 +144,11 @@ fn what_is_left_out_stands_at_the_start_and_beside_every_result() {
 }
 
 #[test]
-fn a_search_of_an_earlier_version_says_that_its_target_is_unknown() {
+fn a_search_of_an_earlier_version_is_not_continued_and_says_that_its_target_is_unknown() {
     let found = json!({"runs": 9, "failed": 0, "undecided": 0, "violations": []});
     let what = "register --target memory from seed 1";
     let old = json!({"what": what, "seconds": 60, "found": found, "explored": {"schedule": "none"}});
     let dir = Folder::with(&[("s/search.json", &old.to_string())]);
-    for line in ["merge s", "search register --target memory --budget 1m --out s", "merge s"] {
-        dir.call(line).exits(0).prints("did not record what it tested");
-    }
+    dir.call("search register --target memory --budget 1m --out s").exits(2).says("Use a new --out");
+    dir.call("merge s").exits(0).prints("did not record what it tested");
 }

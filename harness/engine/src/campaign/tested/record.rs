@@ -14,6 +14,9 @@ const NAMED_MAX: usize = 5;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Tested {
+    /// The release of Ordeal that has begun the campaign. Only that one continues it.
+    #[serde(default)]
+    pub(super) release: Option<String>,
     /// The settings that change what a run means.
     pub(super) settings: BTreeMap<String, String>,
     /// By the name of a file, a folder or an image.

@@ -40,8 +40,7 @@ impl TestRequest {
 
     /// The main arguments, which name the test in its results.
     ///
-    /// Campaigns of earlier releases are recognised by this text alone, so it must not change. A further flag needs no
-    /// place here, because [`TestRequest::subject`] compares the whole plan.
+    /// A further flag needs no place here, because [`TestRequest::subject`] compares the whole plan.
     pub(super) fn main_arguments(&self) -> String {
         let run = &self.run;
         let flags = [

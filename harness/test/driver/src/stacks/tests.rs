@@ -200,19 +200,20 @@ fn parts_may_differ_in_their_time_seed_jobs_and_folders() {
 }
 
 #[test]
-fn a_part_of_an_earlier_release_has_no_settings_and_is_still_merged_and_continued() {
+fn a_part_of_an_earlier_release_is_merged_but_not_continued() {
     let project = Project::new();
-    let mut parts = [part(&project, 1, 2), part(&project, 2, 2)];
+    let parts = [part(&project, 1, 2), part(&project, 2, 2)];
     for part in &parts {
         invoke(part, 1, valid_stacks(1)).conclusion.unwrap();
     }
     let file = project.path("1/stacks/tested.json");
     let mut tested: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     tested["settings"] = json!({});
+    tested.as_object_mut().unwrap().remove("release");
     fs::write(&file, tested.to_string()).unwrap();
     assert_ends(&merge_parts(&[&parts[0], &parts[1]]), Exit::Valid, "on 2 stacks");
-    parts[0].run.duration = Some(Duration::from_secs(90));
-    assert_ends(&invoke(&parts[0], 1, valid_stacks(1)).conclusion, Exit::Valid, "on 2 stacks");
+    let error = invoke(&parts[0], 1, valid_stacks(1)).conclusion.err().unwrap();
+    assert!(error.is_usage() && error.to_string().contains("another release"), "{error}");
 }
 
 #[test]
