@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use ordeal_core::{Effect, Machine};
+use ordeal_os::process::Status;
 use ordeal_os::program::{is_executable, search};
 
 use crate::fault::kinds::Spec;
@@ -71,19 +72,17 @@ enum Powers {
 
 impl Powers {
     fn now() -> Self {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        Powers::inside(&status, nix::unistd::geteuid().is_root())
+        let effective = Status::of("self").and_then(|status| status.mask("CapEff"));
+        Powers::inside(effective.unwrap_or(u64::MAX), nix::unistd::geteuid().is_root())
     }
 
     fn lacks(self, power: u32) -> bool {
         matches!(self, Powers::AsNow(set) if set >> power & 1 == 0)
     }
 
-    /// Determines the capabilities from `/proc/self/status`. Like the sandbox, assumes that root needs no user
+    /// Determines the capabilities from the effective set. Like the sandbox, assumes that root needs no user
     /// namespace if it may change mounts and networks.
-    fn inside(status: &str, root: bool) -> Self {
-        let set = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
-        let set = set.and_then(|set| u64::from_str_radix(set.trim(), 16).ok()).unwrap_or(u64::MAX);
+    fn inside(set: u64, root: bool) -> Self {
         let has = |power: u32| set >> power & 1 == 1;
         match root && has(NET_ADMIN) && has(SYS_ADMIN) {
             true => Powers::AsNow(set),
@@ -164,9 +163,8 @@ mod tests {
     }
 
     /// An excerpt of `/proc/self/status` with all capabilities except these.
-    fn without(powers: &[u32]) -> String {
-        let set = powers.iter().fold((1_u64 << 41) - 1, |set, power| set & !(1 << power));
-        format!("Name:\tordeal\nCapPrm:\t0\nCapEff:\t{set:016x}\n")
+    fn without(powers: &[u32]) -> u64 {
+        powers.iter().fold((1_u64 << 41) - 1, |set, power| set & !(1 << power))
     }
 
     #[test]
@@ -178,11 +176,7 @@ mod tests {
             (&[SYS_ADMIN, SYS_PTRACE], true, false),
             (&[SYS_PTRACE], false, false),
         ] {
-            assert_eq!(
-                Powers::inside(&without(missing), root).lacks(SYS_PTRACE),
-                lacks,
-                "{missing:?} {root}"
-            );
+            assert_eq!(Powers::inside(without(missing), root).lacks(SYS_PTRACE), lacks, "{missing:?} {root}");
         }
     }
 

@@ -8,6 +8,7 @@ pub mod logs;
 pub mod mutex;
 pub mod netlink;
 pub mod pids;
+pub mod process;
 pub mod program;
 pub mod seccomp;
 pub mod secrets;

@@ -5,13 +5,13 @@ use std::process::Command;
 
 use nix::sys::signal::{SigHandler, Signal, signal};
 
+use crate::process::Status;
+
 const ENDING: [Signal; 4] = [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGQUIT];
 
 /// Whether this process ignores a signal. The programs that it starts then do so, too.
 pub fn is_ignored(signal: Signal) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask =
-        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let mask = Status::of("self").and_then(|status| status.mask("SigIgn"));
     mask.is_some_and(|mask| mask >> (signal as i32 - 1) & 1 == 1)
 }
 

@@ -3,35 +3,41 @@
 //! Source: proc_pid_net(5), `/proc/PID/net/tcp` and `tcp6`.
 
 use std::fmt::Display;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::{fs, io};
 
-// From `net/tcp_states.h`.
-const FIN_WAIT2: u8 = 5;
-const TIME_WAIT: u8 = 6;
-const LISTEN: u8 = 10;
+use procfs_core::net::{TcpNetEntries, TcpState};
+use procfs_core::{ExplicitSystemInfo, FromBufReadSI};
+
+/// Only the byte order matters for these tables.
+const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
+    boot_time_secs: 0,
+    ticks_per_second: 0,
+    page_size: 0,
+    is_little_endian: cfg!(target_endian = "little"),
+};
 
 /// A row of the kernel's table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Socket {
     /// Its own address.
     pub local: SocketAddr,
     /// Its peer's.
     pub remote: SocketAddr,
-    state: u8,
-    inode: Option<u64>,
+    state: TcpState,
+    inode: u64,
 }
 
 impl Socket {
     /// Whether it accepts connections.
     pub fn is_listening(&self) -> bool {
-        self.state == LISTEN
+        self.state == TcpState::Listen
     }
 
     /// Whether the peer has acknowledged its end, so that it has nothing more to send.
     pub fn has_ended(&self) -> bool {
-        matches!(self.state, FIN_WAIT2 | TIME_WAIT)
+        matches!(self.state, TcpState::FinWait2 | TcpState::TimeWait)
     }
 }
 
@@ -40,15 +46,16 @@ impl Socket {
 /// # Errors
 /// If the process is gone.
 pub fn sockets(process: impl Display) -> io::Result<Vec<Socket>> {
-    let table = |name| fs::read_to_string(format!("/proc/{process}/net/{name}"));
+    let mut sockets = read_table(&process, "tcp")?;
     // The kernel may lack IPv6.
-    Ok(rows(&table("tcp")?).chain(rows(&table("tcp6").unwrap_or_default())).collect())
+    sockets.extend(read_table(&process, "tcp6").unwrap_or_default());
+    Ok(sockets)
 }
 
 /// Whether one of these processes, which share a network namespace, has a socket with this local port.
 pub fn uses_port(pids: &[i32], port: u16) -> bool {
     let all = pids.iter().find_map(|pid| sockets(pid).ok()).unwrap_or_default();
-    let inodes = all.iter().filter(|socket| socket.local.port() == port).filter_map(|socket| socket.inode);
+    let inodes = all.iter().filter(|socket| socket.local.port() == port).map(|socket| socket.inode);
     let names = Vec::from_iter(inodes.map(|inode| PathBuf::from(format!("socket:[{inode}]"))));
     let folders = pids.iter().filter_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")).ok());
     folders.flatten().flatten().any(|file| file.path().read_link().is_ok_and(|name| names.contains(&name)))
@@ -56,14 +63,8 @@ pub fn uses_port(pids: &[i32], port: u16) -> bool {
 
 /// The addresses at which that namespace takes datagrams from anyone. Their tables have the same form.
 pub fn bound_for_udp(pid: i32) -> Vec<SocketAddr> {
-    let tables =
-        ["udp", "udp6"].map(|name| fs::read_to_string(format!("/proc/{pid}/net/{name}")).unwrap_or_default());
-    tables
-        .iter()
-        .flat_map(|table| rows(table))
-        .filter(|it| it.remote.port() == 0)
-        .map(|it| it.local)
-        .collect()
+    let sockets = ["udp", "udp6"].into_iter().flat_map(|name| read_table(&pid, name).unwrap_or_default());
+    sockets.filter(|it| it.remote.port() == 0).map(|it| it.local).collect()
 }
 
 /// How many segments with data that namespace has sent, without retransmissions and probes.
@@ -74,31 +75,22 @@ pub fn segments_sent(pid: i32) -> Option<u64> {
     lines.next()?.split(' ').nth(column)?.parse().ok()
 }
 
-fn rows(table: &str) -> impl Iterator<Item = Socket> {
-    table.lines().skip(1).filter_map(|line| {
-        let mut fields = line.split_ascii_whitespace().skip(1);
-        Some(Socket {
-            local: address(fields.next()?)?,
-            remote: address(fields.next()?)?,
-            state: u8::from_str_radix(fields.next()?, 16).ok()?,
-            inode: fields.nth(5).and_then(|inode| inode.parse().ok()),
-        })
-    })
+fn read_table(process: &dyn Display, name: &str) -> io::Result<Vec<Socket>> {
+    let table = fs::read(format!("/proc/{process}/net/{name}"))?;
+    let TcpNetEntries(rows) =
+        TcpNetEntries::from_buf_read(table.as_slice(), &SYSTEM).map_err(io::Error::other)?;
+    let sockets = rows.into_iter().map(|row| Socket {
+        local: canonical(row.local_address),
+        remote: canonical(row.remote_address),
+        state: row.state,
+        inode: row.inode,
+    });
+    Ok(sockets.collect())
 }
 
-/// Parses an address such as `0100007F:1F90`: words in the machine's byte order, and the port.
-fn address(text: &str) -> Option<SocketAddr> {
-    let (ip, port) = text.split_once(':')?;
-    let word = |at: usize| u32::from_str_radix(ip.get(at * 8..at * 8 + 8)?, 16).ok().map(u32::to_ne_bytes);
-    let ip = match ip.len() {
-        8 => IpAddr::V4(Ipv4Addr::from(word(0)?)),
-        _ => {
-            let bytes: Vec<u8> = [word(0)?, word(1)?, word(2)?, word(3)?].concat();
-            let ip = Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?);
-            ip.to_ipv4_mapped().map_or(IpAddr::V6(ip), IpAddr::V4)
-        }
-    };
-    Some(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?))
+/// A socket of IPv6 shows the addresses of IPv4 in a mapped form.
+fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 #[cfg(test)]
@@ -115,13 +107,13 @@ mod tests {
 
     #[test]
     fn listening_sockets_are_told_from_connections() {
-        let table = "  sl  local_address rem_address   st tx_queue\n   \
-            0: 0100007F:1F90 00000000:0000 0A 00000000:00000000\n   \
-            1: 01004E0A:0016 FE004E0A:D431 01 00000000:00000000\n   \
-            2: 00000000000000000000000000000000:0035 00000000000000000000000000000000:0000 0A 0\n";
-        if cfg!(target_endian = "little") {
-            let expected = ["127.0.0.1:8080", "[::]:53"].map(|address| address.parse().unwrap());
-            assert_eq!(Vec::from_iter(rows(table).filter(Socket::is_listening).map(|it| it.local)), expected);
-        }
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let _connection = std::net::TcpStream::connect(address).unwrap();
+        let all = sockets("self").unwrap();
+        assert!(all.iter().any(|it| it.local == address && it.is_listening()));
+        assert!(all.iter().any(|it| it.remote == address && !it.is_listening()));
+        let datagrams = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        assert!(bound_for_udp(std::process::id().cast_signed()).contains(&datagrams.local_addr().unwrap()));
     }
 }

@@ -19,7 +19,7 @@ use ordeal_os::mutex::lock;
 
 use super::page::{Page, Setting};
 use super::tracee::{self, Trouble};
-use crate::kernel::processes::{Stat, numbers, unreadable};
+use crate::kernel::processes::{has_begun_exit, numbers, thread_stat, unreadable};
 
 /// Why some waits of a node do not follow its clocks.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -136,7 +136,7 @@ pub(super) fn name_of(pid: i32) -> String {
 
 /// Whether the thread exists, and has not begun to exit.
 pub(super) fn is_alive(tid: i32) -> bool {
-    Stat::of(tid, tid).is_some_and(|stat| !stat.is_exiting)
+    thread_stat(tid, tid).is_some_and(|stat| !has_begun_exit(&stat))
 }
 
 /// The processes of these nodes, in ascending order.

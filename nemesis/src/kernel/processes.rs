@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fmt::Display;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd};
@@ -12,6 +11,7 @@ use std::os::unix::fs::MetadataExt;
 use std::str::FromStr;
 
 use ordeal_core::Probe;
+use ordeal_os::process::{self, Stat, Status};
 use ordeal_os::threads;
 
 /// `SIGSTOP` in the signal masks of `/proc/P/status`: bit 18 for signal 19.
@@ -67,7 +67,7 @@ impl PidNamespace {
                 }
             },
             // If it exists, it may not be examined. But no child leaves the namespace of its parent.
-            Err(_) => Stat::of(pid, pid).is_some_and(|stat| self.contains_with(stat.parent, known)),
+            Err(_) => thread_stat(pid, pid).is_some_and(|stat| self.contains_with(stat.ppid, known)),
         }
     }
 
@@ -93,7 +93,7 @@ impl PidNamespace {
 
     /// One of its live processes whose memory, files and namespaces the kernel hides from the harness.
     pub(crate) fn unexaminable(&self) -> io::Result<Option<i32>> {
-        let is_alive = |pid| Stat::of(pid, pid).is_some_and(|stat| !stat.is_exiting);
+        let is_alive = |pid| thread_stat(pid, pid).is_some_and(|stat| !has_begun_exit(&stat));
         Ok(self.pids()?.into_iter().find(|&pid| namespace_of(pid).is_err() && is_alive(pid)))
     }
 }
@@ -125,7 +125,7 @@ pub(crate) fn main_program(init: i32, processes: &[Process]) -> Option<i32> {
 /// These processes and all that descend from them, as far as they are alive.
 pub(crate) fn with_descendants(pids: &[i32]) -> Result<Vec<Process>, String> {
     let all = numbers::<i32>("/proc").map_err(|e| unreadable(&e))?;
-    let parent = |&pid: &i32| Some(Stat::of(pid, pid)?.parent);
+    let parent = |&pid: &i32| Some(thread_stat(pid, pid)?.ppid);
     let descends = |&pid: &i32| std::iter::successors(Some(pid), parent).any(|it| pids.contains(&it));
     Ok(all.into_iter().filter(descends).filter_map(Process::read).filter(|p| !p.is_dead()).collect())
 }
@@ -154,19 +154,26 @@ pub(crate) struct Process {
 impl Process {
     /// `None` if it has exited, or exits while it is read.
     fn read(pid: i32) -> Option<Self> {
-        let Stat { parent, started, ticks, .. } = Stat::parse(&read(&format!("/proc/{pid}/stat"))?)?;
+        let stat = process::stat(format!("/proc/{pid}"))?;
         let tasks = format!("/proc/{pid}/task");
         let mut threads: Vec<(i32, char)> = numbers::<i32>(&tasks)
             .ok()?
             .into_iter()
-            .filter_map(|tid| Some((tid, Stat::of(pid, tid)?.state)))
+            .filter_map(|tid| Some((tid, thread_stat(pid, tid)?.state)))
             .collect();
         as_if_untraced(&mut threads);
         let states: String = threads.into_iter().map(|(_, state)| state).collect();
         // Irrelevant once a thread has stopped.
-        let stop_pending = !states.contains('T')
-            && shared_pending(&read(&format!("/proc/{pid}/status"))?) & SIGSTOP_BIT != 0;
-        Some(Process { pid, parent, started, ticks, states, stop_pending })
+        let stop_pending =
+            !states.contains('T') && Status::of(pid)?.mask("ShdPnd").unwrap_or(0) & SIGSTOP_BIT != 0;
+        Some(Process {
+            pid,
+            parent: stat.ppid,
+            started: stat.starttime,
+            ticks: stat.utime + stat.stime,
+            states,
+            stop_pending,
+        })
     }
 
     fn is_dead(&self) -> bool {
@@ -215,56 +222,15 @@ pub(crate) fn numbers<T: FromStr>(directory: &str) -> io::Result<Vec<T>> {
     Ok(fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect())
 }
 
-/// A file of a process; its command name need not be UTF-8.
-fn read(file: &str) -> Option<String> {
-    fs::read(file).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+/// `None` if the thread is gone.
+pub(crate) fn thread_stat(pid: i32, tid: i32) -> Option<Stat> {
+    process::stat(format!("/proc/{pid}/task/{tid}"))
 }
 
-/// The first number in the line of `/proc/P/status` that begins like this; `None` if the process or thread is gone.
-pub(crate) fn status_number<T: FromStr>(pid: impl Display, field: &str) -> Option<T> {
-    let status = read(&format!("/proc/{pid}/status"))?;
-    status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next()?.parse().ok())
-}
-
-/// The relevant fields of `/proc/P/stat`.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Stat {
-    /// By the letters of proc_pid_stat(5).
-    pub(crate) state: char,
-    parent: i32,
-    /// Whether it has begun to exit.
-    pub(crate) is_exiting: bool,
-    ticks: u64,
-    started: u64,
-}
-
-impl Stat {
-    /// That of a thread; `None` if it is gone.
-    pub(crate) fn of(pid: i32, tid: i32) -> Option<Self> {
-        Stat::parse(&read(&format!("/proc/{pid}/task/{tid}/stat"))?)
-    }
-
-    /// The second field, the name, can contain spaces and brackets; it ends at the last bracket.
-    fn parse(line: &str) -> Option<Self> {
-        const PF_EXITING: u64 = 4;
-        let fields: Vec<&str> = line.rsplit_once(')')?.1.split_ascii_whitespace().collect();
-        let number = |i: usize| fields.get(i)?.parse::<u64>().ok();
-        Some(Stat {
-            state: fields.first()?.chars().next()?,
-            parent: fields.get(1)?.parse().ok()?,
-            is_exiting: number(6)? & PF_EXITING != 0,
-            ticks: number(11)? + number(12)?,
-            started: number(19)?,
-        })
-    }
-}
-
-/// The pending signals of the whole process, from its `status`.
-fn shared_pending(status: &str) -> u64 {
-    status
-        .lines()
-        .find_map(|line| u64::from_str_radix(line.strip_prefix("ShdPnd:")?.trim(), 16).ok())
-        .unwrap_or(0)
+/// Whether the thread has begun to exit.
+pub(crate) fn has_begun_exit(stat: &Stat) -> bool {
+    const PF_EXITING: u32 = 4;
+    stat.flags & PF_EXITING != 0
 }
 
 #[cfg(test)]
@@ -273,20 +239,6 @@ mod tests {
 
     fn process(states: &str, stop_pending: bool) -> Process {
         Process { pid: 1, parent: 0, started: 0, ticks: 0, states: states.to_owned(), stop_pending }
-    }
-
-    #[test]
-    fn stat_is_parsed_even_if_the_name_imitates_fields() {
-        let line = "7 (a) R 1 (b) T 3 7 7 0 -1 4194560 99 0 0 0 31 11 0 0 20 0 1 0 5 0 0";
-        assert_eq!(
-            Stat::parse(line),
-            Some(Stat { state: 'T', parent: 3, is_exiting: false, ticks: 42, started: 5 })
-        );
-        assert_eq!(Stat::parse("7 (cut short) R"), None);
-        assert_eq!(
-            shared_pending("Name:\tx\nSigPnd:\t0000000000000001\nShdPnd:\t0000000000040000\n"),
-            SIGSTOP_BIT
-        );
     }
 
     #[test]

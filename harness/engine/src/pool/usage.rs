@@ -5,6 +5,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use ordeal_campaign::Usage;
+use ordeal_os::process;
 
 use crate::pool::limits::available_bytes;
 
@@ -56,22 +57,19 @@ impl Meter {
 /// The CPU time, also of processes that have ended, and the resident bytes.
 fn descendants(root_pid: u32) -> (u64, u64) {
     let page_bytes = nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE).ok().flatten().unwrap_or(4_096);
-    let mut children = HashMap::<u64, Vec<u64>>::new();
+    let mut children = HashMap::<i32, Vec<i32>>::new();
     let mut own = HashMap::new();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse::<u64>().ok()) else {
+        // Entries such as `self` are not further processes.
+        if !entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit) {
             continue;
-        };
-        let stat = fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
-        // The fields from the third on; the second is the name, which may contain anything.
-        let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields).split_whitespace();
-        let fields: Vec<u64> = fields.map(|field| field.parse().unwrap_or(0)).collect();
-        if let Some(&pages) = fields.get(21) {
-            children.entry(fields[1]).or_default().push(pid);
-            own.insert(pid, (fields[11..15].iter().sum::<u64>(), pages * page_bytes as u64));
+        }
+        if let Some(stat) = process::stat(entry.path()) {
+            children.entry(stat.ppid).or_default().push(stat.pid);
+            own.insert(stat.pid, (process::ticks_with_children(&stat), stat.rss * page_bytes as u64));
         }
     }
-    let mut left = vec![u64::from(root_pid)];
+    let mut left = vec![root_pid.cast_signed()];
     let mut sum = (0, 0);
     while let Some(pid) = left.pop() {
         let (ticks, bytes) = own.remove(&pid).unwrap_or_default();

@@ -58,9 +58,9 @@ fn mount_self(at: &Path) -> io::Result<()> {
 pub(super) fn is_in_use(home: &Path, writer: &str) -> bool {
     let link = link(home, writer);
     // Reading the environment of a node's process could wait for its disk.
-    let parent = format!("\nPPid:\t{}\n", std::process::id());
     let is_child = |process: &fs::DirEntry| {
-        fs::read_to_string(process.path().join("status")).is_ok_and(|status| status.contains(&parent))
+        ordeal_os::process::stat(process.path())
+            .is_some_and(|stat| stat.ppid.cast_unsigned() == std::process::id())
     };
     let names_link = |process: fs::DirEntry| {
         let variables = fs::read(process.path().join("environ")).unwrap_or_default();

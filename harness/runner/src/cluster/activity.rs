@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use ordeal_os::process::{self, Stat};
+
 /// The unit of processor time in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 /// A longer `sleep` keeps a container alive, and does not delay its start.
@@ -33,10 +35,10 @@ impl Activity {
         let mut has_loop = false;
         // In a young namespace, parents come before their children.
         for (pid, folder) in folders {
-            let is_own = |stat: &Stat| pid == 1 || family.contains(&stat.parent);
-            let Some(stat) = Stat::read(&folder).filter(is_own) else { continue };
+            let is_own = |stat: &Stat| pid == 1 || family.contains(&stat.ppid.cast_unsigned());
+            let Some(stat) = process::stat(&folder).filter(is_own) else { continue };
             family.push(pid);
-            activity.used += TICK * stat.ticks;
+            activity.used += TICK * u32::try_from(process::ticks_with_children(&stat)).unwrap_or(u32::MAX);
             let mut threads = numbered(&folder.join("task"));
             activity.is_runnable = activity.is_runnable || threads.any(|(_, thread)| is_working(&thread));
             let command = fs::read_to_string(folder.join("cmdline")).unwrap_or_default();
@@ -61,7 +63,7 @@ pub async fn until_quiet(init: i32) {
 /// A thread that waits for a disk with faults is asleep, like one without work. Only where it sleeps tells them apart.
 fn is_working(thread: &Path) -> bool {
     for _ in 0..READINGS_MAX {
-        if Stat::read(thread).is_some_and(|stat| stat.is_runnable) {
+        if process::stat(thread).is_some_and(|stat| matches!(stat.state, 'R' | 'D')) {
             return true;
         }
         // 0: it has woken up meanwhile, or the kernel does not tell.
@@ -84,26 +86,6 @@ fn delay(command: &str) -> Option<Duration> {
     time.parse().ok().filter(|seconds| *seconds <= DELAY_S_MAX).map(Duration::from_secs)
 }
 
-struct Stat {
-    is_runnable: bool,
-    parent: u32,
-    /// Including those of the children that it has waited for.
-    ticks: u32,
-}
-
-impl Stat {
-    fn read(folder: &Path) -> Option<Self> {
-        let line = fs::read(folder.join("stat")).ok()?;
-        let line = String::from_utf8_lossy(&line);
-        let fields: Vec<&str> = line.rsplit_once(')')?.1.split_ascii_whitespace().collect();
-        Some(Stat {
-            is_runnable: matches!(*fields.first()?, "R" | "D"),
-            parent: fields.get(1)?.parse().ok()?,
-            ticks: fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u32>().ok()).sum(),
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,7 +93,7 @@ mod tests {
     #[test]
     fn a_thread_that_sleeps_in_a_call_to_its_disk_is_working() {
         let thread = tempfile::tempdir().unwrap();
-        fs::write(thread.path().join("stat"), format!("7 (dd) S{}", " 1".repeat(20))).unwrap();
+        fs::write(thread.path().join("stat"), format!("7 (dd) S{}", " 1".repeat(49))).unwrap();
         for (place, expected) in [("request_wait_answer", true), ("ep_poll", false), ("0", false)] {
             fs::write(thread.path().join("wchan"), place).unwrap();
             assert_eq!(is_working(thread.path()), expected, "{place}");

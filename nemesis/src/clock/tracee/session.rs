@@ -16,7 +16,7 @@ use super::stops::{resume, until_trap, without_signals};
 use super::sys::{self, Registers, Request, Stop, trace};
 use super::{Trouble, arch};
 use crate::clock::filter::INJECTED;
-use crate::kernel::processes::Stat;
+use crate::kernel::processes::thread_stat;
 
 /// The longest wait for a thread to stop. It can take long if the thread waits for a disk, or for a child between
 /// `vfork` and `exec`.
@@ -230,7 +230,7 @@ impl Drop for Session {
 /// The live threads of a process, first those that sleep in a system call: they can't be in the middle of code that must
 /// not be interrupted.
 pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
-    let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, Stat::of(pid, tid)?.state)));
+    let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, thread_stat(pid, tid)?.state)));
     let (sleeping, others): (Vec<_>, Vec<_>) =
         with_state.filter(|(_, state)| !matches!(state, 'Z' | 'X')).partition(|(_, state)| *state == 'S');
     Ok(sleeping.into_iter().chain(others).map(|(tid, _)| tid).collect())
@@ -255,5 +255,5 @@ fn threads(pid: i32) -> Result<Vec<i32>, Trouble> {
 
 fn state_of(tid: i32) -> Option<char> {
     // /proc has an entry for every thread ID.
-    Stat::of(tid, tid).map(|stat| stat.state)
+    thread_stat(tid, tid).map(|stat| stat.state)
 }

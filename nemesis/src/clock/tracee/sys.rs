@@ -6,7 +6,7 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
 use super::Trouble;
-use crate::kernel::processes::Stat;
+use crate::kernel::processes::{has_begun_exit, thread_stat};
 
 pub(super) type Registers = libc::user_regs_struct;
 
@@ -186,7 +186,7 @@ pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble>
 /// Whether a thread has begun to exit. The end of a process, or of the first one of a PID namespace, is only reported
 /// after the tracer has waited for all its other threads and processes.
 fn is_exiting(tid: i32) -> bool {
-    Stat::of(tid, tid).is_some_and(|stat| stat.is_exiting)
+    thread_stat(tid, tid).is_some_and(|stat| has_begun_exit(&stat))
 }
 
 #[cfg(test)]

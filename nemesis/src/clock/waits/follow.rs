@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::libc::{self, seccomp_notif};
 use ordeal_core::speed::in_real_time;
+use ordeal_os::process::Status;
 use ordeal_os::seccomp::suspend::Listener;
 
 use crate::clock::deadline::{Call, Change, Changed, Times};
@@ -17,7 +18,6 @@ use crate::clock::nodes::{Node, Unfollowed, is_alive, name_of};
 use crate::clock::page::{MONOTONIC_CLOCKS, WALL_CLOCKS};
 use crate::clock::reading::{ClockId, now_ns};
 use crate::clock::tracee::{self, Trouble};
-use crate::kernel::processes::status_number;
 
 /// How long before the kernel would end a wait too early it begins again. Doing that at once would keep all waiting
 /// threads busy during a strobe.
@@ -116,7 +116,7 @@ impl<'n> Follower<'n> {
     fn begin(&mut self, tid: i32, call: Call) -> Result<(), Trouble> {
         let waiter = match call.sets_timer() {
             true => {
-                let pid = status_number(tid, "Tgid:").ok_or(Trouble::Gone)?;
+                let pid = Status::of(tid).and_then(|status| status.number("Tgid")).ok_or(Trouble::Gone)?;
                 Waiter::Timer { pid, call: call.number, id: call.args[0] as i32 }
             }
             false => Waiter::Thread(tid),

@@ -5,6 +5,8 @@
 
 use std::time::{Duration, Instant};
 
+use ordeal_os::process::Status;
+
 const POLL: Duration = Duration::from_micros(100);
 /// `SIGKILL` in the signal masks of `/proc/P/status`.
 const SIGKILL_BIT: u64 = 1 << (nix::libc::SIGKILL - 1);
@@ -22,11 +24,6 @@ pub(super) fn is_doomed(pid: u32) -> bool {
         return false;
     }
     // This fails after it has exited.
-    let Ok(status) = std::fs::read(format!("/proc/{pid}/status")) else { return true };
-    let status = String::from_utf8_lossy(&status);
-    status.lines().any(|line| {
-        let mask = line.strip_prefix("SigPnd:").or_else(|| line.strip_prefix("ShdPnd:"));
-        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-        mask.is_some_and(|mask| mask & SIGKILL_BIT != 0)
-    })
+    let Some(status) = Status::of(pid) else { return true };
+    ["SigPnd", "ShdPnd"].iter().filter_map(|field| status.mask(field)).any(|mask| mask & SIGKILL_BIT != 0)
 }

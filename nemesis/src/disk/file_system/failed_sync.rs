@@ -109,5 +109,5 @@ impl FailedSyncs {
 
 /// The process of a thread; `None` if it has exited.
 fn process_of(thread: u32) -> Option<u32> {
-    crate::kernel::processes::status_number(thread, "Tgid:")
+    ordeal_os::process::Status::of(thread)?.number("Tgid")
 }

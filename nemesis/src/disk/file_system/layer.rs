@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::stat::{Mode, SFlag, mknod};
 use ordeal_core::{Cluster, LAYER_CHANGES, LAYER_WORK};
+use ordeal_os::process::Status;
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 
 /// Marks a directory that hides the image's.
@@ -49,8 +50,8 @@ impl Layer {
 
 /// Whether this is process 1 of a node. It is Ordeal's own, and writes to the layer while it sets up the container.
 pub(super) fn is_init(pid: u32) -> bool {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    status.lines().any(|line| line.starts_with("NSpid:") && line.ends_with("\t1"))
+    Status::of(pid)
+        .is_some_and(|status| status.field("NSpid").is_some_and(|ids| ids.rsplit('\t').next() == Some("1")))
 }
 
 /// Completes the copy of a directory with the marks by which an overlay hides the files of its image.

@@ -1,11 +1,11 @@
 //! The soft limits of other processes: set by prlimit(2), read from `/proc`.
 
-use std::fs;
-use std::io;
+use std::{fs, io};
 
 use nix::libc;
+use ordeal_os::process::Status;
 
-use crate::kernel::processes::{numbers, status_number};
+use crate::kernel::processes::numbers;
 
 /// What is limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl Resource {
 
 /// The size of the process's address space in bytes; `None` if it is gone.
 pub(crate) fn address_space(pid: i32) -> Option<u64> {
-    status_number(pid, "VmSize:").map(|kb: u64| kb * 1024)
+    Status::of(pid)?.number("VmSize").map(|kb: u64| kb * 1024)
 }
 
 /// The numbers of the process's open file descriptors, in ascending order; `None` if it is gone.
@@ -81,8 +81,9 @@ pub(crate) fn set_soft(resource: Resource, pid: i32, soft: u64) -> Result<bool, 
 fn as_owner(pid: i32, act: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
     const UNCHANGED: libc::c_long = -1;
     let switched = || {
-        for (field, call) in [("Gid:", libc::SYS_setresgid), ("Uid:", libc::SYS_setresuid)] {
-            let real: libc::c_long = status_number(pid, field).ok_or(io::ErrorKind::NotFound)?;
+        let status = Status::of(pid).ok_or(io::ErrorKind::NotFound)?;
+        for (field, call) in [("Gid", libc::SYS_setresgid), ("Uid", libc::SYS_setresuid)] {
+            let real: libc::c_long = status.number(field).ok_or(io::ErrorKind::NotFound)?;
             // SAFETY: the call takes three numbers. The C library's wrapper would change all threads.
             if unsafe { libc::syscall(call, real, UNCHANGED, UNCHANGED) } != 0 {
                 return Err(io::Error::last_os_error());

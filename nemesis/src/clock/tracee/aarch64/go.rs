@@ -38,12 +38,9 @@ pub(in crate::clock::tracee) fn lead_to_vdso(
 
 /// The address and the contents of the program's initialised data. Source: proc_pid_stat(5).
 fn data_of(session: &Session, pid: i32) -> Option<(u64, Vec<u8>)> {
-    const FIELDS_AFTER_NAME: usize = 42;
-    let stat = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-    let stat = String::from_utf8_lossy(&stat);
-    let mut fields = stat.rsplit_once(") ")?.1.split(' ').skip(FIELDS_AFTER_NAME);
-    let start = fields.next()?.parse::<u64>().ok()?.next_multiple_of(8);
-    let end = fields.next()?.parse::<u64>().ok()?;
+    let stat = ordeal_os::process::stat(format!("/proc/{pid}"))?;
+    let start = stat.start_data?.next_multiple_of(8);
+    let end = stat.end_data?;
     let mut data = vec![0; end.checked_sub(start)?.min(DATA_BYTES_MAX) as usize];
     session.read(start, &mut data).ok().map(|()| (start, data))
 }

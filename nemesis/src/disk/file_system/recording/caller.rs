@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use crate::kernel::processes::status_number;
+use ordeal_os::process::Status;
 
 thread_local! {
     /// The thread whose call this one serves. 0 is the kernel, or the harness.
@@ -18,7 +18,7 @@ pub(super) fn caller() -> u32 {
 }
 
 pub(in crate::disk::file_system) fn process_name(thread: u32) -> Option<String> {
-    let process: u32 = status_number(thread, "Tgid:")?;
+    let process: u32 = Status::of(thread)?.number("Tgid")?;
     let name = std::fs::read(format!("/proc/{process}/comm")).ok()?;
     Some(String::from_utf8_lossy(name.trim_ascii_end()).into_owned())
 }

@@ -7,6 +7,7 @@ use std::{fs, io};
 
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
+use ordeal_os::process::Status;
 
 /// Wraps a script so that, after a signal, it lasts until all its processes have ended. Otherwise the end of its shell
 /// would kill the programs that are still cleaning up.
@@ -23,8 +24,8 @@ pub(super) fn outlasting_signals(script: &str) -> String {
 
 /// Sends a signal to the command with this init process. Fails unless the process of the thread `caller` has got it.
 pub(super) fn send(signal: Signal, init: Pid, caller: u32) -> io::Result<()> {
-    let caller = related(Pid::from_raw(caller as i32), "Tgid:").ok_or(io::ErrorKind::NotFound)?;
-    let mut ancestors = successors(related(caller, "PPid:"), |process| related(*process, "PPid:"));
+    let caller = related(Pid::from_raw(caller as i32), "Tgid").ok_or(io::ErrorKind::NotFound)?;
+    let mut ancestors = successors(related(caller, "PPid"), |process| related(*process, "PPid"));
     if !ancestors.any(|ancestor| ancestor == init) {
         return Err(io::ErrorKind::NotFound.into());
     }
@@ -52,9 +53,7 @@ pub(super) fn send(signal: Signal, init: Pid, caller: u32) -> io::Result<()> {
     sent
 }
 
-/// The process that this line of a thread's status names. Source: proc_pid_status(5).
-fn related(thread: Pid, label: &str) -> Option<Pid> {
-    let status = fs::read_to_string(format!("/proc/{thread}/status")).ok()?;
-    let id = status.lines().find_map(|line| line.strip_prefix(label))?;
-    id.trim().parse().ok().map(Pid::from_raw)
+/// The process that this field of a thread's status names.
+fn related(thread: Pid, field: &str) -> Option<Pid> {
+    Status::of(thread)?.number(field).map(Pid::from_raw)
 }
