@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use crate::ReadError;
 use crate::compressed::{CHUNK_BYTES, decompressed};
 use crate::newlines::{Newlines, are_carriage_returns};
-use crate::utf16::{self, Utf16};
+use crate::utf16::Utf16;
 
 /// How much of a file is examined to detect its format, in bytes.
 pub(crate) const EXAMINED_BYTES: usize = 64 * 1024;
@@ -61,14 +61,18 @@ impl Source {
     /// Opens a file, detecting gzip and Zstandard by its first bytes.
     pub(crate) fn open(inner: Box<dyn Read>) -> Result<Source, ReadError> {
         let mut source = Source::plain(decompressed(inner).map_err(|e| unreadable(1, &e))?);
-        let begins = source.look(3)?;
-        // A byte order mark has no meaning here.
-        if begins.starts_with(&[0xef, 0xbb, 0xbf]) {
-            source.at += 3;
-        } else if let Some((order, mark)) = utf16::order(begins) {
-            let left = begins[mark..].to_vec();
-            let decoded = Vec::new();
-            source = Source::plain(Box::new(Utf16 { inner: source.inner, order, left, decoded }));
+        match source.look(3)? {
+            // A byte order mark has no meaning in UTF-8.
+            [0xef, 0xbb, 0xbf, ..] => source.at += 3,
+            [0xff, 0xfe, ..] => source = source.into_utf8(u16::from_le_bytes),
+            [0xfe, 0xff, ..] => source = source.into_utf8(u16::from_be_bytes),
+            [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..] => {
+                return Err(ReadError::new(
+                    1,
+                    "it looks like UTF-16 without a byte order mark; save it as UTF-8",
+                ));
+            }
+            _ => {}
         }
         let begins = source.look(EXAMINED_BYTES)?;
         if are_carriage_returns(begins) {
@@ -76,6 +80,12 @@ impl Source {
             source = Source::plain(Box::new(Newlines(Box::new(whole))));
         }
         Ok(source)
+    }
+
+    /// Decodes the UTF-16 that follows a byte order mark.
+    fn into_utf8(self, unit: fn([u8; 2]) -> u16) -> Source {
+        let rest = io::Cursor::new(self.buffer[self.at + 2..self.end].to_vec()).chain(self.inner);
+        Source::plain(Box::new(Utf16::new(rest, unit)))
     }
 
     /// Bytes that need no decoding.

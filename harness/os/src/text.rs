@@ -2,16 +2,18 @@
 
 use std::io;
 
-/// Decodes UTF-8 or UTF-16, without the byte order mark. All lines end in `\n`, also those that ended in `\r\n`, and in a
-/// file without any `\n`, those that ended in `\r`.
+/// Decodes UTF-8, or UTF-16 with a byte order mark, and drops the mark. All lines end in `\n`, also those that ended in
+/// `\r\n`, and in a file without any `\n`, those that ended in `\r`.
 ///
 /// # Errors
 /// `InvalidData`, with the line, if it is neither.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
     let text = match bytes {
-        // Without a mark, the zeros next to the first two characters reveal UTF-16.
-        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => utf16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => utf16(bytes, u16::from_be_bytes),
+        [0xff, 0xfe, ..] => utf16(bytes, u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf16(bytes, u16::from_be_bytes),
+        [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..] => {
+            Err("it looks like UTF-16 without a byte order mark".to_owned())
+        }
         _ => str::from_utf8(bytes).map(str::to_owned).map_err(|e| {
             let lines = bytes[..e.valid_up_to()].split(|byte| *byte == b'\n').count();
             format!("line {lines} is not UTF-8")
@@ -84,7 +86,13 @@ mod tests {
                 let wide =
                     |unit: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
                 for bytes in [saved.clone().into_bytes(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
-                    assert_eq!(decode(&bytes).unwrap(), text);
+                    if mark.is_empty() && bytes.contains(&0) {
+                        assert!(
+                            decode(&bytes).unwrap_err().to_string().contains("without a byte order mark")
+                        );
+                    } else {
+                        assert_eq!(decode(&bytes).unwrap(), text);
+                    }
                 }
             }
         }

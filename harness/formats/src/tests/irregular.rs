@@ -67,6 +67,8 @@ fn utf_16_and_padded_archives_are_read() {
     let utf16: Vec<u8> = [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     let ops = read_with(&utf16, &ReadOptions::default()).unwrap().1;
     assert_eq!(ops.iter().map(brief).collect::<Vec<_>>(), briefs(&text));
+    let error = read_with(&utf16[2..], &ReadOptions::default()).err().unwrap();
+    assert!(error.to_string().contains("without a byte order mark"), "{error}");
     let mut padded = gzip(text.as_bytes());
     padded.extend([0; 700]);
     assert_eq!(read_with(&padded, &ReadOptions::default()).unwrap().1.len(), 1);
