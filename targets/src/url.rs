@@ -9,12 +9,16 @@ use ordeal_core::{
 };
 use ordeal_workloads::Service;
 use ordeal_workloads::requests::NAME as REQUESTS;
+use url::{Host, ParseError, Url};
 
 use crate::config::Config;
 use crate::entry::{Entry, Kind, OptionSpec};
 use crate::names::not_served;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+const WRONG_PORT: &str = "its port must be a number from 1 to 65535";
+const NOT_LOCAL: &str =
+    "the test leaves records behind, so it only goes to this machine: localhost, 127.0.0.1 or [::1]";
 
 /// It is not in the registry, because it is no system of its own.
 pub static URL_ENTRY: Entry = Entry {
@@ -52,23 +56,19 @@ fn addresses(url: &str) -> Result<Vec<SocketAddr>, &'static str> {
     let rest =
         url.strip_prefix("http://").ok_or("it must begin with http://, as in http://localhost:8000")?;
     let authority = rest.strip_suffix('/').unwrap_or(rest);
-    if authority.contains(['/', '?', '#', '@']) {
+    if authority.contains(['/', '\\', '?', '#', '@']) {
         return Err("give only the host and the port; paths and credentials belong in the file of requests");
     }
-    let (host, port) =
-        authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).unwrap_or((authority, "80"));
-    let port =
-        port.parse().ok().filter(|port| *port > 0).ok_or("its port must be a number from 1 to 65535")?;
-    let ips: Vec<IpAddr> = match host.trim_matches(['[', ']']).parse::<IpAddr>() {
-        Ok(ip) if ip.is_loopback() => vec![ip],
-        _ if host.eq_ignore_ascii_case("localhost") => {
-            vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]
-        }
-        _ => {
-            return Err(
-                "the test leaves records behind, so it only goes to this machine: localhost, 127.0.0.1 or [::1]",
-            );
-        }
+    let url = Url::parse(url).map_err(|error| match error {
+        ParseError::InvalidPort => WRONG_PORT,
+        _ => NOT_LOCAL,
+    })?;
+    let port = url.port_or_known_default().filter(|port| *port > 0).ok_or(WRONG_PORT)?;
+    let ips: Vec<IpAddr> = match url.host() {
+        Some(Host::Ipv4(ip)) if ip.is_loopback() => vec![ip.into()],
+        Some(Host::Ipv6(ip)) if ip.is_loopback() => vec![ip.into()],
+        Some(Host::Domain("localhost")) => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
+        _ => return Err(NOT_LOCAL),
     };
     Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
 }

@@ -1,5 +1,6 @@
 //! Time stamps: numbers in any unit, and dates.
 
+use chrono::{DateTime, Datelike, NaiveDate};
 use serde_json::Value;
 
 /// A time that can be compared with the others of its file, whatever their unit. In billionths of that unit.
@@ -24,7 +25,8 @@ pub(crate) fn of_whole(time: u64) -> Stamp {
 fn of_date(text: &str) -> Option<Stamp> {
     let number = |text: &str, from: usize, digits: usize| text.get(from..from + digits)?.parse::<i64>().ok();
     let [month, day, hour, minute, second] = [5, 8, 11, 14, 17].map(|from| number(text, from, 2));
-    let days = day_number(number(text, 0, 4)?, month?, day?);
+    let date = NaiveDate::from_ymd_opt(number(text, 0, 4)? as i32, month? as u32, day? as u32)?;
+    let days = i64::from(date.num_days_from_ce());
     let rest = text.get(19..)?.trim_start_matches(['.', ',']);
     let (fraction, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
     let zone = zone.replace([':', ' '], "");
@@ -34,31 +36,10 @@ fn of_date(text: &str) -> Option<Stamp> {
     Some(Stamp::try_from(seconds).ok()? * BILLION + format!("{fraction:0<9.9}").parse::<Stamp>().ok()?)
 }
 
-/// Counts days in the Gregorian calendar. Month 13 is January of the next year.
-fn day_number(year: i64, month: i64, day: i64) -> i64 {
-    // Years begin in March here, so that a leap day is the last of its year.
-    let months = 12 * year + month - 3;
-    let year = months / 12;
-    365 * year + year / 4 - year / 100 + year / 400 + (153 * (months % 12) + 2) / 5 + day
-}
-
 /// A time in seconds since 1970, written like `20261218T164547Z`.
 pub fn compact_utc(seconds: u64) -> String {
-    let days = (seconds / 86_400) as i64;
-    let today = day_number(1970, 1, 1) + days;
-    // 400 years have 146,097 days, so this is at most two years early.
-    let mut year = 1969 + days * 400 / 146_097;
-    while day_number(year + 1, 1, 1) <= today {
-        year += 1;
-    }
-    let month = (1..=12).rfind(|&month| day_number(year, month, 1) <= today).unwrap_or(1);
-    let day = today - day_number(year, month, 0);
-    format!(
-        "{year:04}{month:02}{day:02}T{:02}{:02}{:02}Z",
-        seconds / 3_600 % 24,
-        seconds / 60 % 60,
-        seconds % 60
-    )
+    let time = DateTime::from_timestamp(seconds.cast_signed(), 0).unwrap_or_default().naive_utc();
+    format!("{}T{}Z", time.date(), time.time()).replace(['-', ':'], "")
 }
 
 #[cfg(test)]

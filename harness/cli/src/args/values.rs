@@ -61,21 +61,12 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
 
 /// Reads `500MB`, `2GB` or `1GiB`.
 pub(super) fn size(text: &str) -> Result<usize, String> {
-    let expected = || format!("expected a size like 500MB or 2GB, not `{text}`");
-    let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(expected)?;
-    let (number, unit) = text.split_at(digits);
-    let number: usize = number.parse().map_err(|_| expected())?;
-    let unit = match unit {
-        "B" => 1,
-        "KB" | "kB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        _ => return Err(expected()),
-    };
-    number.checked_mul(unit).ok_or_else(expected)
+    // The library would take `2` as bytes, and `2gb` without saying whether those are bits.
+    let bytes = parse_size::parse_size(text).ok().and_then(|bytes| usize::try_from(bytes).ok());
+    match bytes {
+        Some(bytes) if text.ends_with('B') => Ok(bytes),
+        _ => Err(format!("expected a size like 500MB or 2GB, not `{text}`")),
+    }
 }
 
 pub(super) fn format(text: &str) -> Result<Format, String> {

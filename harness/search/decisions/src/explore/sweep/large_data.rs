@@ -4,14 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::explore::system::Space;
 
-/// The units of sizes, each with its factor. A lone `m` stands for minutes.
-const UNITS: [(&[&str], u64); 4] = [
-    (&["", "b"], 1),
-    (&["k", "kb", "kib"], 1 << 10),
-    (&["mb", "mib"], 1 << 20),
-    (&["g", "gb", "gib"], 1 << 30),
-];
-
 /// An option of the target with a large value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(in crate::explore) struct LargeData {
@@ -32,13 +24,13 @@ pub(super) fn all(space: &Space) -> Vec<LargeData> {
 
 /// The value of a plain number, or the bytes of a size.
 fn size(value: &str) -> Option<u64> {
-    let number = value.trim_end_matches(char::is_alphabetic);
-    let unit = match &value[number.len()..] {
-        "M" => "mb".to_owned(),
-        unit => unit.to_lowercase(),
-    };
-    let (_, factor) = UNITS.iter().find(|(names, _)| names.contains(&unit.as_str()))?;
-    number.parse::<u64>().ok()?.checked_mul(*factor)
+    let is_whole = value.trim_end_matches(char::is_alphabetic).parse::<u64>().is_ok();
+    let is_minutes = value.ends_with('m');
+    if is_whole && !is_minutes {
+        parse_size::Config::new().with_binary().parse_size(value).ok()
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]
