@@ -13,6 +13,7 @@ use std::ops::Bound::{Included, Unbounded};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 pub use self::kinds::{BYTES_MIN, Naming, is_harmless_header, is_short, is_token};
@@ -109,8 +110,27 @@ pub fn learn_given(secret: &str, is_credential: bool) {
     }
 }
 
-/// Masks each token in the value of a header `Cookie`, which a service takes apart.
-pub fn learn_cookies(header: &str) {
+/// Masks what a service may repeat of a header's value: the token after a scheme such as `Bearer`, the password of
+/// `Basic`, and each token in a `Cookie`. Returns the value without its scheme.
+pub fn learn_header<'v>(name: &str, value: &'v str) -> &'v str {
+    let (scheme, token) = match value.split_once(' ') {
+        Some((scheme, token)) if scheme.chars().all(char::is_alphabetic) => (scheme, token),
+        _ => ("", value),
+    };
+    learn_given(token, Naming::of(name) != Naming::Ordinary);
+    if scheme == "Basic"
+        && let Some((_, password)) = token.split_once([':', ' '])
+    {
+        learn_given(password, true);
+    }
+    if name.eq_ignore_ascii_case("cookie") {
+        learn_cookies(value);
+        learn_cookies(&percent_decode_str(value).decode_utf8_lossy());
+    }
+    token
+}
+
+fn learn_cookies(header: &str) {
     let values = header.split(';').filter_map(|pair| Some(pair.split_once('=')?.1.trim().trim_matches('"')));
     values.filter(|value| is_token(value)).for_each(|value| learn(value, Reach::Everywhere));
 }
@@ -388,6 +408,16 @@ mod tests {
             ((*name).to_owned(), NamedValue { value: (*value).to_owned(), is_secret: true })
         };
         add(values.iter().map(named).collect());
+    }
+
+    #[test]
+    fn the_parts_of_a_header_are_masked_by_themselves() {
+        assert_eq!(learn_header("Authorization", "Basic alice:in-header-1"), "alice:in-header-1");
+        learn_header("Cookie", "theme=dark; id=\"in-cookie-2%2Fxyz\"");
+        for part in ["in-header-1", "in-cookie-2%2Fxyz", "in-cookie-2/xyz"] {
+            assert_eq!(mask(part), "*".repeat(part.len()));
+        }
+        assert_eq!(mask("dark"), "dark");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_os::secrets::{self, NamedValue, Naming};
+use ordeal_os::secrets::{self, NamedValue};
 
 use super::Manifest;
 use crate::compose::secrets::Secrets;
@@ -11,13 +11,7 @@ impl Manifest {
     /// Has its secrets masked in all that a run records.
     pub(super) fn publish_secrets(&self) {
         for (name, value) in self.headers.iter().filter(|(name, _)| !secrets::is_harmless_header(name)) {
-            // A service may repeat a token without the scheme before it.
-            let token = value.split_once(' ').filter(|(scheme, _)| scheme.chars().all(char::is_alphabetic));
-            let token = token.map_or(&**value, |(_, token)| token);
-            secrets::learn_given(token, Naming::of(name) != Naming::Ordinary);
-            if name.eq_ignore_ascii_case("cookie") {
-                secrets::learn_cookies(value);
-            }
+            let token = secrets::learn_header(name, value);
             let named = NamedValue { value: token.to_owned(), is_secret: !secrets::is_short(token) };
             secrets::add([(name.clone(), named)].into());
         }

@@ -79,8 +79,7 @@ impl Credentials {
             *value = self.hide_header(name, value);
             for part in value.iter().filter(|_| name.eq_ignore_ascii_case("cookie")) {
                 if let Part::Secret(secret) = part.source() {
-                    secrets::learn_cookies(&self.values[secret]);
-                    secrets::learn_cookies(&Encoding::FromPercent.apply(&self.values[secret]));
+                    secrets::learn_header(name, &self.values[secret]);
                 }
             }
         }
@@ -109,9 +108,9 @@ impl Credentials {
         }
         let has_scheme = name.to_lowercase().ends_with("authorization");
         let mut start = if has_scheme { text.find(' ').map_or(0, |at| at + 1) } else { 0 };
-        if text.starts_with("Basic ") {
-            let password = text[start..].split_once([':', ' ']).map_or("", |(_, password)| password);
-            secrets::learn_given(password, true);
+        if has_scheme || text.starts_with("Basic ") {
+            // The values behind the holes are known already.
+            secrets::learn_header(name, &text.replace(HOLE, ""));
         }
         if text[start..].starts_with("\0:") {
             start += 2;
