@@ -41,19 +41,9 @@ pub struct Variant {
     /// When the first was found, in seconds from the start of the search.
     pub first_s: u64,
     /// The smallest of those that are kept.
-    #[serde(with = "StoredExample")]
     pub smallest: Example,
     /// The directories of those that are kept.
     pub kept: Vec<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(remote = "Example")]
-struct StoredExample {
-    run: String,
-    headline: String,
-    faults: u64,
-    load_ms: u64,
 }
 
 impl Variant {

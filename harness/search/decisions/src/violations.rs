@@ -2,12 +2,12 @@
 
 use ordeal_core::Plan;
 use ordeal_core::sorting::sort_by_number;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use ordeal_campaign::Share;
 
 /// A run with an anomaly.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Example {
     /// Its directory.
     pub run: String,
@@ -32,7 +32,7 @@ impl Example {
 }
 
 /// An anomaly, with the runs that show it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// Its name.
     pub anomaly: String,
@@ -45,7 +45,7 @@ pub struct Violation {
 }
 
 /// The results of one or more searches.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violations {
     /// Runs with a verdict of valid or invalid.
     pub runs: u32,
@@ -54,6 +54,7 @@ pub struct Violations {
     /// Undecided runs.
     pub undecided: u32,
     /// The distinct violations, in the order in which they were found.
+    #[serde(rename = "violations")]
     pub found: Vec<Violation>,
 }
 
@@ -92,53 +93,9 @@ impl Violations {
         }
     }
 
-    /// Whether this run is still the smallest of some anomaly.
-    pub fn needs(&self, run: &str) -> bool {
-        self.found.iter().any(|violation| violation.smallest.run == run)
-    }
-
     /// The share of runs with a violation.
     pub fn share(&self) -> Share {
         Share { hits: self.failed, runs: self.runs }
-    }
-
-    /// The results as JSON.
-    pub fn to_json(&self) -> Value {
-        let found = self.found.iter().map(|violation| {
-            let Example { run, headline, faults, load_ms } = &violation.smallest;
-            json!({
-                "anomaly": violation.anomaly, "runs": violation.runs, "first_s": violation.first_s,
-                "smallest": { "run": run, "headline": headline, "faults": faults, "load_ms": load_ms },
-            })
-        });
-        let found: Vec<Value> = found.collect();
-        json!({ "runs": self.runs, "failed": self.failed, "undecided": self.undecided, "violations": found })
-    }
-
-    /// Reads what [`Violations::to_json`] wrote; `None` if it is something else.
-    pub fn from_json(value: &Value) -> Option<Self> {
-        let count = |value: &Value| u32::try_from(value.as_u64()?).ok();
-        let text = |value: &Value| value.as_str().map(str::to_owned);
-        let read = |found: &Value| {
-            let smallest = &found["smallest"];
-            Some(Violation {
-                anomaly: text(&found["anomaly"])?,
-                runs: count(&found["runs"])?,
-                first_s: found["first_s"].as_u64()?,
-                smallest: Example {
-                    run: text(&smallest["run"])?,
-                    headline: text(&smallest["headline"])?,
-                    faults: smallest["faults"].as_u64()?,
-                    load_ms: smallest["load_ms"].as_u64()?,
-                },
-            })
-        };
-        Some(Violations {
-            runs: count(&value["runs"])?,
-            failed: count(&value["failed"])?,
-            undecided: count(&value["undecided"])?,
-            found: value["violations"].as_array()?.iter().map(read).collect::<Option<_>>()?,
-        })
     }
 }
 
@@ -164,11 +121,10 @@ mod tests {
         assert_eq!(all.add(seen(&["stale", "lost"], &example("1", 3)), 5), names(&["stale", "lost"]));
         assert!(all.add(seen(&[], &example("2", 1)), 6).is_empty());
         assert!(all.add(seen(&["stale"], &example("3", 2)), 7).is_empty());
-        assert!(all.needs("1") && !all.needs("2") && all.needs("3"));
+        assert_eq!(all.found[1].smallest.run, "1");
         let stale = &all.found[0];
         assert_eq!((stale.runs, stale.first_s, &*stale.smallest.run), (2, 5, "3"));
         assert_eq!(all.share().to_string(), "2 of 3");
-        assert_eq!(Violations::from_json(&all.to_json()), Some(all));
     }
 
     #[test]

@@ -25,7 +25,7 @@ impl Serialize for SearchResults {
             "shard": self.shard.map(|shard| shard.to_string()),
             "seconds": self.seconds,
             "finished": self.is_finished,
-            "found": self.violations.to_json(),
+            "found": self.violations,
             "explored": self.explored,
         });
         file.serialize(serializer)
@@ -87,7 +87,7 @@ impl Format for SearchResults {
 
 fn parse(text: &str) -> Option<SearchResults> {
     let file: Value = serde_json::from_str(text).ok()?;
-    let violations = Violations::from_json(&file["found"])?;
+    let violations = Violations::deserialize(&file["found"]).ok()?;
     let mut explored = match &file["explored"] {
         // Earlier releases drew all runs at random.
         Value::Null => Exploration { independent_runs: violations.runs, ..Exploration::default() },
