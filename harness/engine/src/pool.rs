@@ -3,6 +3,7 @@
 pub mod backend;
 pub mod clock;
 pub mod limits;
+mod machine_problem;
 mod memory_cap;
 mod pace;
 mod process;
@@ -10,7 +11,6 @@ mod processes;
 pub mod run_backend;
 pub mod simulation;
 pub mod stage;
-mod trouble;
 pub mod usage;
 
 use std::path::PathBuf;

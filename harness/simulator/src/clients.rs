@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use crate::draws::{Draws, Keys};
 use crate::objects::{ACCOUNTS, Object};
-use crate::operation::{Answer, Function, Simulated, Step, What};
+use crate::operation::{Answer, Function, Simulated, TransactionStep, What};
 use crate::parameters::Parameters;
 
 /// All clients.
@@ -182,14 +182,14 @@ impl Clients {
         key
     }
 
-    fn steps(&mut self, draws: &mut Draws) -> Vec<Step> {
+    fn steps(&mut self, draws: &mut Draws) -> Vec<TransactionStep> {
         let lists = self.parameters.object == Object::ListAppend;
         let steps = 1 + draws.below(self.parameters.steps);
         let mut step = |_| {
             let drawn = self.keys.draw(draws);
             if draws.below(100) < self.parameters.read_percent {
                 let what = if lists { What::List(Vec::new()) } else { What::Value(0) };
-                return Step { key: self.current[drawn], what };
+                return TransactionStep { key: self.current[drawn], what };
             }
             let (key, value) = match self.parameters.object {
                 Object::MultiRegister => (drawn as u64, self.value(drawn as u64, draws)),
@@ -198,7 +198,7 @@ impl Clients {
                     (key, self.fresh(key))
                 }
             };
-            Step { key, what: if lists { What::Append(value) } else { What::Write(value) } }
+            TransactionStep { key, what: if lists { What::Append(value) } else { What::Write(value) } }
         };
         (0..steps).map(&mut step).collect()
     }

@@ -6,7 +6,7 @@ use ordeal_core::{Event, EventKind, Key, Operation, Process};
 use serde_json::{Map, Value, json};
 
 use crate::objects::Object;
-use crate::operation::{Answer, Ended, Function, Simulated, Step, What};
+use crate::operation::{Answer, Ended, Function, Simulated, TransactionStep, What};
 
 /// The two events of an operation; the second is missing if it stays open. Their indices are their positions among all
 /// invocations and completions.
@@ -154,7 +154,7 @@ fn text(parts: &[i64]) -> String {
     parts.iter().map(|part| format!("{part}.")).collect()
 }
 
-fn step(step: &Step, answered: bool) -> Value {
+fn step(step: &TransactionStep, answered: bool) -> Value {
     let seen = |value: Value| json!(["r", step.key, if answered { value } else { Value::Null }]);
     match &step.what {
         What::Append(value) => json!(["append", step.key, value]),

@@ -35,7 +35,7 @@ mod text;
 pub use draws::Spread;
 pub use events::{Events, Pair};
 pub use objects::{ACCOUNTS, BALANCE, OBJECTS, Object, ObjectEntry, VIOLATIONS, Violation, ViolationEntry};
-pub use operation::{Answer, Ended, Function, Simulated, Step, What};
+pub use operation::{Answer, Ended, Function, Simulated, TransactionStep, What};
 pub use oracle::explained;
 pub use parameters::{Parameters, Shape, SimulatorError};
 pub use plant::Planted;

@@ -106,7 +106,7 @@ impl Function {
 
 /// One step of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct TransactionStep {
     /// The key of its object.
     pub key: u64,
     /// What it does.
@@ -169,7 +169,7 @@ pub struct Simulated {
     /// The arguments; unused ones are 0.
     pub args: [i64; 3],
     /// The steps of a transaction.
-    pub steps: Vec<Step>,
+    pub steps: Vec<TransactionStep>,
     /// The answer.
     pub answer: Answer,
     /// How it ended.

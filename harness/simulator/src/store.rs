@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, BinaryHeap, HashMap, VecDeque};
 
 use crate::objects::{ACCOUNTS, BALANCE, Object};
-use crate::operation::{Answer, Function, Simulated, Step, What};
+use crate::operation::{Answer, Function, Simulated, TransactionStep, What};
 
 /// One copy of all objects of a kind.
 #[derive(Clone, Debug)]
@@ -155,7 +155,7 @@ impl Store {
         true
     }
 
-    fn step(&mut self, step: &mut Step) {
+    fn step(&mut self, step: &mut TransactionStep) {
         match &mut step.what {
             What::Append(value) => self.lists.entry(step.key).or_default().push(*value),
             What::List(seen) => *seen = self.lists.entry(step.key).or_default().clone(),

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use ordeal_core::{Event, EventKind, Key, Process};
 use serde_json::Value;
 
-use crate::operation::{Answer, Ended, Function, Simulated, Step, What};
+use crate::operation::{Answer, Ended, Function, Simulated, TransactionStep, What};
 
 /// Writes one line of the interval format: an operation with its positions among all invocations and completions.
 /// [`Object::has_intervals`](crate::Object::has_intervals) says which objects the format can express.
@@ -63,7 +63,7 @@ fn interval_name(function: Function) -> &'static str {
     }
 }
 
-fn write_step(out: &mut String, step: &Step, answered: bool) {
+fn write_step(out: &mut String, step: &TransactionStep, answered: bool) {
     let key = step.key;
     let _ = match &step.what {
         What::Append(value) => write!(out, r#"["append",{key},{value}]"#),

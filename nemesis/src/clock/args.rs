@@ -70,7 +70,7 @@ pub(super) struct Order {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step {
+struct StepArgs {
     nodes: Selection,
     offset_ms: i64,
     #[serde(default)]
@@ -79,7 +79,7 @@ struct Step {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Strobe {
+struct StrobeArgs {
     nodes: Selection,
     offset_ms: i64,
     period_ms: u64,
@@ -89,7 +89,7 @@ struct Strobe {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Drift {
+struct DriftArgs {
     nodes: Selection,
     ppm: i64,
     #[serde(default)]
@@ -109,15 +109,15 @@ impl ClockFault {
     pub(super) fn parse_args(self, json: &Value) -> Result<Args, ArgsError> {
         let (nodes, shape, monotonic) = match self {
             ClockFault::Step => {
-                let Step { nodes, offset_ms, monotonic } = parse(json, self.expected())?;
+                let StepArgs { nodes, offset_ms, monotonic } = parse(json, self.expected())?;
                 (nodes, Shape::Step { offset_ms }, monotonic)
             }
             ClockFault::Strobe => {
-                let Strobe { nodes, offset_ms, period_ms, monotonic } = parse(json, self.expected())?;
+                let StrobeArgs { nodes, offset_ms, period_ms, monotonic } = parse(json, self.expected())?;
                 (nodes, Shape::Strobe { offset_ms, period_ms }, monotonic)
             }
             ClockFault::Drift => {
-                let Drift { nodes, ppm, monotonic } = parse(json, self.expected())?;
+                let DriftArgs { nodes, ppm, monotonic } = parse(json, self.expected())?;
                 (nodes, Shape::Drift { ppm }, monotonic)
             }
         };

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::args::{Order, Shape};
 use super::nodes::{Member, Node, is_alive, members, name_of};
 use super::reading::{Off, Reading};
-use super::tracee::{self, Trouble};
+use super::tracee::{self, TraceError};
 use super::watch::Log;
 
 /// The longest that a check may take; a strobe additionally needs some of its periods.
@@ -118,19 +118,21 @@ impl Witness {
                 self.reading = Some(reading);
                 self.verdict = self.judge(node, &reading);
             }
-            Err(Trouble::Gone) => self.forget(),
+            Err(TraceError::Gone) => self.forget(),
             Err(_) if !is_alive(self.member.pid) => self.forget(),
             // Its vDSO is the original one, so its clocks are right.
-            Err(Trouble::Unpatched | Trouble::NoVdso) if matches!(self.expected, Expected::Truth) => {
+            Err(TraceError::Unpatched | TraceError::NoVdso) if matches!(self.expected, Expected::Truth) => {
                 self.verdict = Some(true);
             }
-            Err(Trouble::Unpatched | Trouble::NoVdso) if waited < in_real_time(UNPATCHED_MAX) => {}
-            Err(Trouble::NoVdso) => self.fail(format!("`{}` is a 32-bit program, or has no vDSO", self.name)),
-            Err(Trouble::Unpatched) => {
+            Err(TraceError::Unpatched | TraceError::NoVdso) if waited < in_real_time(UNPATCHED_MAX) => {}
+            Err(TraceError::NoVdso) => {
+                self.fail(format!("`{}` is a 32-bit program, or has no vDSO", self.name));
+            }
+            Err(TraceError::Unpatched) => {
                 let why = log.and_then(|log| log.why_not(self.member.pid));
                 self.fail(why.unwrap_or_else(|| "the process is not patched".to_owned()));
             }
-            Err(Trouble::Failed(why)) => {
+            Err(TraceError::Failed(why)) => {
                 self.failures += 1;
                 self.why = Some(format!("`{}` cannot be examined: {why}", self.name));
                 if self.failures >= FAILURES_MAX {

@@ -18,7 +18,7 @@ use ordeal_core::Cluster;
 use ordeal_os::mutex::lock;
 
 use super::page::{Page, Setting};
-use super::tracee::{self, Trouble};
+use super::tracee::{self, TraceError};
 use crate::kernel::processes::{has_begun_exit, numbers, thread_stat, unreadable};
 
 /// Why some waits of a node do not follow its clocks.
@@ -98,10 +98,10 @@ impl Node {
     /// Does work that traces one of its processes.
     pub(super) fn trace<T: Send>(
         &self,
-        work: impl FnOnce() -> Result<T, Trouble> + Send,
-    ) -> Result<T, Trouble> {
+        work: impl FnOnce() -> Result<T, TraceError> + Send,
+    ) -> Result<T, TraceError> {
         let _only_tracer = lock(&self.tracer);
-        tracee::tracing(work).map_err(Trouble::Failed)?
+        tracee::tracing(work).map_err(TraceError::Failed)?
     }
 
     pub(super) fn note(&self, why: Unfollowed) {

@@ -19,6 +19,7 @@ mod aarch64;
 #[cfg(all(test, target_arch = "x86_64"))]
 #[path = "tracee/aarch64/hook.rs"]
 mod aarch64_hook;
+mod error;
 mod maps;
 mod requests;
 mod retime;
@@ -26,7 +27,6 @@ mod session;
 mod stops;
 mod stub;
 mod sys;
-mod trouble;
 mod vdso;
 #[cfg(target_arch = "x86_64")]
 mod x86_64;
@@ -46,10 +46,10 @@ use ordeal_os::threads;
 use self::aarch64 as arch;
 pub(super) use self::arch::{FIRST_CALLS, gate_page, start_tracer};
 use self::arch::{PAGE, REACH};
+pub(super) use self::error::TraceError;
 use self::maps::{Maps, PAGES};
 use self::requests::{Request, ask};
 use self::session::{Session, sleeping_first};
-pub(super) use self::trouble::Trouble;
 use self::vdso::Plan;
 #[cfg(target_arch = "x86_64")]
 use self::x86_64 as arch;
@@ -100,49 +100,49 @@ fn own_plan() -> Result<&'static Plan, &'static String> {
 /// process.
 ///
 /// # Errors
-/// [`Trouble::Unpatched`] if it does not have our pages.
-fn find_pages(pid: i32) -> Result<(u64, u64, bool), Trouble> {
+/// [`TraceError::Unpatched`] if it does not have our pages.
+fn find_pages(pid: i32) -> Result<(u64, u64, bool), TraceError> {
     let vdso = vdso_of(pid)?;
-    let memory = File::open(format!("/proc/{pid}/mem")).map_err(Trouble::from)?;
+    let memory = File::open(format!("/proc/{pid}/mem")).map_err(TraceError::from)?;
     // In a process with another vDSO, this address has other code; `patch` compares the whole vDSO.
     let at = vdso + own_plan().map_or(0, Plan::first_jump);
     let mut first = [0; arch::JUMP_BYTES];
     memory.read_exact_at(&mut first, at)?;
-    let page = arch::jump_target(at, first).ok_or(Trouble::Unpatched)? & !(PAGE - 1);
+    let page = arch::jump_target(at, first).ok_or(TraceError::Unpatched)? & !(PAGE - 1);
     let mut mark = [0; stub::MARK.len()];
     let mut sequence = [0; 8];
     let read = memory.read_exact_at(&mut mark, page + stub::MARK_AT as u64);
     if read.is_err() || mark != *stub::MARK || memory.read_exact_at(&mut sequence, page + PAGE).is_err() {
-        return Err(Trouble::Unpatched);
+        return Err(TraceError::Unpatched);
     }
     Ok((vdso, page, sequence != [0; 8]))
 }
 
 /// The same addresses, if the process has a node's control page.
-fn find_patch(pid: i32) -> Result<(u64, u64), Trouble> {
+fn find_patch(pid: i32) -> Result<(u64, u64), TraceError> {
     let (vdso, page, is_attached) = find_pages(pid)?;
-    is_attached.then_some((vdso, page)).ok_or(Trouble::Unpatched)
+    is_attached.then_some((vdso, page)).ok_or(TraceError::Unpatched)
 }
 
 /// Whether the process is patched. Does not stop it.
 ///
 /// # Errors
-/// [`Trouble::Unpatched`] if it is not.
-pub(super) fn is_patched(pid: i32) -> Result<(), Trouble> {
+/// [`TraceError::Unpatched`] if it is not.
+pub(super) fn is_patched(pid: i32) -> Result<(), TraceError> {
     find_patch(pid).map(drop)
 }
 
 /// The address of the vDSO, as the kernel told the process. Source: getauxval(3).
-fn vdso_of(pid: i32) -> Result<u64, Trouble> {
+fn vdso_of(pid: i32) -> Result<u64, TraceError> {
     const AT_SYSINFO_EHDR: u64 = 33;
-    let vector = std::fs::read(format!("/proc/{pid}/auxv")).map_err(Trouble::from)?;
+    let vector = std::fs::read(format!("/proc/{pid}/auxv")).map_err(TraceError::from)?;
     let words: Vec<u64> = vector.as_chunks::<8>().0.iter().map(|word| u64::from_ne_bytes(*word)).collect();
     let found = words.as_chunks::<2>().0.iter().find(|[key, _]| *key == AT_SYSINFO_EHDR);
     match found {
         Some([_, address]) => Ok(*address),
         // Empty for zombies.
-        None if vector.is_empty() => Err(Trouble::Gone),
-        None => Err(Trouble::NoVdso),
+        None if vector.is_empty() => Err(TraceError::Gone),
+        None => Err(TraceError::NoVdso),
     }
 }
 
@@ -150,7 +150,7 @@ fn vdso_of(pid: i32) -> Result<u64, Trouble> {
 ///
 /// # Errors
 /// Why that failed; then the process is unchanged.
-pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
+pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, TraceError> {
     if is_traced() {
         let start = Instant::now();
         ask::<()>(&Request::Attach { pid, file: file.to_owned() })?;
@@ -161,7 +161,7 @@ pub(super) fn patch(pid: i32, file: &Path) -> Result<Patched, Trouble> {
     // Since the last scan, it may have executed another program, and been patched at its start.
     match find_patch(pid) {
         Ok(_) => return Ok(Patched { stopped: start.elapsed() }),
-        Err(Trouble::Unpatched) => {}
+        Err(TraceError::Unpatched) => {}
         Err(e) => return Err(e),
     }
     let placed = place_code(&mut session, pid, Setting::default())?;
@@ -181,16 +181,16 @@ struct Placed {
 }
 
 /// Maps our pages and writes the code, with the setting of a faster run.
-fn place_code(session: &mut Session, pid: i32, speed: Setting) -> Result<Placed, Trouble> {
+fn place_code(session: &mut Session, pid: i32, speed: Setting) -> Result<Placed, TraceError> {
     let maps = Maps::of(pid)?;
     let (vdso, end) = maps.vdso;
     let mut image = vec![0; usize::try_from(end - vdso).unwrap_or_default()];
     session.read(vdso, &mut image)?;
     let plan = own_plan().ok().filter(|plan| plan.fits(&image)).ok_or_else(|| {
-        Trouble::Failed("cannot patch its vDSO; 32-bit programs are not supported".to_owned())
+        TraceError::Failed("cannot patch its vDSO; 32-bit programs are not supported".to_owned())
     })?;
     arch::lead_to_vdso(session, pid, vdso + plan.clock_gettime())?;
-    let no_room = || Trouble::Failed("there is no room near its vDSO".to_owned());
+    let no_room = || TraceError::Failed("there is no room near its vDSO".to_owned());
     let private = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE) as u64;
     let executable = (libc::PROT_READ | libc::PROT_EXEC) as u64;
     let pages = [maps.hole().ok_or_else(no_room)?, PAGES * PAGE, executable, private, u64::MAX, 0];
@@ -210,7 +210,7 @@ impl Placed {
     }
 
     /// Writes the jumps to our code into the vDSO.
-    fn redirect(&self, session: &mut Session) -> Result<(), Trouble> {
+    fn redirect(&self, session: &mut Session) -> Result<(), TraceError> {
         for tid in session.threads().to_vec() {
             session.step_out(tid, |address| self.plan.is_inside(address, self.vdso))?;
         }
@@ -225,7 +225,7 @@ impl Placed {
 }
 
 /// Maps the control page `file` as the second of our pages.
-fn map_control(session: &mut Session, page: u64, file: &Path) -> Result<(), Trouble> {
+fn map_control(session: &mut Session, page: u64, file: &Path) -> Result<(), TraceError> {
     session.write(page + 2 * PAGE, &[file.as_os_str().as_bytes(), b"\0"].concat())?;
     let stack = page + PAGES * PAGE;
     let [failed_step, result] =
@@ -237,17 +237,17 @@ fn map_control(session: &mut Session, page: u64, file: &Path) -> Result<(), Trou
         _ => "unprotect the scratch page next to",
     };
     let error = Errno::from_raw((result as i64).wrapping_neg() as i32);
-    Err(Trouble::Failed(format!("it cannot {action} {}: {error}", file.display())))
+    Err(TraceError::Failed(format!("it cannot {action} {}: {error}", file.display())))
 }
 
 /// Maps the control page `file` in a process that has our pages.
-fn attach_in(session: &mut Session, pid: i32, file: &Path) -> Result<(), Trouble> {
+fn attach_in(session: &mut Session, pid: i32, file: &Path) -> Result<(), TraceError> {
     let (_, page, _) = find_pages(pid)?;
     map_control(session, page, file)
 }
 
 /// Changes a call of a thread in a patched process.
-pub(super) fn retime(tid: i32, call: Call, change: Change) -> Result<Changed, Trouble> {
+pub(super) fn retime(tid: i32, call: Call, change: Change) -> Result<Changed, TraceError> {
     if is_traced() {
         ask(&Request::Retime { tid, call, change })
     } else {
@@ -255,7 +255,7 @@ pub(super) fn retime(tid: i32, call: Call, change: Change) -> Result<Changed, Tr
     }
 }
 
-fn retime_in(session: Session, tid: i32, call: &Call, change: Change) -> Result<Changed, Trouble> {
+fn retime_in(session: Session, tid: i32, call: &Call, change: Change) -> Result<Changed, TraceError> {
     let (vdso, page) = find_patch(tid)?;
     let syscall = vdso + own_plan().map_or(0, Plan::syscall);
     retime::Thread { session, tid, syscall, scratch: page + 2 * PAGE }.change(call, change)
@@ -264,8 +264,8 @@ fn retime_in(session: Session, tid: i32, call: &Call, change: Change) -> Result<
 /// Reads the clocks of a patched process.
 ///
 /// # Errors
-/// [`Trouble::Unpatched`] if it is not patched.
-pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
+/// [`TraceError::Unpatched`] if it is not patched.
+pub(super) fn read(pid: i32) -> Result<Reading, TraceError> {
     find_patch(pid)?;
     if is_traced() {
         ask(&Request::Read { pid })
@@ -275,7 +275,7 @@ pub(super) fn read(pid: i32) -> Result<Reading, Trouble> {
 }
 
 /// Reads the clocks with a stopped thread. `speed`: how the true time of the run differs from the kernel's.
-fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, Trouble> {
+fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, TraceError> {
     // It may have executed another program in the meantime.
     let (vdso, page) = find_patch(pid)?;
     let worker = session.worker()?;
@@ -291,12 +291,12 @@ fn read_in(mut session: Session, pid: i32, speed: Setting) -> Result<Reading, Tr
     let words: Vec<i64> = times.as_chunks::<8>().0.iter().map(|word| i64::from_ne_bytes(*word)).collect();
     let ns: Vec<i64> = words.as_chunks::<2>().0.iter().map(|[s, ns]| s * 1_000_000_000 + ns).collect();
     let &[real_1, real, real_2, mono_1, mono, mono_2] = ns.as_slice() else {
-        return Err(Trouble::Failed("its clock was not read".to_owned()));
+        return Err(TraceError::Failed("its clock was not read".to_owned()));
     };
     // The process and the harness must read the same kernel clock.
     if !(before_ns <= real_1 && real_1 <= real_2 && real_2 <= after_ns) {
         let seen = format!("it read {real_1} and {real_2} between {before_ns} and {after_ns}");
-        return Err(Trouble::Failed(format!("it does not see the harness's clock: {seen}")));
+        return Err(TraceError::Failed(format!("it does not see the harness's clock: {seen}")));
     }
     let off = |skew: Option<Skew>, before: i64, shown: i64, after: i64| {
         let of_run = |ns: i64| ns + skew.map_or(0, |skew| skew.offset_at(ns));

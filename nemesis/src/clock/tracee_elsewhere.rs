@@ -1,14 +1,14 @@
 //! Replaces `tracee.rs` on architectures without a patch.
 
-#[path = "tracee/trouble.rs"]
-mod trouble;
+#[path = "tracee/error.rs"]
+mod error;
 
 use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-pub(super) use self::trouble::Trouble;
+pub(super) use self::error::TraceError;
 use super::deadline::{Call, Change, Changed};
 use super::reading::Reading;
 
@@ -33,20 +33,20 @@ pub(super) fn gate_page() -> Option<u32> {
     None
 }
 
-pub(super) fn retime(_: i32, _: Call, _: Change) -> Result<Changed, Trouble> {
-    Err(Trouble::Failed(WHY.to_owned()))
+pub(super) fn retime(_: i32, _: Call, _: Change) -> Result<Changed, TraceError> {
+    Err(TraceError::Failed(WHY.to_owned()))
 }
 
-pub(super) fn is_patched(_: i32) -> Result<(), Trouble> {
-    Err(Trouble::Unpatched)
+pub(super) fn is_patched(_: i32) -> Result<(), TraceError> {
+    Err(TraceError::Unpatched)
 }
 
-pub(super) fn patch(_: i32, _: &Path) -> Result<Patched, Trouble> {
-    Err(Trouble::Failed(WHY.to_owned()))
+pub(super) fn patch(_: i32, _: &Path) -> Result<Patched, TraceError> {
+    Err(TraceError::Failed(WHY.to_owned()))
 }
 
-pub(super) fn read(_: i32) -> Result<Reading, Trouble> {
-    Err(Trouble::Failed(WHY.to_owned()))
+pub(super) fn read(_: i32) -> Result<Reading, TraceError> {
+    Err(TraceError::Failed(WHY.to_owned()))
 }
 
 pub(super) fn start_tracer(_: u32, _: &dyn Fn(&str)) -> Result<Option<Result<i32, Signal>>, String> {

@@ -11,7 +11,7 @@ use ordeal_core::{ClockOffset, names};
 
 use super::nodes::{Node, members};
 use super::page::Setting;
-use super::tracee::{self, Trouble};
+use super::tracee::{self, TraceError};
 use ordeal_os::mutex::lock;
 
 /// The interval between scans for new processes.
@@ -133,7 +133,7 @@ impl Log {
 
 /// Patches all unpatched processes. Returns how many there were.
 pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
-    let unpatched = |pid| tracee::is_patched(pid) == Err(Trouble::Unpatched);
+    let unpatched = |pid| tracee::is_patched(pid) == Err(TraceError::Unpatched);
     let tried_lately =
         |pid: i32| lock(&log.inner).failed.get(&pid).is_some_and(|(at, _)| at.elapsed() < RETRY_INTERVAL);
     let mut new = members(nodes)?;
@@ -149,8 +149,8 @@ pub(super) fn patch_new(nodes: &[&Node], log: &Log) -> Result<usize, String> {
                 inner.longest_stop = inner.longest_stop.max(done.stopped);
                 inner.failed.remove(&member.pid);
             }
-            Err(Trouble::Gone | Trouble::NoVdso | Trouble::Unpatched) => {}
-            Err(Trouble::Failed(why)) => _ = inner.failed.insert(member.pid, (Instant::now(), why)),
+            Err(TraceError::Gone | TraceError::NoVdso | TraceError::Unpatched) => {}
+            Err(TraceError::Failed(why)) => _ = inner.failed.insert(member.pid, (Instant::now(), why)),
         }
     }
     lock(&log.inner).patched += patched;

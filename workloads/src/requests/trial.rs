@@ -32,21 +32,21 @@ const SILENT_NS: u64 = 3_000_000_000;
 
 /// A request of the file, by its position, with the value of `{{n}}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Step {
+pub(super) struct RequestStep {
     pub(super) request: usize,
     pub(super) n: u32,
 }
 
-impl Step {
+impl RequestStep {
     /// The `{{n}}` of a read before which a key rests, so that faults come between its writes. Its replays rest too.
     const RESTED_N: u32 = 99;
 
     pub(super) fn after_rest(read: usize) -> Self {
-        Step { request: read, n: Step::RESTED_N }
+        RequestStep { request: read, n: RequestStep::RESTED_N }
     }
 
     pub(super) fn follows_rest(self) -> bool {
-        self.n == Step::RESTED_N
+        self.n == RequestStep::RESTED_N
     }
 }
 
@@ -54,9 +54,9 @@ impl Step {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Sequence {
     /// The setup, earlier writes, and the reads from which requests take values.
-    pub(super) lead: Vec<Step>,
+    pub(super) lead: Vec<RequestStep>,
     /// In a replay one after the other, and otherwise at once.
-    pub(super) writes: Vec<Step>,
+    pub(super) writes: Vec<RequestStep>,
 }
 
 /// What a key is for.
@@ -106,7 +106,7 @@ pub(super) struct Invocation {
 /// A request that was sent, and its answer.
 #[derive(Debug)]
 pub(super) struct Exchange {
-    pub(super) step: Step,
+    pub(super) step: RequestStep,
     /// `None`: there was no answer.
     pub(super) status: Option<u16>,
     /// Without the key and without dates. Other text than JSON is an object of its lines, and a page of their tags.
@@ -157,7 +157,7 @@ pub(super) struct Trial {
 
 impl Trial {
     /// Its lead with these writes.
-    pub(super) fn sequence(&self, writes: impl IntoIterator<Item = Step>) -> Sequence {
+    pub(super) fn sequence(&self, writes: impl IntoIterator<Item = RequestStep>) -> Sequence {
         Sequence { lead: self.lead.iter().map(|it| it.step).collect(), writes: writes.into_iter().collect() }
     }
 
@@ -268,7 +268,7 @@ impl Trials {
             }
         }
         let exchange = Exchange {
-            step: Step { request, n: input.n },
+            step: RequestStep { request, n: input.n },
             form,
             status,
             body,

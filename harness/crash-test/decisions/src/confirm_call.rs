@@ -20,7 +20,7 @@
 use ordeal_campaign::{Confirmation, Recurrence, Threshold};
 use serde::{Deserialize, Serialize};
 
-use crate::trial::{CatchUp, Company, HANG, SubjectKind, TrialResult};
+use crate::trial::{CatchUp, HANG, MachineSharing, SubjectKind, TrialResult};
 
 /// The first attempt is one of these.
 const THRESHOLD: Threshold = Threshold { failures: 2, attempts: 4 };
@@ -60,7 +60,7 @@ pub enum Novelty {
 pub struct CallConfirmation {
     attempts: Confirmation,
     /// That of the next attempt.
-    company: Company,
+    sharing: MachineSharing,
     /// Whether an attempt has left files on which the check fails each time.
     #[serde(default)]
     has_left_damage: bool,
@@ -70,7 +70,7 @@ impl Default for CallConfirmation {
     fn default() -> Self {
         CallConfirmation {
             attempts: Confirmation::new(THRESHOLD),
-            company: Company::AmongOthers,
+            sharing: MachineSharing::AmongOthers,
             has_left_damage: false,
         }
     }
@@ -78,8 +78,8 @@ impl Default for CallConfirmation {
 
 impl CallConfirmation {
     /// Whether the next attempt may run beside other trials.
-    pub fn company(self) -> Company {
-        self.company
+    pub fn sharing(self) -> MachineSharing {
+        self.sharing
     }
 
     /// Whether an attempt has ended, so that the next one is a repetition.
@@ -118,11 +118,11 @@ impl CallConfirmation {
         novelty: Novelty,
     ) -> CallVerdict {
         let is_hang = result.symptom().as_deref() == Some(HANG);
-        let has_hung_among_others = is_hang && self.company == Company::AmongOthers;
+        let has_hung_among_others = is_hang && self.sharing == MachineSharing::AmongOthers;
         let had_too_little_time = has_hung_among_others || catch_up == CatchUp::CutShort;
         if had_too_little_time && novelty == Novelty::New {
             self.attempts.add_pass();
-            self.company = if is_hang { Company::Alone } else { Company::AmongOthers };
+            self.sharing = if is_hang { MachineSharing::Alone } else { MachineSharing::AmongOthers };
             return CallVerdict::TooSlow;
         }
 

@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 
 use ordeal_campaign::{Confirmation, Recurrence, Threshold};
 
-use crate::trial::{Company, HANG, StateResult, SubjectKind};
+use crate::trial::{HANG, MachineSharing, StateResult, SubjectKind};
 
 /// A check should depend on nothing but the files, so it must fail each time.
 const OF_COMMANDS: Threshold = Threshold { failures: 3, attempts: 3 };
@@ -70,8 +70,8 @@ impl StateConfirmation {
     }
 
     /// Whether the repetitions may run beside other trials.
-    pub fn company(&self) -> Company {
-        if self.symptoms.contains(HANG) { Company::Alone } else { Company::AmongOthers }
+    pub fn sharing(&self) -> MachineSharing {
+        if self.symptoms.contains(HANG) { MachineSharing::Alone } else { MachineSharing::AmongOthers }
     }
 
     /// Counts one repetition, and applies the table. The driver passes on a hang only if the trial ran alone.

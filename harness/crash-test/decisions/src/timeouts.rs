@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::trial::{CatchUp, Company};
+use crate::trial::{CatchUp, MachineSharing};
 
 /// Among other trials, a start is suspected to hang after this many times the baseline.
 const SUSPECTED_HANG_FACTOR: u32 = 3;
@@ -53,10 +53,10 @@ pub struct LoadTimes {
 
 impl Timeouts {
     /// The time after which a start is taken for a hang.
-    pub fn of_start(&self, company: Company) -> Duration {
-        let factor = match company {
-            Company::AmongOthers => SUSPECTED_HANG_FACTOR,
-            Company::Alone => CONFIRMED_HANG_FACTOR,
+    pub fn of_start(&self, sharing: MachineSharing) -> Duration {
+        let factor = match sharing {
+            MachineSharing::AmongOthers => SUSPECTED_HANG_FACTOR,
+            MachineSharing::Alone => CONFIRMED_HANG_FACTOR,
         };
         self.baseline.max(BASELINE_MIN) * factor
     }
@@ -79,7 +79,8 @@ impl Timeouts {
         expects_hang: bool,
     ) -> LoadTimes {
         let error_time_min = if waits_for_retries { RETRY_TIME_MIN } else { SHORT_ERROR_TIME_MIN };
-        let hang_time_min = if expects_hang { self.of_start(Company::AmongOthers) } else { RETRY_TIME_MIN };
+        let hang_time_min =
+            if expects_hang { self.of_start(MachineSharing::AmongOthers) } else { RETRY_TIME_MIN };
         LoadTimes {
             error_time: (load_time * ERROR_TIME_FACTOR).max(error_time_min),
             load_timeout: (load_time * LOAD_HANG_FACTOR).max(hang_time_min),
@@ -95,7 +96,10 @@ impl Timeouts {
     /// The times of a target's load, which has a fixed length and should go on after the errors. A node that is stuck
     /// at its end is restarted.
     pub fn of_target_load(&self, load_time: Duration) -> LoadTimes {
-        LoadTimes { error_time: load_time / 3, load_timeout: load_time + self.of_start(Company::AmongOthers) }
+        LoadTimes {
+            error_time: load_time / 3,
+            load_timeout: load_time + self.of_start(MachineSharing::AmongOthers),
+        }
     }
 
     /// Whether a start takes a second or more.

@@ -21,7 +21,7 @@ pub enum SubjectKind {
 /// Whether a trial shares the machine. Other trials can make it slow, so only one that runs alone proves a hang.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Company {
+pub enum MachineSharing {
     /// Other trials may run at the same time.
     AmongOthers,
     /// No other trial runs.

@@ -1,4 +1,4 @@
-//! Runs one job as a process, again if trouble of this machine has spoiled it.
+//! Runs one job as a process, again if a problem of this machine has spoiled it.
 
 use std::ffi::OsString;
 use std::fs;
@@ -17,7 +17,7 @@ use ordeal_targets::SAVED_DIR_VARIABLE;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 
-use super::trouble::Trouble;
+use super::machine_problem::MachineProblem;
 use crate::error::{Context, Error, Result};
 use crate::event::{Event, Events};
 use crate::pool::backend::Backend;
@@ -51,7 +51,7 @@ impl Process {
             let code = self.attempt().await;
             remove_inputs(&self.out);
             let is_shortened = deadline::withdraw(&self.out);
-            let Some(trouble) = Trouble::of(&*self.backend, &self.out, code?) else {
+            let Some(problem) = MachineProblem::of(&*self.backend, &self.out, code?) else {
                 return Ok(Exited { out: self.out, is_shortened });
             };
             set_aside(&self.out, &self.events);
@@ -60,12 +60,12 @@ impl Process {
             }
             if attempts == ATTEMPTS_MAX {
                 return Err(Error::Spoiled(format!(
-                    "{trouble}, so {} does not count. {}",
+                    "{problem}, so {} does not count. {}",
                     self.out.display(),
-                    trouble.remedy()
+                    problem.remedy()
                 )));
             }
-            self.events.send(Event::Note(&format!("{trouble}; trying {} again", self.out.display())));
+            self.events.send(Event::Note(&format!("{problem}; trying {} again", self.out.display())));
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }

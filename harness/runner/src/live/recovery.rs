@@ -70,7 +70,7 @@ pub enum Refusal {
     Slow(String),
 }
 
-type Step<'a, T> = BoxFuture<'a, Result<Result<T, Refusal>, RunError>>;
+type RecoveryFuture<'a, T> = BoxFuture<'a, Result<Result<T, Refusal>, RunError>>;
 
 #[allow(clippy::missing_errors_doc, reason = "each step fails if the harness does")]
 impl Recovery {
@@ -183,7 +183,7 @@ impl Recovery {
     }
 
     /// Reads everything once. Returns whether the replicas agree, and have all that was acknowledged.
-    pub fn read(&self) -> Step<'_, bool> {
+    pub fn read(&self) -> RecoveryFuture<'_, bool> {
         Box::pin(async move {
             let cluster = &self.cluster;
             if self.stage == Stage::Serving {
@@ -242,7 +242,7 @@ impl Recovery {
     }
 
     /// Records the end state.
-    pub fn final_reads(&self) -> Step<'_, ()> {
+    pub fn final_reads(&self) -> RecoveryFuture<'_, ()> {
         Box::pin(async move {
             self.cluster.enter(Phase::FinalReads).await?;
             Ok(self.read().await?.map(drop))
@@ -258,7 +258,7 @@ impl Recovery {
     }
 
     /// Tries the workload's final write. Returns the number of attempts.
-    pub fn write(&self) -> Step<'_, u64> {
+    pub fn write(&self) -> RecoveryFuture<'_, u64> {
         Box::pin(async move {
             let deadline = self.cluster.deadline();
             let written = writes::final_write(&self.cluster, &deadline).await?;

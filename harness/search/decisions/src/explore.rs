@@ -11,9 +11,9 @@
 mod arrange;
 mod events;
 pub(crate) mod experience;
+pub(crate) mod feedback;
 mod kinds;
 mod layout;
-pub(crate) mod lesson;
 mod proposal;
 mod settings;
 mod shares;
@@ -32,11 +32,11 @@ use ordeal_nemesis::{Feature, Registry};
 
 pub use self::events::{Cause, Event, Sighting, log_template};
 use self::experience::Experience;
+use self::feedback::RunFeedback;
+pub use self::feedback::RunSummary;
 pub use self::kinds::FaultKind;
 use self::kinds::{draw, make_consistent};
 use self::layout::Pace;
-pub use self::lesson::Lesson;
-use self::lesson::RunFeedback;
 pub use self::proposal::Proposal;
 use self::shares::{TimeShare, TimeShares};
 use self::sweep::{Batch, Sweep, SweepProgress};
@@ -70,7 +70,7 @@ pub struct Explorer {
     sweep: Sweep,
     shares: TimeShares,
     experience: Experience,
-    /// The events in lessons, besides those that the sweep has recorded.
+    /// The events in summaries, besides those that the sweep has recorded.
     events: BTreeSet<Event>,
 }
 
@@ -135,14 +135,14 @@ impl Explorer {
         if proposal.tactic == Tactic::Random {
             proposal.drawn_ms = Variation::new(seed).drawn_ms();
         }
-        self.begin_run(&proposal.lesson_of(&RunFeedback::default()));
+        self.begin_run(&proposal.summary_of(&RunFeedback::default()));
         proposal
     }
 
     /// The proposal for another run of a plan that it has proposed. That counts as a walk.
     pub fn repeat(&mut self, proposal: &Proposal) -> Proposal {
         let repetition = Proposal { tactic: Tactic::Walk, batch: Batch::default(), ..proposal.clone() };
-        self.begin_run(&repetition.lesson_of(&RunFeedback::default()));
+        self.begin_run(&repetition.summary_of(&RunFeedback::default()));
         repetition
     }
 
@@ -267,31 +267,31 @@ impl Explorer {
     }
 
     /// Notes that a run will be made, so that the runs beside it are given other work.
-    fn begin_run(&mut self, lesson: &Lesson) {
-        self.experience.begin_run(lesson);
-        self.shares.begin_run(lesson.tactic);
-        self.sweep.begin_run(&lesson.trials);
+    fn begin_run(&mut self, summary: &RunSummary) {
+        self.experience.begin_run(summary);
+        self.shares.begin_run(summary.tactic);
+        self.sweep.begin_run(&summary.trials);
     }
 
     /// Learns from a run that it has proposed.
-    pub fn observe(&mut self, lesson: &Lesson) {
-        self.events.extend(lesson.events.iter().map(|(event, _)| event.clone()));
-        self.experience.end_run(lesson);
-        self.shares.end_run(lesson.tactic, lesson.work);
-        self.sweep.end_run(lesson);
+    pub fn observe(&mut self, summary: &RunSummary) {
+        self.events.extend(summary.events.iter().map(|(event, _)| event.clone()));
+        self.experience.end_run(summary);
+        self.shares.end_run(summary.tactic, summary.work);
+        self.sweep.end_run(summary);
     }
 
-    /// Learns from all that the driver reports about such a run. Returns the lesson.
-    pub fn learn(&mut self, proposal: &Proposal, feedback: &RunFeedback) -> Lesson {
-        let lesson = proposal.lesson_of(feedback);
-        self.observe(&lesson);
-        lesson
+    /// Learns from all that the driver reports about such a run. Returns the summary.
+    pub fn learn(&mut self, proposal: &Proposal, feedback: &RunFeedback) -> RunSummary {
+        let summary = proposal.summary_of(feedback);
+        self.observe(&summary);
+        summary
     }
 
     /// Learns from a run of an earlier explorer.
-    pub fn recall(&mut self, lesson: &Lesson) {
-        self.begin_run(lesson);
-        self.observe(lesson);
+    pub fn recall(&mut self, summary: &RunSummary) {
+        self.begin_run(summary);
+        self.observe(summary);
     }
 
     /// The number of events that runs have shown, and of those at which a fault was aimed.

@@ -13,7 +13,7 @@ mod violations;
 
 pub use causes::{Cause, Variant, Variants};
 pub use explore::experience::MISSES_MAX;
-pub use explore::lesson::{NewFailure, RunFeedback};
+pub use explore::feedback::{NewFailure, RunFeedback};
 pub use explore::sweep::{PhaseProgress, SweepProgress, Trace, TrialOutcome};
 pub use explore::system::Role;
 pub use explore::walk::UNTRIED_MAX;

@@ -8,7 +8,7 @@ use ordeal_core::{Judgement, Verdict};
 use ordeal_engine::campaign::report::link;
 use ordeal_judge::rules_of;
 use ordeal_report::RunRow;
-use ordeal_search_decisions::explore::Lesson;
+use ordeal_search_decisions::explore::RunSummary;
 use serde::{Deserialize, Serialize};
 
 /// A line lists at most so many anomalies of one name.
@@ -38,8 +38,8 @@ pub struct JournalEntry {
     /// The options and settings of the load that the search has chosen.
     pub(crate) settings: BTreeMap<String, String>,
     /// What the explorer has learned from it; `None` if an earlier command has planned the run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) lesson: Option<Lesson>,
+    #[serde(rename = "lesson", skip_serializing_if = "Option::is_none")]
+    pub(crate) summary: Option<RunSummary>,
 }
 
 /// An anomaly without its evidence.

@@ -14,7 +14,7 @@ use ordeal_engine::stored::programs::starts_only_programs_of;
 use ordeal_nemesis::When;
 use ordeal_planner::{RATE_MIN, RunRequest};
 use ordeal_search_decisions::RunFeedback;
-use ordeal_search_decisions::explore::{Choices, Explorer, Lesson, Proposal, Tactic};
+use ordeal_search_decisions::explore::{Choices, Explorer, Proposal, RunSummary, Tactic};
 use ordeal_targets::Selection;
 use serde::{Deserialize, Serialize};
 
@@ -182,7 +182,7 @@ impl Plans {
     }
 
     /// Tells the explorer what a run has shown. Returns what a later explorer needs to learn the same.
-    pub(crate) fn learn(&mut self, run: &PlannedRun, feedback: &RunFeedback) -> Option<Lesson> {
+    pub(crate) fn learn(&mut self, run: &PlannedRun, feedback: &RunFeedback) -> Option<RunSummary> {
         let proposal = run.proposal.as_ref()?;
         Some(self.explorer.learn(proposal, feedback))
     }

@@ -105,7 +105,7 @@ impl Search<'_> {
             verdict: outcome.judgement.verdict,
             headline: ordeal_report::headline(&outcome.judgement),
             anomalies: journal::anomalies(&outcome.judgement),
-            lesson: self.plans.learn(run, &observed.feedback),
+            summary: self.plans.learn(run, &observed.feedback),
             faults: observed.faults,
             steps: observed.steps,
             run_ms: observed.run_ns / 1_000_000,

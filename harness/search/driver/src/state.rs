@@ -64,8 +64,8 @@ impl<'a> Search<'a> {
         let subject = Box::new(plans.subject(&engine.program));
         let (campaign, entries) =
             Campaign::open(engine, &request.options, empty_results(request, &plans), subject)?;
-        for lesson in entries.iter().filter_map(|entry| entry.lesson.as_ref()) {
-            plans.explorer.recall(lesson);
+        for summary in entries.iter().filter_map(|entry| entry.summary.as_ref()) {
+            plans.explorer.recall(summary);
         }
         let due = &campaign.results.explored.due;
         // No directory is used twice, whatever the journal knows of it.

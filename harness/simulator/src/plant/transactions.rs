@@ -1,7 +1,7 @@
 //! Violations of transactions. Reads after the transaction's own writes to the same object are not changed.
 
 use super::scene::{Change, Scene, UNWRITTEN};
-use crate::operation::{Simulated, Step, What};
+use crate::operation::{Simulated, TransactionStep, What};
 
 /// The last value that a transaction writes to a register.
 fn leaves(op: &Simulated, key: u64) -> Option<i64> {
@@ -14,10 +14,10 @@ fn leaves(op: &Simulated, key: u64) -> Option<i64> {
 /// The reads of a transaction that see the effects of others, each with whether the transaction also writes the same
 /// object, and reads it only once.
 fn outer_reads(op: &Simulated) -> Vec<(usize, bool)> {
-    let writes = |step: &Step| matches!(step.what, What::Write(_) | What::Append(_));
+    let writes = |step: &TransactionStep| matches!(step.what, What::Write(_) | What::Append(_));
     let mut reads = Vec::new();
     for (i, step) in op.steps.iter().enumerate() {
-        let same = |other: &&Step| other.key == step.key;
+        let same = |other: &&TransactionStep| other.key == step.key;
         let overwritten = op.steps[..i].iter().filter(same).any(writes);
         if op.is_ok() && !writes(step) && !overwritten {
             let mut others = op.steps.iter().filter(same);

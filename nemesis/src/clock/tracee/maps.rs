@@ -1,6 +1,6 @@
 //! Finds the vDSO of a process, and room for our pages near it.
 
-use super::Trouble;
+use super::TraceError;
 use super::arch::{PAGE, REACH};
 
 /// Our pages: code, control, scratch.
@@ -18,8 +18,8 @@ pub(super) struct Maps {
 }
 
 impl Maps {
-    pub(super) fn of(pid: i32) -> Result<Self, Trouble> {
-        let text = std::fs::read(format!("/proc/{pid}/maps")).map_err(Trouble::from)?;
+    pub(super) fn of(pid: i32) -> Result<Self, TraceError> {
+        let text = std::fs::read(format!("/proc/{pid}/maps")).map_err(TraceError::from)?;
         let (mut ranges, mut vdso, mut stack) = (Vec::new(), None, None);
         for line in String::from_utf8_lossy(&text).lines() {
             let range = line.split(' ').next().and_then(|range| {
@@ -27,7 +27,7 @@ impl Maps {
                 Some((u64::from_str_radix(from, 16).ok()?, u64::from_str_radix(to, 16).ok()?))
             });
             let range =
-                range.ok_or_else(|| Trouble::Failed(format!("cannot parse its memory map: {line}")))?;
+                range.ok_or_else(|| TraceError::Failed(format!("cannot parse its memory map: {line}")))?;
             if line.ends_with(" [vdso]") {
                 vdso = Some(range);
             }
@@ -36,7 +36,7 @@ impl Maps {
             }
             ranges.push(range);
         }
-        Ok(Maps { ranges, stack, vdso: vdso.ok_or(Trouble::NoVdso)? })
+        Ok(Maps { ranges, stack, vdso: vdso.ok_or(TraceError::NoVdso)? })
     }
 
     /// A free address near the vDSO with room for our pages and some spare ones, preferably below it.

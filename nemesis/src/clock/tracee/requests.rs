@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::Trouble;
+use super::TraceError;
 use crate::clock::deadline::{Call, Change};
 use crate::kernel::tracer_call::{self, Message};
 
@@ -21,7 +21,7 @@ pub(super) enum Request {
 }
 
 /// Asks the tracer, and waits for its answer.
-pub(super) fn ask<T: DeserializeOwned>(request: &Request) -> Result<T, Trouble> {
+pub(super) fn ask<T: DeserializeOwned>(request: &Request) -> Result<T, TraceError> {
     tracer_call::send(&Message::Clock(request))
-        .map_err(|e| Trouble::Failed(format!("cannot ask the tracer: {e}")))?
+        .map_err(|e| TraceError::Failed(format!("cannot ask the tracer: {e}")))?
 }

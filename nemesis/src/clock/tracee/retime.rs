@@ -7,9 +7,9 @@
 use nix::libc;
 
 use super::arch;
+use super::error::TraceError;
 use super::session::Session;
 use super::sys::{self, RESTART, RESTART_ALWAYS, RESUME};
-use super::trouble::Trouble;
 use crate::clock::deadline::{Call, Change, Changed, Times, timespec};
 use crate::clock::reading::{ClockId, now_ns};
 
@@ -23,7 +23,7 @@ pub(super) struct Thread {
 }
 
 impl Thread {
-    pub(super) fn change(&mut self, call: &Call, change: Change) -> Result<Changed, Trouble> {
+    pub(super) fn change(&mut self, call: &Call, change: Change) -> Result<Changed, TraceError> {
         match change {
             Change::Make { given, clock, deadline_ns } => {
                 self.make(call, given, ClockId::from_raw(clock), deadline_ns)
@@ -46,7 +46,7 @@ impl Thread {
         given: Times,
         clock: ClockId,
         deadline_ns: i64,
-    ) -> Result<Changed, Trouble> {
+    ) -> Result<Changed, TraceError> {
         let mut registers = self.session.take_over(self.tid)?;
         // A signal may have ended the call, and the thread may have made another.
         if !arch::was_suspended_in(&registers, call) || call.times(self.tid)? != Some(given) {
@@ -73,14 +73,14 @@ impl Thread {
     }
 
     /// The kernel itself begins those calls again that it cannot resume.
-    fn restart(&mut self, call: &Call) -> Result<(), Trouble> {
+    fn restart(&mut self, call: &Call) -> Result<(), TraceError> {
         let mut registers = self.session.take_over(self.tid)?;
         arch::begin_again(&mut registers, call);
         Ok(sys::set_registers(self.tid, &registers)?)
     }
 
     /// The filter does not see it if a timer is deleted, or set to a duration. So this compares its next expiry.
-    fn is_armed(&mut self, call: &Call, armed: Times, clock: ClockId) -> Result<bool, Trouble> {
+    fn is_armed(&mut self, call: &Call, armed: Times, clock: ClockId) -> Result<bool, TraceError> {
         let is_posix = call.number == libc::SYS_timer_settime;
         let get = if is_posix { libc::SYS_timer_gettime } else { libc::SYS_timerfd_gettime };
         let before_ns = now_ns(clock);
@@ -97,7 +97,7 @@ impl Thread {
         Ok(left.interval_ns == armed.interval_ns && (0..=took_ns).contains(&asked_after_ns))
     }
 
-    fn attempt(&mut self, mut call: Call, times: Times) -> Result<i64, Trouble> {
+    fn attempt(&mut self, mut call: Call, times: Times) -> Result<i64, TraceError> {
         self.session.write(self.scratch, &[times.interval_ns, times.value_ns].map(timespec).concat())?;
         call.args[call.pointer()] = self.scratch + call.unused_bytes() as u64;
         self.session.attempt(self.tid, self.syscall, call.number, call.args)

@@ -14,7 +14,7 @@ use nix::libc;
 
 use super::stops::{resume, until_trap, without_signals};
 use super::sys::{self, Registers, Request, Stop, trace};
-use super::{Trouble, arch};
+use super::{TraceError, arch};
 use crate::clock::filter::INJECTED;
 use crate::kernel::processes::thread_stat;
 
@@ -33,7 +33,7 @@ pub(super) struct Session {
 
 impl Session {
     /// Stops every thread of the process. The session must be dropped in the thread that started it.
-    pub(super) fn all(pid: i32) -> Result<Self, Trouble> {
+    pub(super) fn all(pid: i32) -> Result<Self, TraceError> {
         let mut session = Session::new(pid)?;
         let mut known = BTreeSet::new();
         // Running threads may start others, until all are stopped.
@@ -49,11 +49,11 @@ impl Session {
             }
             known.extend(fresh);
         }
-        if session.threads.is_empty() { Err(Trouble::Gone) } else { Ok(session) }
+        if session.threads.is_empty() { Err(TraceError::Gone) } else { Ok(session) }
     }
 
     /// Stops the first of these threads of the process that still exists.
-    pub(super) fn one(pid: i32, threads: &[i32]) -> Result<Self, Trouble> {
+    pub(super) fn one(pid: i32, threads: &[i32]) -> Result<Self, TraceError> {
         let mut session = Session::new(pid)?;
         for &tid in threads {
             if let Some(tid) = seize(tid)? {
@@ -63,25 +63,25 @@ impl Session {
                 return Ok(session);
             }
         }
-        Err(Trouble::Gone)
+        Err(TraceError::Gone)
     }
 
     /// Uses a thread that has stopped for the tracer of a faster run. It continues afterwards with this signal or 0, also
     /// after an error.
-    pub(super) fn of_tracer(tid: i32, signal: i32) -> Result<Self, Trouble> {
+    pub(super) fn of_tracer(tid: i32, signal: i32) -> Result<Self, TraceError> {
         let mut session = Session::new(tid).inspect_err(|_| resume(tid, signal))?;
         session.threads.push(tid);
         session.for_tracer = Some(signal);
         Ok(session)
     }
 
-    fn new(pid: i32) -> Result<Self, Trouble> {
+    fn new(pid: i32) -> Result<Self, TraceError> {
         let memory = OpenOptions::new().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         Ok(Session { threads: Vec::new(), taken_over: BTreeSet::new(), memory, for_tracer: None })
     }
 
     /// Waits until a seized thread has stopped because of the interrupt, and delivers the signals that come first.
-    fn settle(&mut self, tid: i32) -> Result<(), Trouble> {
+    fn settle(&mut self, tid: i32) -> Result<(), TraceError> {
         let deadline = Instant::now() + STOP_TIMEOUT;
         loop {
             match sys::wait(tid, deadline) {
@@ -95,11 +95,11 @@ impl Session {
                     Err(e) => return Err(e.into()),
                 },
                 Ok(None) => {
-                    return Err(Trouble::Failed(format!(
+                    return Err(TraceError::Failed(format!(
                         "its thread {tid} did not stop within {STOP_TIMEOUT:?}"
                     )));
                 }
-                Err(Trouble::Gone) => return Ok(()),
+                Err(TraceError::Gone) => return Ok(()),
                 Err(e) => return Err(e),
             }
         }
@@ -111,17 +111,17 @@ impl Session {
     }
 
     /// The thread that runs our code, preferably one in a system call.
-    pub(super) fn worker(&self) -> Result<i32, Trouble> {
+    pub(super) fn worker(&self) -> Result<i32, TraceError> {
         let worker = self.threads.iter().find(|tid| arch::is_in_call(**tid)).or_else(|| self.threads.first());
-        worker.copied().ok_or(Trouble::Gone)
+        worker.copied().ok_or(TraceError::Gone)
     }
 
-    pub(super) fn read(&self, address: u64, bytes: &mut [u8]) -> Result<(), Trouble> {
-        self.memory.read_exact_at(bytes, address).map_err(Trouble::from)
+    pub(super) fn read(&self, address: u64, bytes: &mut [u8]) -> Result<(), TraceError> {
+        self.memory.read_exact_at(bytes, address).map_err(TraceError::from)
     }
 
     /// Writes, even to protected memory.
-    pub(super) fn write(&self, address: u64, bytes: &[u8]) -> Result<(), Trouble> {
+    pub(super) fn write(&self, address: u64, bytes: &[u8]) -> Result<(), TraceError> {
         match self.memory.write_all_at(bytes, address) {
             Ok(()) => Ok(()),
             // Some kernels only permit this by ptrace.
@@ -136,7 +136,7 @@ impl Session {
         syscall: u64,
         number: i64,
         args: [u64; 6],
-    ) -> Result<u64, Trouble> {
+    ) -> Result<u64, TraceError> {
         let result = self.run(tid, |own| {
             sys::set_registers(tid, &arch::for_call(own, syscall, number, args))?;
             until_trap(tid, Request::Step)?;
@@ -155,7 +155,7 @@ impl Session {
         syscall: u64,
         number: i64,
         mut args: [u64; 6],
-    ) -> Result<i64, Trouble> {
+    ) -> Result<i64, TraceError> {
         args[5] = u64::from(INJECTED) << 32 | u64::from(args[5] as u32);
         self.run(tid, |own| {
             sys::set_registers(tid, &arch::for_call(own, syscall, number, args))?;
@@ -171,7 +171,7 @@ impl Session {
         code: u64,
         stack: u64,
         inputs: [u64; 2],
-    ) -> Result<[u64; 2], Trouble> {
+    ) -> Result<[u64; 2], TraceError> {
         self.run(tid, |own| {
             sys::set_registers(tid, &arch::for_code(own, code, stack, inputs))?;
             until_trap(tid, Request::Continue)?;
@@ -180,7 +180,7 @@ impl Session {
     }
 
     /// Single-steps a thread until its instruction pointer is no longer `inside`.
-    pub(super) fn step_out(&mut self, tid: i32, inside: impl Fn(u64) -> bool) -> Result<(), Trouble> {
+    pub(super) fn step_out(&mut self, tid: i32, inside: impl Fn(u64) -> bool) -> Result<(), TraceError> {
         const STEPS_MAX: usize = 256;
         for _ in 0..STEPS_MAX {
             if !inside(arch::next_instruction(&sys::registers(tid)?)) {
@@ -188,11 +188,11 @@ impl Session {
             }
             without_signals(tid, || until_trap(tid, Request::Step))?;
         }
-        Err(Trouble::Failed(format!("its thread {tid} did not leave the code that it must not be in")))
+        Err(TraceError::Failed(format!("its thread {tid} did not leave the code that it must not be in")))
     }
 
     /// The registers of a thread, in order to change them.
-    pub(super) fn take_over(&mut self, tid: i32) -> Result<Registers, Trouble> {
+    pub(super) fn take_over(&mut self, tid: i32) -> Result<Registers, TraceError> {
         if self.taken_over.insert(tid) {
             arch::take_over(tid)?;
         }
@@ -203,8 +203,8 @@ impl Session {
     fn run<T>(
         &mut self,
         tid: i32,
-        work: impl FnOnce(&Registers) -> Result<T, Trouble>,
-    ) -> Result<T, Trouble> {
+        work: impl FnOnce(&Registers) -> Result<T, TraceError>,
+    ) -> Result<T, TraceError> {
         let own = self.take_over(tid)?;
         without_signals(tid, || {
             let done = arch::keeping_vectors(tid, || work(&own));
@@ -229,7 +229,7 @@ impl Drop for Session {
 
 /// The live threads of a process, first those that sleep in a system call: they can't be in the middle of code that must
 /// not be interrupted.
-pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
+pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, TraceError> {
     let with_state = threads(pid)?.into_iter().filter_map(|tid| Some((tid, thread_stat(pid, tid)?.state)));
     let (sleeping, others): (Vec<_>, Vec<_>) =
         with_state.filter(|(_, state)| !matches!(state, 'Z' | 'X')).partition(|(_, state)| *state == 'S');
@@ -237,19 +237,19 @@ pub(super) fn sleeping_first(pid: i32) -> Result<Vec<i32>, Trouble> {
 }
 
 /// Starts to trace a thread and interrupts it; `None` if it has exited.
-fn seize(tid: i32) -> Result<Option<i32>, Trouble> {
+fn seize(tid: i32) -> Result<Option<i32>, TraceError> {
     let seized = trace(Request::Seize, tid, libc::PTRACE_O_TRACESYSGOOD as usize)
         .and_then(|()| trace(Request::Interrupt, tid, 0));
     match seized {
         Ok(()) => Ok(Some(tid)),
         Err(Errno::ESRCH) => Ok(None),
         Err(Errno::EPERM) if matches!(state_of(tid), None | Some('Z' | 'X')) => Ok(None),
-        Err(e) => Err(Trouble::Failed(format!("cannot trace its thread {tid}: {e}"))),
+        Err(e) => Err(TraceError::Failed(format!("cannot trace its thread {tid}: {e}"))),
     }
 }
 
-fn threads(pid: i32) -> Result<Vec<i32>, Trouble> {
-    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).map_err(Trouble::from)?;
+fn threads(pid: i32) -> Result<Vec<i32>, TraceError> {
+    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).map_err(TraceError::from)?;
     Ok(tasks.filter_map(|task| task.ok()?.file_name().to_str()?.parse().ok()).collect())
 }
 

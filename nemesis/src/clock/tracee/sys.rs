@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
-use super::Trouble;
+use super::TraceError;
 use crate::kernel::processes::{has_begun_exit, thread_stat};
 
 pub(super) type Registers = libc::user_regs_struct;
@@ -156,8 +156,8 @@ pub(super) fn wait_for_any() -> Result<(i32, c_int), Errno> {
 /// Waits until the thread has stopped. `None`: it had not by the deadline.
 ///
 /// # Errors
-/// [`Trouble::Gone`] if it has exited.
-pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble> {
+/// [`TraceError::Gone`] if it has exited.
+pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, TraceError> {
     let start = Instant::now();
     loop {
         let mut status = 0;
@@ -165,19 +165,19 @@ pub(super) fn wait(tid: i32, deadline: Instant) -> Result<Option<Stop>, Trouble>
         let waited = unsafe { libc::waitpid(tid, &raw mut status, libc::__WALL | libc::WNOHANG) };
         match Errno::result(waited) {
             Ok(0) => {}
-            Ok(_) if !libc::WIFSTOPPED(status) => return Err(Trouble::Gone),
+            Ok(_) if !libc::WIFSTOPPED(status) => return Err(TraceError::Gone),
             Ok(_) if status >> 16 == libc::PTRACE_EVENT_STOP => return Ok(Some(Stop::Event)),
             Ok(_) => return Ok(Some(Stop::Signal(libc::WSTOPSIG(status)))),
             Err(Errno::EINTR) => continue,
             // It is not, or no longer, our tracee.
-            Err(_) => return Err(Trouble::Gone),
+            Err(_) => return Err(TraceError::Gone),
         }
         if Instant::now() >= deadline {
             return Ok(None);
         }
         match start.elapsed() < SPIN {
             true => std::thread::yield_now(),
-            false if is_exiting(tid) => return Err(Trouble::Gone),
+            false if is_exiting(tid) => return Err(TraceError::Gone),
             false => std::thread::sleep(POLL),
         }
     }
@@ -213,7 +213,7 @@ mod tests {
         if !is_traced {
             ordeal_testing::skip("this machine does not permit ptrace");
         }
-        assert_eq!(ends, [Err(Trouble::Gone), Err(Trouble::Gone)]);
+        assert_eq!(ends, [Err(TraceError::Gone), Err(TraceError::Gone)]);
         // A thread that was still exiting is waited for when this one ends.
         _ = child.try_wait();
     }

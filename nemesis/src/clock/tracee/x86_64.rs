@@ -9,10 +9,10 @@ pub(super) use self::code::{PAGE, functions};
 pub(super) use self::hook::{Hook, JUMP_BYTES, REACH, jump_target};
 pub(in crate::clock) use self::thread::*;
 pub(in crate::clock) use self::tracer::{gate_page, start as start_tracer};
-use super::Trouble;
+use super::TraceError;
 use super::session::Session;
 
 /// Programs find the vDSO's functions by themselves.
-pub(super) fn lead_to_vdso(_: &Session, _: i32, _: u64) -> Result<(), Trouble> {
+pub(super) fn lead_to_vdso(_: &Session, _: i32, _: u64) -> Result<(), TraceError> {
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::clock::faster::Speed;
 use crate::clock::nodes::{Node, Unfollowed, is_alive, name_of};
 use crate::clock::page::{MONOTONIC_CLOCKS, WALL_CLOCKS};
 use crate::clock::reading::{ClockId, now_ns};
-use crate::clock::tracee::{self, Trouble};
+use crate::clock::tracee::{self, TraceError};
 
 /// How long before the kernel would end a wait too early it begins again. Doing that at once would keep all waiting
 /// threads busy during a strobe.
@@ -96,27 +96,27 @@ impl<'n> Follower<'n> {
         };
         // Tracing ends the suspension. Unless the call was made for it, the thread then makes it again.
         let has_proceeded = listener.proceed(&suspended);
-        let Err(trouble) = done else { return };
+        let Err(error) = done else { return };
         if !has_proceeded {
             self.failures.insert(tid, failures + 1);
         }
         // The proof finds programs without the patch.
         if (has_proceeded || failures + 1 == FAILURES_MAX) && !is_first {
-            self.give_up(tid, trouble);
+            self.give_up(tid, error);
         }
     }
 
-    fn patch(&self, tid: i32) -> Result<(), Trouble> {
+    fn patch(&self, tid: i32) -> Result<(), TraceError> {
         match tracee::is_patched(tid) {
-            Err(Trouble::Unpatched) => self.node.trace(|| tracee::patch(tid, &self.node.file)).map(drop),
+            Err(TraceError::Unpatched) => self.node.trace(|| tracee::patch(tid, &self.node.file)).map(drop),
             known => known,
         }
     }
 
-    fn begin(&mut self, tid: i32, call: Call) -> Result<(), Trouble> {
+    fn begin(&mut self, tid: i32, call: Call) -> Result<(), TraceError> {
         let waiter = match call.sets_timer() {
             true => {
-                let pid = Status::of(tid).and_then(|status| status.number("Tgid")).ok_or(Trouble::Gone)?;
+                let pid = Status::of(tid).and_then(|status| status.number("Tgid")).ok_or(TraceError::Gone)?;
                 Waiter::Timer { pid, call: call.number, id: call.args[0] as i32 }
             }
             false => Waiter::Thread(tid),
@@ -235,16 +235,16 @@ impl<'n> Follower<'n> {
                 self.deadlines.insert(waiter, Deadline { armed, ..deadline });
             }
             Ok(_) => {}
-            Err(trouble) => self.give_up(tid, trouble),
+            Err(error) => self.give_up(tid, error),
         }
     }
 
-    fn change(&self, tid: i32, call: Call, change: Change) -> Result<Changed, Trouble> {
+    fn change(&self, tid: i32, call: Call, change: Change) -> Result<Changed, TraceError> {
         self.node.trace(|| tracee::retime(tid, call, change))
     }
 
-    fn give_up(&self, tid: i32, trouble: Trouble) {
-        if let (Trouble::Failed(why), true) = (trouble, is_alive(tid)) {
+    fn give_up(&self, tid: i32, error: TraceError) {
+        if let (TraceError::Failed(why), true) = (error, is_alive(tid)) {
             self.node.note(Unfollowed::Untraceable { program: name_of(tid), why });
         }
     }

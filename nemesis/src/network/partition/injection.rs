@@ -8,7 +8,7 @@ use ordeal_core::{End, LinkRule, Probe, Reach};
 use serde_json::{Value, json};
 
 use super::groups::{self, Traffic};
-use super::iptables::{self, Chains, Family, Manner, Rules};
+use super::iptables::{self, Chains, Family, PacketFilter, Rules};
 use super::variants::{Style, Variant};
 use super::{built_in, probe, stages};
 use crate::fault::in_force::{InForce, PARTITION};
@@ -33,7 +33,7 @@ pub(crate) struct CutLinks {
     cuts: Links,
     /// Links that were cut before, and have not been proved to work again.
     healing: Links,
-    manner: Manner,
+    filter: PacketFilter,
     /// The order in which nodes are reconnected one by one, if they are.
     back: Option<Vec<usize>>,
     /// Whether all steps so far were proved.
@@ -60,8 +60,10 @@ impl CutLinks {
             return Err(format!("`reject` needs iptables: {why}; leave it out").into());
         }
         let sockets = Sockets::cached(&mut self.sockets, site.cluster)?;
-        self.manner =
-            Manner { reject: variant.reject, ports: variant.port.map(|port| [port.get(), sockets.port()]) };
+        self.filter = PacketFilter {
+            reject: variant.reject,
+            ports: variant.port.map(|port| [port.get(), sockets.port()]),
+        };
         // iptables drops answers to clients before a tap sees them, so their requests stand for them.
         let requests = cuts.iter().filter(|link| link.1 == End::Clients).map(|&(from, to)| (to, from));
         self.tap = Some(Tap::open(&sockets, cuts.iter().copied().chain(requests).collect(), variant.port));
@@ -164,7 +166,7 @@ impl CutLinks {
         self.healing.extend(self.cuts.iter().chain(cuts));
         if let Some(program) = self.rules(site) {
             let cuts = Some(cuts).filter(|cuts| !cuts.is_empty()).zip(self.sockets.as_deref());
-            let rules = Rules { program, chain, cuts, manner: self.manner };
+            let rules = Rules { program, chain, cuts, filter: self.filter };
             let (ipv4, ipv6) = tokio::join!(
                 self.ipv4.replace(Family::V4, &rules, site.cluster),
                 self.ipv6.replace(Family::V6, &rules, site.cluster)
@@ -172,13 +174,13 @@ impl CutLinks {
             ipv4.and(ipv6)?;
             if let Some(why) = self.ipv4.unusable() {
                 self.ipv6.replace(Family::V6, &Rules { cuts: None, ..rules }, site.cluster).await?;
-                if self.manner.reject {
+                if self.filter.reject {
                     return Err(why.to_owned());
                 }
             }
         }
         if self.rules(site).is_none() {
-            built_in::cut_links(site.cluster, site.in_force, chain, cuts, self.manner.ports)?;
+            built_in::cut_links(site.cluster, site.in_force, chain, cuts, self.filter.ports)?;
         }
         self.healing.retain(|link| !cuts.contains(link));
         self.cuts.clone_from(cuts);
@@ -239,7 +241,7 @@ impl Injection for CutLinks {
             round.proved = false;
             round.seen["error"] = json!(NOT_IN_USE);
         }
-        if self.manner.ports.is_some() && round.proved {
+        if self.filter.ports.is_some() && round.proved {
             // It has no cuts, and opens sockets of its own.
             let elsewhere = CutLinks::default()
                 .with_sockets(site, |sockets, in_force| {
@@ -253,7 +255,7 @@ impl Injection for CutLinks {
                 };
             }
         }
-        if self.manner.reject && !self.cuts.is_empty() {
+        if self.filter.reject && !self.cuts.is_empty() {
             let cuts = self.cuts.clone();
             let refusals = self
                 .with_sockets(site, move |sockets, in_force| probe::refusals(sockets, in_force, &cuts))

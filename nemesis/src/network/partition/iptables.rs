@@ -43,7 +43,7 @@ pub(crate) enum Family {
 
 /// Which packets of a link are stopped, and how.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Manner {
+pub(crate) struct PacketFilter {
     pub(crate) reject: bool,
     /// The port of the system, and that of the probe.
     pub(crate) ports: Option<[u16; 2]>,
@@ -66,7 +66,7 @@ pub(crate) struct Rules<'a> {
     pub(crate) chain: &'a str,
     /// The links to cut, and the sockets that know their addresses; `None` for no cuts.
     pub(crate) cuts: Option<(&'a Links, &'a Sockets)>,
-    pub(crate) manner: Manner,
+    pub(crate) filter: PacketFilter,
 }
 
 impl Chains {
@@ -104,7 +104,7 @@ impl Rules<'_> {
     async fn load(&self, family: Family, cluster: &dyn Cluster, hook: bool) -> Result<(), String> {
         let nodes = (0..cluster.spec().nodes.len()).map(End::Node);
         let scripts =
-            nodes.map(|node| script(self.chain, family, &self.stops(family, node), self.manner, hook));
+            nodes.map(|node| script(self.chain, family, &self.stops(family, node), self.filter, hook));
         let program = match family {
             Family::V4 => self.program.to_owned(),
             Family::V6 => {
@@ -151,7 +151,7 @@ fn script(
     chain: &str,
     family: Family,
     stopped: &[Stop],
-    Manner { reject, ports }: Manner,
+    PacketFilter { reject, ports }: PacketFilter,
     hook: bool,
 ) -> String {
     let outgoing = format!("{chain}-OUT");
@@ -241,18 +241,18 @@ mod tests {
     fn the_chains_are_emptied_hooked_once_and_filled() {
         let stopped = [Stop::From([10, 78, 0, 1].into()), Stop::To([10, 78, 0, 254].into())];
         assert_eq!(
-            script(CHAIN, Family::V4, &stopped, Manner::default(), true),
+            script(CHAIN, Family::V4, &stopped, PacketFilter::default(), true),
             "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\n-A INPUT -j ORDEAL\n-A OUTPUT -j ORDEAL-OUT\n\
              -A ORDEAL -s 10.78.0.1 -j DROP\n-A ORDEAL-OUT -d 10.78.0.254 -j DROP\nCOMMIT\n"
         );
         let empty = "*filter\n:ORDEAL - [0:0]\n:ORDEAL-OUT - [0:0]\nCOMMIT\n";
-        assert_eq!(script(CHAIN, Family::V6, &[], Manner::default(), false), empty);
+        assert_eq!(script(CHAIN, Family::V6, &[], PacketFilter::default(), false), empty);
     }
 
     #[test]
     fn answers_pass_before_anything_is_rejected() {
-        let manner = Manner { reject: true, ports: None };
-        let script = script(CHAIN, Family::V4, &[Stop::From([10, 78, 0, 1].into())], manner, false);
+        let filter = PacketFilter { reject: true, ports: None };
+        let script = script(CHAIN, Family::V4, &[Stop::From([10, 78, 0, 1].into())], filter, false);
         let at = |text: &str| script.find(text).unwrap_or_else(|| panic!("{text} is missing in {script}"));
         let tcp = at("-A ORDEAL -s 10.78.0.1 -p tcp -j REJECT --reject-with tcp-reset\n");
         assert!(at("-A ORDEAL -p tcp --tcp-flags RST RST -j RETURN\n") < tcp);

@@ -71,7 +71,7 @@ pub(crate) enum Refusal {
 }
 
 /// The result of a step; a rejected one changes nothing.
-pub(crate) type Step<T> = Result<Result<T, Refusal>, StoreError>;
+pub(crate) type LedgerResult<T> = Result<Result<T, Refusal>, StoreError>;
 
 /// The result of [`transfer`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ pub(crate) enum Outcome {
 }
 
 /// Opens an account. A retry with the same balance returns the account as it was opened.
-pub(crate) fn open(rows: &mut dyn Rows, part: Part, id: &Id, balance: i64) -> Step<Account> {
+pub(crate) fn open(rows: &mut dyn Rows, part: Part, id: &Id, balance: i64) -> LedgerResult<Account> {
     if !serves(rows, part, None)? {
         return Ok(Err(Refusal::NotServed));
     }
@@ -139,7 +139,12 @@ pub(crate) fn open(rows: &mut dyn Rows, part: Part, id: &Id, balance: i64) -> St
 }
 
 /// Reads an account.
-pub(crate) fn read(rows: &dyn ReadRows, part: Part, id: &Id, bug: Option<Bug>) -> Step<Option<Account>> {
+pub(crate) fn read(
+    rows: &dyn ReadRows,
+    part: Part,
+    id: &Id,
+    bug: Option<Bug>,
+) -> LedgerResult<Option<Account>> {
     if !readable(rows, part, bug)? {
         return Ok(Err(Refusal::NotServed));
     }
@@ -151,7 +156,7 @@ pub(crate) fn read(rows: &dyn ReadRows, part: Part, id: &Id, bug: Option<Bug>) -
 }
 
 /// Reads an account to change it: this node must serve its partition, and no transfer may have locked it.
-fn unlocked(rows: &dyn Rows, part: Part, id: &Id, bug: Option<Bug>) -> Step<Account> {
+fn unlocked(rows: &dyn Rows, part: Part, id: &Id, bug: Option<Bug>) -> LedgerResult<Account> {
     if !serves(rows, part, bug)? {
         return Ok(Err(Refusal::NotServed));
     }
@@ -180,7 +185,7 @@ pub(crate) fn transfer(
     to: Location,
     here: usize,
     bug: Option<Bug>,
-) -> Step<Begun> {
+) -> LedgerResult<Begun> {
     if !serves(rows, from, bug)? {
         return Ok(Err(Refusal::NotServed));
     }
@@ -224,7 +229,7 @@ pub(crate) fn prepare(
     account: &Id,
     amount: i64,
     bug: Option<Bug>,
-) -> Step<Account> {
+) -> LedgerResult<Account> {
     let payee = unlocked(rows, part, account, bug)?;
     let paid = match payee.and_then(|payee| add(payee, amount)) {
         Ok(paid) => paid,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use crate::protocol::{Round, Step};
+use crate::protocol::{Round, RoundState};
 use crate::replicas::{ReplicaError, Replicas};
 
 /// Not enough replicas answered.
@@ -56,22 +56,22 @@ impl Replicas {
         drop(sender);
         let mut step = round.step();
         let mut in_time = true;
-        while step == Step::Wait && in_time {
+        while step == RoundState::Wait && in_time {
             step = match timeout_at(deadline, late.recv()).await {
                 Ok(Some((node, Ok(answer)))) => round.answer(node, answer),
                 Ok(Some((node, Err(why)))) => {
                     tracing::debug!(node, %why, "a replica did not answer");
                     round.fail(node)
                 }
-                Ok(None) => Step::Failed,
+                Ok(None) => RoundState::Failed,
                 Err(_) => {
                     in_time = false;
-                    Step::Wait
+                    RoundState::Wait
                 }
             };
         }
         let answers = round.into_answers();
-        if step == Step::Enough {
+        if step == RoundState::Enough {
             return Ok(Gathered { answers, late });
         }
         Err(NoQuorum { answered: answers.len(), need, late: !in_time })

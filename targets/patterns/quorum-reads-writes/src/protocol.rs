@@ -203,7 +203,7 @@ pub(crate) struct Round<T> {
 
 /// The state of a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum RoundState {
     /// More answers are needed and still possible.
     Wait,
     /// Enough nodes have answered.
@@ -219,7 +219,7 @@ impl<T> Round<T> {
     }
 
     /// Adds an answer. Further answers of the same node are ignored.
-    pub(crate) fn answer(&mut self, node: usize, answer: T) -> Step {
+    pub(crate) fn answer(&mut self, node: usize, answer: T) -> RoundState {
         if std::mem::take(&mut self.open[node]) {
             self.answers.push((node, answer));
         }
@@ -227,20 +227,20 @@ impl<T> Round<T> {
     }
 
     /// Records that this node will not answer.
-    pub(crate) fn fail(&mut self, node: usize) -> Step {
+    pub(crate) fn fail(&mut self, node: usize) -> RoundState {
         self.open[node] = false;
         self.step()
     }
 
     /// The state of the round.
-    pub(crate) fn step(&self) -> Step {
+    pub(crate) fn step(&self) -> RoundState {
         let open = self.open.iter().filter(|open| **open).count();
         if self.answers.len() >= self.need {
-            Step::Enough
+            RoundState::Enough
         } else if self.answers.len() + open < self.need {
-            Step::Failed
+            RoundState::Failed
         } else {
-            Step::Wait
+            RoundState::Wait
         }
     }
 

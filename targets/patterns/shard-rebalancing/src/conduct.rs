@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::bugs::Bug;
 use crate::held::{Held, Order, Record, State};
 use crate::key::Key;
-use crate::routing::{Change, FIRST_EPOCH, Routing, Shard, ShardId, Step};
+use crate::routing::{Change, ChangeStep, FIRST_EPOCH, Routing, Shard, ShardId};
 
 /// Once a copy lacks at most this many customers the source is frozen, and one more round completes the copy.
 const CAUGHT_UP: u64 = 16;
@@ -47,13 +47,13 @@ pub(crate) fn orders(routing: &Routing, reports: &Reports, bug: Option<Bug>) -> 
     };
     let delete = |node: &String| (node.clone(), Order::Delete { shard: id, epoch: shard.epoch });
     match &change.step {
-        Step::Splitting { right } => {
+        ChangeStep::Splitting { right } => {
             let at = routing.shards.get(right).and_then(|right| right.range.from.clone());
             let split = |at| Order::Split { shard: id, right: *right, at, epoch: shard.epoch };
             at.map(|at| (owner.clone(), split(at))).into_iter().collect()
         }
-        Step::Copying { to } => vec![copy(to)],
-        Step::Freezing { to } => {
+        ChangeStep::Copying { to } => vec![copy(to)],
+        ChangeStep::Freezing { to } => {
             let freeze = (owner.clone(), Order::Freeze { shard: id, epoch: change.epoch });
             let frozen = held(reports, owner, id).is_some_and(|record| record.state == State::Frozen);
             match frozen && bug == Some(Bug::DeletedEarly) {
@@ -61,11 +61,11 @@ pub(crate) fn orders(routing: &Routing, reports: &Reports, bug: Option<Bug>) -> 
                 false => vec![freeze, copy(to)],
             }
         }
-        Step::Activating { .. } => {
+        ChangeStep::Activating { .. } => {
             vec![(owner.clone(), Order::Activate { shard: id, copied: change.epoch, epoch: shard.epoch })]
         }
-        Step::Deleting { from } => vec![delete(from)],
-        Step::Aborting { to } => {
+        ChangeStep::Deleting { from } => vec![delete(from)],
+        ChangeStep::Aborting { to } => {
             vec![(owner.clone(), Order::Keep { shard: id, epoch: shard.epoch }), delete(to)]
         }
     }
@@ -100,14 +100,14 @@ pub(crate) fn is_done(routing: &Routing, change: &Change, reports: &Reports) -> 
             .is_some_and(|record| record.state == State::Gone && record.epoch >= shard.epoch)
     };
     match &change.step {
-        Step::Splitting { right } => owns(change.shard) && owns(*right),
-        Step::Copying { to } => {
+        ChangeStep::Splitting { right } => owns(change.shard) && owns(*right),
+        ChangeStep::Copying { to } => {
             matches!(copy(to), Some(State::Incoming { behind, whole, .. }) if whole || behind <= CAUGHT_UP)
         }
-        Step::Freezing { to } => matches!(copy(to), Some(State::Incoming { whole: true, .. })),
-        Step::Activating { .. } => owns(change.shard),
-        Step::Deleting { from } => gone(from),
-        Step::Aborting { to } => owns(change.shard) && gone(to),
+        ChangeStep::Freezing { to } => matches!(copy(to), Some(State::Incoming { whole: true, .. })),
+        ChangeStep::Activating { .. } => owns(change.shard),
+        ChangeStep::Deleting { from } => gone(from),
+        ChangeStep::Aborting { to } => owns(change.shard) && gone(to),
     }
 }
 

@@ -18,7 +18,7 @@ use crate::memory::Memory;
 use crate::messages::{TELL, Table, Tell};
 use crate::metadata_node::MetadataNode;
 use crate::meter::WINDOW;
-use crate::routing::{Change, Command, Routing, ShardId, Step};
+use crate::routing::{Change, ChangeStep, Command, Routing, ShardId};
 use crate::steps;
 
 /// The longest pause between two rounds of the loop.
@@ -91,7 +91,7 @@ impl MetadataNode {
             };
             return Some((command, step));
         };
-        if !matches!(change.step, Step::Splitting { .. }) {
+        if !matches!(change.step, ChangeStep::Splitting { .. }) {
             memory.load_moved = Some(Instant::now());
         }
         let change = change.clone();
@@ -100,8 +100,8 @@ impl MetadataNode {
             return Some((Command::Advance { change }, Some(step)));
         }
         let timeout = match change.step {
-            Step::Copying { .. } => COPY_TIMEOUT,
-            Step::Freezing { .. } => FREEZE_TIMEOUT,
+            ChangeStep::Copying { .. } => COPY_TIMEOUT,
+            ChangeStep::Freezing { .. } => FREEZE_TIMEOUT,
             _ => return None,
         };
         let step = (steps::ABORT_DECIDED, change.shard);

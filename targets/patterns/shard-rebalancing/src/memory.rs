@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::conduct::{Report, Reports};
 use crate::held::{Order, Record};
-use crate::routing::{Change, ShardId, Step};
+use crate::routing::{Change, ChangeStep, ShardId};
 
 /// How often each data node is contacted at least, and how soon the same orders are repeated.
 const CONTACT_EVERY: Duration = Duration::from_millis(150);
@@ -62,7 +62,7 @@ impl Memory {
     /// For how long the current step and its copy have been unchanged.
     pub(crate) fn unchanged_for(&mut self, change: &Change) -> Duration {
         let copy = match &change.step {
-            Step::Copying { to } | Step::Freezing { to } => {
+            ChangeStep::Copying { to } | ChangeStep::Freezing { to } => {
                 self.reports.get(to).and_then(|report| report.held.records.get(&change.shard)).cloned()
             }
             _ => None,

@@ -35,7 +35,7 @@ pub(crate) struct Shard {
 /// The current step of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Step {
+pub(crate) enum ChangeStep {
     /// The routing has both halves; the owner has yet to split what it holds.
     Splitting { right: ShardId },
     /// The target copies while the source keeps serving.
@@ -56,7 +56,7 @@ pub(crate) struct Change {
     pub(crate) shard: ShardId,
     /// The shard's epoch before the change.
     pub(crate) epoch: u64,
-    pub(crate) step: Step,
+    pub(crate) step: ChangeStep,
 }
 
 /// The commands that can be proposed.
@@ -204,7 +204,7 @@ impl Routing {
         self.epoch += 1;
         self.shards.insert(shard, Shard { range: left, epoch: self.epoch, ..whole.clone() });
         let right = self.add(right, whole.node);
-        self.change = Some(Change { shard, epoch, step: Step::Splitting { right } });
+        self.change = Some(Change { shard, epoch, step: ChangeStep::Splitting { right } });
         self.splits += 1;
         true
     }
@@ -214,25 +214,25 @@ impl Routing {
         if whole.node == to || !self.nodes.contains(&to) || self.leaving.contains(&to) {
             return false;
         }
-        self.change = Some(Change { shard, epoch, step: Step::Copying { to } });
+        self.change = Some(Change { shard, epoch, step: ChangeStep::Copying { to } });
         true
     }
 
     fn advance(&mut self, change: Change) -> bool {
         let step = match change.step {
-            Step::Splitting { .. } | Step::Aborting { .. } => None,
-            Step::Deleting { .. } => {
+            ChangeStep::Splitting { .. } | ChangeStep::Aborting { .. } => None,
+            ChangeStep::Deleting { .. } => {
                 self.moves += 1;
                 None
             }
-            Step::Copying { to } => Some(Step::Freezing { to }),
-            Step::Freezing { to } => {
+            ChangeStep::Copying { to } => Some(ChangeStep::Freezing { to }),
+            ChangeStep::Freezing { to } => {
                 self.epoch += 1;
                 let Some(shard) = self.shards.get_mut(&change.shard) else { return false };
                 shard.epoch = self.epoch;
-                Some(Step::Activating { from: std::mem::replace(&mut shard.node, to) })
+                Some(ChangeStep::Activating { from: std::mem::replace(&mut shard.node, to) })
             }
-            Step::Activating { from } => Some(Step::Deleting { from }),
+            ChangeStep::Activating { from } => Some(ChangeStep::Deleting { from }),
         };
         self.change = step.map(|step| Change { step, ..change });
         true
@@ -240,12 +240,12 @@ impl Routing {
 
     /// Aborts a move, which is possible until the routing names the target.
     fn abort(&mut self, change: Change) -> bool {
-        let (Step::Copying { to } | Step::Freezing { to }) = change.step else { return false };
+        let (ChangeStep::Copying { to } | ChangeStep::Freezing { to }) = change.step else { return false };
         let Some(shard) = self.shards.get_mut(&change.shard) else { return false };
         self.epoch += 1;
         shard.epoch = self.epoch;
         self.aborts += 1;
-        self.change = Some(Change { step: Step::Aborting { to }, ..change });
+        self.change = Some(Change { step: ChangeStep::Aborting { to }, ..change });
         true
     }
 }

@@ -2,7 +2,7 @@
 //! it. So a fault that waits for this line stops the node at that step, for example
 //! `crash-at-line(line=step frozen, all) at 2s for 12s`.
 
-use crate::routing::{Change, ShardId, Step};
+use crate::routing::{Change, ChangeStep, ShardId};
 
 /// The name of a step.
 pub(crate) type Name = &'static str;
@@ -58,11 +58,11 @@ pub(crate) fn done(step: Name, shard: ShardId) {
 /// The step that is complete when a change advances.
 pub(crate) fn advanced(change: &Change) -> Name {
     match change.step {
-        Step::Splitting { .. } => SPLIT_DONE,
-        Step::Copying { .. } => FREEZE_DECIDED,
-        Step::Freezing { .. } => SWITCHED,
-        Step::Activating { .. } => ACTIVATION_NOTED,
-        Step::Deleting { .. } => MOVE_DONE,
-        Step::Aborting { .. } => ABORT_DONE,
+        ChangeStep::Splitting { .. } => SPLIT_DONE,
+        ChangeStep::Copying { .. } => FREEZE_DECIDED,
+        ChangeStep::Freezing { .. } => SWITCHED,
+        ChangeStep::Activating { .. } => ACTIVATION_NOTED,
+        ChangeStep::Deleting { .. } => MOVE_DONE,
+        ChangeStep::Aborting { .. } => ABORT_DONE,
     }
 }

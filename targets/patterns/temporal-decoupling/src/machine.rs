@@ -57,7 +57,7 @@ struct Known {
 
 /// A processed event in the sequence.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Step {
+struct SequenceEntry {
     event: Id,
     outcome: Outcome,
 }
@@ -98,7 +98,7 @@ pub(crate) struct Sale {
     watermark: Watermark,
     buffer: Buffer,
     known: BTreeMap<Id, Known>,
-    sequence: Vec<Step>,
+    sequence: Vec<SequenceEntry>,
     shop: Shop,
     /// Events accepted so far.
     accepted: u64,
@@ -176,7 +176,7 @@ impl Sale {
             if let Some(known) = self.known.get_mut(&event.id) {
                 known.position = Some(self.sequence.len() as u64);
             }
-            self.sequence.push(Step { event: event.id, outcome });
+            self.sequence.push(SequenceEntry { event: event.id, outcome });
         }
     }
 

@@ -51,7 +51,7 @@ pub(super) enum Flaw {
 }
 
 /// Evidence that is missing.
-pub(in crate::requests) struct Lack<'t> {
+pub(in crate::requests) struct MissingEvidence<'t> {
     pub(in crate::requests) need: Need<'t>,
     pub(in crate::requests) sequence: Sequence,
 }
@@ -217,7 +217,7 @@ struct Retried {
 
 pub(in crate::requests) struct Analysis<'t> {
     pub(in crate::requests) spec: &'t Specification<'t>,
-    pub(in crate::requests) lacks: Vec<Lack<'t>>,
+    pub(in crate::requests) lacks: Vec<MissingEvidence<'t>>,
     pub(super) explained: Vec<Case<'t>>,
     pub(super) suspects: Vec<Suspect<'t>>,
     pub(super) unread: Vec<&'t Trial>,
@@ -256,7 +256,9 @@ impl<'t> Analysis<'t> {
             }
             wanted.extend(missing);
         }
-        analysis.lacks.extend(wanted.into_iter().map(|sequence| Lack { need: Need::First, sequence }));
+        analysis
+            .lacks
+            .extend(wanted.into_iter().map(|sequence| MissingEvidence { need: Need::First, sequence }));
         // The replays of such a service prove nothing.
         if spec.unstable.is_empty() {
             analysis.pursue(trials, has_faults);
@@ -346,12 +348,12 @@ impl<'t> Analysis<'t> {
             let writes = &suspect.case.trial.writes;
             let same_node = writes.iter().take(2).all(|write| write.node == writes[0].node);
             let need = Need::Tries { same_node, is_alone: tries.len() < TRIES_ALONE };
-            self.lacks.push(Lack { need, sequence });
+            self.lacks.push(MissingEvidence { need, sequence });
         }
         wrong
     }
 
-    fn replay_lacks(&self, suspect: &Suspect<'t>) -> Vec<Lack<'t>> {
+    fn replay_lacks(&self, suspect: &Suspect<'t>) -> Vec<MissingEvidence<'t>> {
         let lack = |sequence: Sequence| {
             let samples = self.spec.samples(&sequence);
             let is_aged = |it: &Sample<'_>| {
@@ -366,17 +368,17 @@ impl<'t> Analysis<'t> {
                 }
                 _ => return None,
             };
-            Some(Lack { need, sequence })
+            Some(MissingEvidence { need, sequence })
         };
         suspect.case.orders().into_iter().filter_map(lack).collect()
     }
 
-    fn read_lack(&self, suspect: &Suspect<'t>) -> Option<Lack<'t>> {
+    fn read_lack(&self, suspect: &Suspect<'t>) -> Option<MissingEvidence<'t>> {
         let Case { trial, late, .. } = &suspect.case;
         let due_ns = trial.late.first()?.ended_ns + LASTING_NS;
         let need = Need::Reread(trial, Duration::from_nanos(due_ns.saturating_sub(self.now_ns)));
         let has_lasted = late.iter().any(|(read, _)| read.ended_ns >= due_ns);
-        (suspect.is_late && !has_lasted).then(|| Lack { need, sequence: suspect.case.scenario() })
+        (suspect.is_late && !has_lasted).then(|| MissingEvidence { need, sequence: suspect.case.scenario() })
     }
 
     pub(in crate::requests) fn has_confirmed_race(&self) -> bool {

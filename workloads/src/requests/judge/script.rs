@@ -14,7 +14,7 @@ use super::signs::Signs;
 use super::spec::Specification;
 use crate::requests::file::template::{Encoding, NOT_IN_URL, Part, Place, Template};
 use crate::requests::file::{Kind, Request, RequestFile};
-use crate::requests::trial::{DATES, Exchange, Sequence, Step};
+use crate::requests::trial::{DATES, Exchange, RequestStep, Sequence};
 
 /// The functions that every script has.
 const PRELUDE: &str = include_str!("prelude.sh");
@@ -57,11 +57,11 @@ impl<'a, 't> Script<'a, 't> {
         }
     }
 
-    fn logins(&self) -> Vec<Step> {
-        self.spec.file.of_kind(Kind::Once).into_iter().map(|request| Step { request, n: 0 }).collect()
+    fn logins(&self) -> Vec<RequestStep> {
+        self.spec.file.of_kind(Kind::Once).into_iter().map(|request| RequestStep { request, n: 0 }).collect()
     }
 
-    fn reads(&self) -> Vec<Step> {
+    fn reads(&self) -> Vec<RequestStep> {
         self.signs.answers.keys().copied().filter(|step| !self.scenario.writes.contains(step)).collect()
     }
 
@@ -127,7 +127,7 @@ impl<'a, 't> Script<'a, 't> {
 
     fn functions(&self) -> String {
         let file = self.spec.file;
-        let line = |&step: &Step| {
+        let line = |&step: &RequestStep| {
             let name = name(file, step.request);
             let check = match file.requests[step.request].kind {
                 Kind::Setup => format!("; succeeded {name}"),
@@ -281,7 +281,7 @@ fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-fn send(file: &RequestFile, step: Step, label: &str) -> String {
+fn send(file: &RequestFile, step: RequestStep, label: &str) -> String {
     let Request { method, url, headers, body, has_no_cookie_jar, .. } = &file.requests[step.request];
     let filled = |template: &Template| match &template[..] {
         [] => quoted(""),
@@ -312,7 +312,7 @@ fn send(file: &RequestFile, step: Step, label: &str) -> String {
     if *has_no_cookie_jar { format!("(jar= no_jar=/dev/null; {command}) || exit 2") } else { command }
 }
 
-fn shell_word(file: &RequestFile, step: Step, part: &Part) -> String {
+fn shell_word(file: &RequestFile, step: RequestStep, part: &Part) -> String {
     let own = format!("{} {}", name(file, step.request), step.n);
     let command = match part {
         Part::Text(text) => return quoted(text),

@@ -6,7 +6,7 @@ use super::case::{Case, Fit};
 use super::masks::{ITEMS, Leaves, differences, leaves};
 use super::spec::Specification;
 use crate::requests::file::template::written_path;
-use crate::requests::trial::{Exchange, Step, Trial};
+use crate::requests::trial::{Exchange, RequestStep, Trial};
 
 /// So many paths of one answer tell the key from one order.
 const PATHS_MAX: usize = 8;
@@ -14,7 +14,7 @@ const PATHS_MAX: usize = 8;
 #[derive(Default)]
 pub(super) struct Signs {
     /// The answers to show, each with the paths of its values. Writes are only among them if the reads do not suffice.
-    pub(super) answers: BTreeMap<Step, BTreeSet<Vec<String>>>,
+    pub(super) answers: BTreeMap<RequestStep, BTreeSet<Vec<String>>>,
     /// Whether they tell the key from every order.
     pub(super) are_sufficient: bool,
     /// Whether writes are known to change one of the values, so that the script can test its own sight.
@@ -57,7 +57,7 @@ impl Signs {
     }
 }
 
-fn answer_to(trial: &Trial, step: Step) -> Option<&Exchange> {
+fn answer_to(trial: &Trial, step: RequestStep) -> Option<&Exchange> {
     trial.writes.iter().chain(&trial.early).find(|it| it.step == step)
 }
 

@@ -12,7 +12,7 @@ use super::spec::{Specification, State};
 use crate::requests::exact::{self, Compact};
 use crate::requests::file::template::Part;
 use crate::requests::file::{Kind, RequestFile};
-use crate::requests::trial::{Exchange, Step};
+use crate::requests::trial::{Exchange, RequestStep};
 
 /// The most characters of one answer, and the most paths in a sentence.
 const ANSWER_CHARS: usize = 700;
@@ -101,7 +101,7 @@ pub(super) fn recurrence(violation: &Violation<'_, '_>) -> String {
 }
 
 /// The names of the steps that are no reads.
-fn names(file: &RequestFile, steps: impl Iterator<Item = Step>) -> String {
+fn names(file: &RequestFile, steps: impl Iterator<Item = RequestStep>) -> String {
     let writes = steps.map(|step| &file.requests[step.request]).filter(|it| it.kind != Kind::Read);
     Vec::from_iter(writes.map(|it| &*it.name)).join(", ")
 }

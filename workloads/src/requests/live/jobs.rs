@@ -1,4 +1,4 @@
-//! The generator: it takes each key through its requests. A [`Supply`] says which keys come next.
+//! The generator: it takes each key through its requests. A [`BatchSource`] says which keys come next.
 //!
 //! A key has one request in progress, or the two of its race. Any client at the right node may send the next one.
 
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::session::{Filling, Session};
 use crate::requests::exact;
 use crate::requests::file::Kind;
-use crate::requests::trial::{Invocation, Purpose, Role, Sequence, Step, Trials};
+use crate::requests::trial::{Invocation, Purpose, RequestStep, Role, Sequence, Trials};
 
 /// How long some keys rest between two writes. That is enough for most servers to restart.
 const REST: Duration = Duration::from_secs(5);
@@ -21,9 +21,9 @@ const REST: Duration = Duration::from_secs(5);
 /// What a key does next. A number is the place of a node.
 #[derive(Clone, Copy)]
 pub(super) enum Action {
-    Send(usize, Role, Step),
+    Send(usize, Role, RequestStep),
     /// With whether both writes go to one node; `None` leaves that to chance.
-    Race(usize, [Step; 2], Option<bool>),
+    Race(usize, [RequestStep; 2], Option<bool>),
     Wait(Duration),
 }
 
@@ -63,7 +63,7 @@ impl Job {
     }
 }
 
-fn leading(lead: &[Step], place: usize) -> impl Iterator<Item = Action> {
+fn leading(lead: &[RequestStep], place: usize) -> impl Iterator<Item = Action> {
     lead.iter().flat_map(move |&step| {
         let rest = step.follows_rest().then_some(Action::Wait(REST));
         rest.into_iter().chain([Action::Send(place, Role::Lead, step)])
@@ -72,7 +72,7 @@ fn leading(lead: &[Step], place: usize) -> impl Iterator<Item = Action> {
 
 /// All reads of a key at one node.
 pub(super) fn reads(session: &Session, place: usize, role: Role) -> impl Iterator<Item = Action> {
-    session.reads().iter().map(move |&request| Action::Send(place, role, Step { request, n: 0 }))
+    session.reads().iter().map(move |&request| Action::Send(place, role, RequestStep { request, n: 0 }))
 }
 
 /// Keys that are worked on together.
@@ -98,7 +98,7 @@ enum Overlap {
 type Races = Box<dyn Iterator<Item = (Sequence, Option<bool>)> + Send>;
 
 /// Chooses each batch when the one before it is done.
-pub(super) trait Supply: Send {
+pub(super) trait BatchSource: Send {
     /// `Ok(None)` after the last one.
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String>;
 
@@ -112,7 +112,7 @@ pub(in crate::requests) struct Jobs {
     session: Arc<Session>,
     trials: Arc<Mutex<Trials>>,
     /// `None` when it has ended.
-    supply: Option<Box<dyn Supply>>,
+    source: Option<Box<dyn BatchSource>>,
     jobs: VecDeque<Job>,
     overlap: Overlap,
     races: Option<(Purpose, Races)>,
@@ -134,12 +134,12 @@ impl Jobs {
         session: &Arc<Session>,
         trials: &Arc<Mutex<Trials>>,
         plan: &Plan,
-        supply: Box<dyn Supply>,
+        source: Box<dyn BatchSource>,
     ) -> Self {
         Jobs {
             session: Arc::clone(session),
             trials: Arc::clone(trials),
-            supply: Some(supply),
+            source: Some(source),
             jobs: VecDeque::new(),
             overlap: Overlap::Any,
             races: None,
@@ -154,7 +154,7 @@ impl Jobs {
     }
 
     fn begin_batch(&mut self) {
-        let batch = self.supply.as_mut().map_or(Ok(None), |supply| supply.next(&lock(&self.trials)));
+        let batch = self.source.as_mut().map_or(Ok(None), |source| source.next(&lock(&self.trials)));
         self.overlap = match batch {
             Ok(Some(Batch::OneAtATime(_))) => Overlap::None,
             Ok(Some(Batch::LoneRaces(_))) => Overlap::WithinRace,
@@ -164,7 +164,7 @@ impl Jobs {
             Ok(Some(Batch::OneAtATime(jobs) | Batch::AtOnce(jobs))) => self.jobs = jobs.into(),
             Ok(Some(Batch::Races(purpose, races))) => self.races = Some((purpose, races)),
             Ok(Some(Batch::LoneRaces(races))) => self.races = Some((Purpose::Again, races)),
-            Ok(None) => self.supply = None,
+            Ok(None) => self.source = None,
             Err(why) => self.fail(why),
         }
     }
@@ -176,7 +176,7 @@ impl Jobs {
     }
 
     fn fail(&mut self, why: String) {
-        self.supply = None;
+        self.source = None;
         self.failure = Some(why);
     }
 
@@ -221,7 +221,7 @@ impl Jobs {
     }
 
     /// `None` if the request needs a value that no answer on its key had.
-    fn op(&mut self, job: usize, role: Role, step: Step) -> Option<Op> {
+    fn op(&mut self, job: usize, role: Role, step: RequestStep) -> Option<Op> {
         let Job { key, purpose, .. } = &self.jobs[job];
         let file = &self.session.file;
         let request = &file.requests[step.request];
@@ -256,7 +256,7 @@ impl Generator for Jobs {
     fn next(&mut self, ask: Ask) -> Next {
         self.second = None;
         let place = ask.thread % self.places;
-        while self.supply.as_ref().is_some_and(|supply| !supply.is_out_of_time()) && !self.has_lost_service()
+        while self.source.as_ref().is_some_and(|source| !source.is_out_of_time()) && !self.has_lost_service()
         {
             if self.overlap == Overlap::None && !self.open.is_empty() {
                 return Next::Pending;

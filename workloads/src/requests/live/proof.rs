@@ -15,7 +15,7 @@ use crate::requests::file::keys::{self, Address};
 use crate::requests::file::template::{Part, Template};
 use crate::requests::file::{Kind, Request};
 use crate::requests::judge::masks::{Mask, leaves};
-use crate::requests::trial::{ANY_KEY, Exchange, Purpose, Role, Step, Trial};
+use crate::requests::trial::{ANY_KEY, Exchange, Purpose, RequestStep, Role, Trial};
 
 /// After the writes in their order, so many pairs of them are sent.
 const PAIRS_MAX: usize = 16;
@@ -23,7 +23,7 @@ const PAIRS_MAX: usize = 16;
 /// Sets up a key, and tries these reads on it, first as it is, and then between these writes.
 pub(super) fn job(session: &Session, reads: &[usize], writes: &[usize]) -> Job {
     let file = &session.file;
-    let send = |role, request, n| Action::Send(0, role, Step { request, n });
+    let send = |role, request, n| Action::Send(0, role, RequestStep { request, n });
     let roles = [Role::Early, Role::Stranger, Role::Early];
     let probes = || reads.iter().flat_map(|&read| roles.map(|role| send(role, read, 0)));
     let lead = tour::sequence(file, &[], &file.of_kind(Kind::Write)).lead;

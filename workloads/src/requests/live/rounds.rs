@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 use ordeal_core::{CLIENT_ERROR, HttpStatus, Plan, Rng, URL_TARGET};
 use ordeal_os::mutex::lock;
 
-use super::jobs::{Action, Batch, Job, Jobs, Supply, reads};
+use super::jobs::{Action, Batch, BatchSource, Job, Jobs, reads};
 use super::proof::{self, Proof};
 use super::session::{Session, lacking};
 use super::tour;
 use crate::requests::file::{Kind, Request};
-use crate::requests::judge::analysis::{Analysis, Lack, Need, TRIES_MAX, has_faults};
+use crate::requests::judge::analysis::{Analysis, MissingEvidence, Need, TRIES_MAX, has_faults};
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::spec::Specification;
 use crate::requests::judge::words;
-use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Step, Trial, Trials};
+use crate::requests::trial::{Exchange, Purpose, RequestStep, Role, Sequence, Trial, Trials};
 
 /// How many replays of one sequence may fail before it is given up.
 const SPARE_ATTEMPTS: usize = 3;
@@ -35,10 +35,10 @@ const JUDGING_FACTOR: u32 = 4;
 pub(in crate::requests) struct Run {
     pub(in crate::requests) session: Arc<Session>,
     pub(in crate::requests) trials: Arc<Mutex<Trials>>,
-    learnt: Arc<OnceLock<Learnt>>,
+    preparation: Arc<OnceLock<Preparation>>,
 }
 
-struct Learnt {
+struct Preparation {
     scenarios: Vec<Sequence>,
     /// The sequences that were replayed before the load.
     tours: Vec<Sequence>,
@@ -48,7 +48,7 @@ struct Learnt {
 
 impl Run {
     pub(in crate::requests) fn new(session: Session) -> Self {
-        Run { session: Arc::new(session), trials: Arc::default(), learnt: Arc::default() }
+        Run { session: Arc::new(session), trials: Arc::default(), preparation: Arc::default() }
     }
 
     /// The requests before the load. The pairs that are `known` will not race.
@@ -69,7 +69,7 @@ impl Run {
     pub(in crate::requests) fn load(&self, plan: &Plan) -> Jobs {
         // A service that Ordeal did not start keeps the records.
         let keys = if plan.target == URL_TARGET { plan.keys as usize } else { usize::MAX };
-        self.jobs(plan, Load { learnt: Arc::clone(&self.learnt), keys })
+        self.jobs(plan, Load { preparation: Arc::clone(&self.preparation), keys })
     }
 
     pub(in crate::requests) fn judging(&self, plan: &Plan) -> Jobs {
@@ -87,11 +87,11 @@ impl Run {
     }
 
     /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.
-    pub(in crate::requests) fn first_write(&self, plan: &Plan) -> Option<Step> {
+    pub(in crate::requests) fn first_write(&self, plan: &Plan) -> Option<RequestStep> {
         if plan.target == URL_TARGET && lock(&self.trials).silence().is_some() {
             return None;
         }
-        let Sequence { lead, writes } = &self.learnt.get()?.probe;
+        let Sequence { lead, writes } = &self.preparation.get()?.probe;
         let file = &self.session.file;
         let is_of_login = |source: usize| file.requests[source].kind == Kind::Once;
         lead.iter().chain(writes).next().copied().filter(|it| {
@@ -100,8 +100,8 @@ impl Run {
         })
     }
 
-    fn jobs(&self, plan: &Plan, supply: impl Supply + 'static) -> Jobs {
-        Jobs::new(&self.session, &self.trials, plan, Box::new(supply))
+    fn jobs(&self, plan: &Plan, source: impl BatchSource + 'static) -> Jobs {
+        Jobs::new(&self.session, &self.trials, plan, Box::new(source))
     }
 
     fn replays(&self, plan: &Plan) -> Replays {
@@ -109,7 +109,7 @@ impl Run {
         let patience = Duration::from_millis(if is_running { 0 } else { plan.ready_timeout_ms });
         Replays {
             session: Arc::clone(&self.session),
-            learnt: Arc::clone(&self.learnt),
+            preparation: Arc::clone(&self.preparation),
             places: plan.all_nodes().max(1),
             attempts: BTreeMap::new(),
             patient_until: Instant::now() + patience,
@@ -120,7 +120,7 @@ impl Run {
 /// Makes the replays of a phase, and counts them.
 struct Replays {
     session: Arc<Session>,
-    learnt: Arc<OnceLock<Learnt>>,
+    preparation: Arc<OnceLock<Preparation>>,
     places: usize,
     attempts: BTreeMap<Sequence, usize>,
     /// Until then, a service that fails may only be starting.
@@ -230,7 +230,7 @@ impl Learning {
     }
 }
 
-impl Supply for Learning {
+impl BatchSource for Learning {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
         if self.replays.session.reads.get().is_none()
             && let Some(batch) = self.prove(trials)?
@@ -271,21 +271,21 @@ impl Supply for Learning {
             Vec::new()
         };
         let scenarios = tour::scenarios(&file, &prefixes, &self.known, rests, &mut self.rng);
-        self.replays.learnt.get_or_init(|| Learnt { scenarios, tours, probe });
+        self.replays.preparation.get_or_init(|| Preparation { scenarios, tours, probe });
         Ok(None)
     }
 }
 
 struct Load {
-    learnt: Arc<OnceLock<Learnt>>,
+    preparation: Arc<OnceLock<Preparation>>,
     /// How many more may race.
     keys: usize,
 }
 
-impl Supply for Load {
+impl BatchSource for Load {
     fn next(&mut self, _trials: &Trials) -> Result<Option<Batch>, String> {
-        let Some(learnt) = self.learnt.get().filter(|_| self.keys > 0) else { return Ok(None) };
-        let races = learnt.scenarios.clone().into_iter().cycle().take(std::mem::take(&mut self.keys));
+        let Some(preparation) = self.preparation.get().filter(|_| self.keys > 0) else { return Ok(None) };
+        let races = preparation.scenarios.clone().into_iter().cycle().take(std::mem::take(&mut self.keys));
         Ok(Some(Batch::Races(Purpose::Load, Box::new(races.map(|race| (race, None))))))
     }
 }
@@ -313,10 +313,10 @@ struct Judging {
     served: BTreeMap<(u8, Sequence), usize>,
 }
 
-impl Supply for Judging {
+impl BatchSource for Judging {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
-        let learnt = Arc::clone(&self.replays.learnt);
-        let Some(Learnt { tours, probe, .. }) = learnt.get() else { return Ok(None) };
+        let preparation = Arc::clone(&self.replays.preparation);
+        let Some(Preparation { tours, probe, .. }) = preparation.get() else { return Ok(None) };
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         Ok(match self.stage {
@@ -380,13 +380,13 @@ impl Judging {
 
     /// Attends to the most basic kind of lack that has not been given up. What it shows may remove the others.
     fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
-        let id = |lack: &Lack<'_>| (lack.need.rank(), lack.sequence.clone());
-        let batches_max = |lack: &Lack<'_>| {
+        let id = |lack: &MissingEvidence<'_>| (lack.need.rank(), lack.sequence.clone());
+        let batches_max = |lack: &MissingEvidence<'_>| {
             if matches!(lack.need, Need::Tries { .. }) { TRY_BATCHES_MAX } else { SPARE_ATTEMPTS + 1 }
         };
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
-        let is_slow = |lack: &&Lack<'_>| self.has_faults && lack.need.is_slow();
+        let is_slow = |lack: &&MissingEvidence<'_>| self.has_faults && lack.need.is_slow();
         if analysis.has_confirmed_race() || !lacks.iter().all(is_slow) {
             lacks.retain(|lack| !is_slow(lack));
         }
@@ -402,7 +402,7 @@ impl Judging {
         }
         let (mut jobs, mut races) = (Vec::new(), Vec::new());
         let is_alone = lacks.iter().any(|lack| matches!(lack.need, Need::Tries { is_alone: true, .. }));
-        for Lack { need, sequence } in lacks {
+        for MissingEvidence { need, sequence } in lacks {
             match *need {
                 Need::First | Need::Second => jobs.push(self.replays.job(sequence, analysis.spec).0),
                 Need::More(count) => {

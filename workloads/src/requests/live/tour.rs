@@ -7,7 +7,7 @@ use ordeal_core::Rng;
 use crate::load::races::pairs_of;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::judge::spec::Specification;
-use crate::requests::trial::{Sequence, Step};
+use crate::requests::trial::{RequestStep, Sequence};
 
 /// The `{{n}}` of the two writes of a race. The writes before it count from 1.
 pub(super) const RACE_NS: [u32; 2] = [10, 20];
@@ -35,22 +35,25 @@ pub(super) struct Prefix {
 /// The setup, these earlier writes, and then the last ones. Each comes after the reads from which it takes values.
 pub(super) fn sequence(file: &RequestFile, earlier: &[usize], last: &[usize]) -> Sequence {
     let mut lead = Vec::new();
-    let setup = file.of_kind(Kind::Setup).into_iter().map(|request| Step { request, n: 0 });
-    for step in setup.chain(earlier.iter().zip(1..).map(|(&request, n)| Step { request, n })) {
+    let setup = file.of_kind(Kind::Setup).into_iter().map(|request| RequestStep { request, n: 0 });
+    for step in setup.chain(earlier.iter().zip(1..).map(|(&request, n)| RequestStep { request, n })) {
         lead.extend(source_reads(file, vec![step.request]));
         lead.push(step);
     }
     lead.extend(source_reads(file, [last, &file.of_kind(Kind::Read)].concat()));
-    Sequence { lead, writes: last.iter().zip(RACE_NS).map(|(&request, n)| Step { request, n }).collect() }
+    Sequence {
+        lead,
+        writes: last.iter().zip(RACE_NS).map(|(&request, n)| RequestStep { request, n }).collect(),
+    }
 }
 
-fn source_reads(file: &RequestFile, mut pending: Vec<usize>) -> impl Iterator<Item = Step> + use<> {
+fn source_reads(file: &RequestFile, mut pending: Vec<usize>) -> impl Iterator<Item = RequestStep> + use<> {
     let mut reads = BTreeSet::new();
     while let Some(request) = pending.pop() {
         let sources = file.sources(request).into_iter();
         pending.extend(sources.filter(|&it| file.requests[it].kind == Kind::Read && reads.insert(it)));
     }
-    reads.into_iter().map(|request| Step { request, n: 0 })
+    reads.into_iter().map(|request| RequestStep { request, n: 0 })
 }
 
 /// The prefixes, or else the sequences that must be replayed next. `wants` says if a sequence lacks so many replays.
@@ -93,7 +96,8 @@ fn before_limit(
     wants: &dyn Fn(&Sequence, usize) -> bool,
 ) -> Result<Option<Prefix>, Vec<Sequence>> {
     let Some(first) = found.iter().find(|prefix| prefix.effective.contains(&write)) else { return Ok(None) };
-    let repeats = (first.writes.len() as u32 + 1..).take(LIMIT_MAX + 1).map(|n| Step { request: write, n });
+    let repeats =
+        (first.writes.len() as u32 + 1..).take(LIMIT_MAX + 1).map(|n| RequestStep { request: write, n });
     let repeated = Sequence { writes: repeats.collect(), ..sequence(spec.file, &first.writes, &[write]) };
     if wants(&repeated, 1) {
         return Err(vec![repeated]);
@@ -135,7 +139,7 @@ pub(super) fn with_rests(file: &RequestFile, prefixes: &[Prefix], reads: &[usize
         let prefix = possible.clone().find(|it| it.effective.contains(&write)).or(possible.next())?;
         let mut rested = sequence(file, &prefix.writes, &[write]);
         let last_write = rested.lead.iter().rposition(|step| step.n > 0)?;
-        rested.lead.insert(last_write + 1, Step::after_rest(*reads.first()?));
+        rested.lead.insert(last_write + 1, RequestStep::after_rest(*reads.first()?));
         Some(rested)
     };
     file.of_kind(Kind::Write).into_iter().filter_map(with_rest).collect()

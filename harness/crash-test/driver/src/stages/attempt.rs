@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::{
-    Cause, Company, CrashState, LoneStart, StateConfirmation, StateId, Timeouts,
+    Cause, CrashState, LoneStart, MachineSharing, StateConfirmation, StateId, Timeouts,
 };
 use ordeal_nemesis::disk::Files;
 
@@ -13,7 +13,7 @@ const CONTROL_TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) struct StateAttempt {
     pub(super) state: CrashState,
     pub(super) purpose: Purpose,
-    pub(super) company: Company,
+    pub(super) sharing: MachineSharing,
     /// Whether a short wait for missing data has left an earlier attempt open.
     pub(super) needs_whole_wait: bool,
 }
@@ -39,12 +39,12 @@ pub(super) struct UnconfirmedCause {
 }
 
 impl StateAttempt {
-    pub(super) fn new(state: CrashState, purpose: Purpose, company: Company) -> Self {
-        StateAttempt { state, purpose, company, needs_whole_wait: false }
+    pub(super) fn new(state: CrashState, purpose: Purpose, sharing: MachineSharing) -> Self {
+        StateAttempt { state, purpose, sharing, needs_whole_wait: false }
     }
 
     pub(super) fn is_alone(&self) -> bool {
-        self.company == Company::Alone
+        self.sharing == MachineSharing::Alone
     }
 
     /// The only node that it starts, unless it starts all.
@@ -67,9 +67,9 @@ impl StateAttempt {
         matches!(self.purpose, Purpose::Control | Purpose::Confirm(_))
     }
 
-    /// How long its start may take in this company.
-    pub(super) fn timeout(&self, timeouts: &Timeouts, company: Company) -> Duration {
-        if matches!(self.purpose, Purpose::Control) { CONTROL_TIMEOUT } else { timeouts.of_start(company) }
+    /// How long its start may take on a machine that is shared like this.
+    pub(super) fn timeout(&self, timeouts: &Timeouts, sharing: MachineSharing) -> Duration {
+        if matches!(self.purpose, Purpose::Control) { CONTROL_TIMEOUT } else { timeouts.of_start(sharing) }
     }
 
     /// Whether a short wait for missing data will do. Whatever confirms something gets the whole wait.

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::{
-    CallConfirmation, CallVerdict, Company, ListedFault, LoadTimes, SubjectKind,
+    CallConfirmation, CallVerdict, ListedFault, LoadTimes, MachineSharing, SubjectKind,
 };
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
@@ -125,7 +125,7 @@ impl<'a, 'q, 'c> CallTrials<'a, 'q, 'c> {
             short_wait: if is_last_try { None } else { timeouts.short_wait(campaign.results.nodes) },
             outside: campaign.results.outside.to_watch(is_last_try),
             failing_call: Some(FailingCall { fault: fault.clone(), error_time, load_timeout }),
-            ..self.context.last_try_order(u64::MAX, None, timeouts.of_start(Company::Alone))
+            ..self.context.last_try_order(u64::MAX, None, timeouts.of_start(MachineSharing::Alone))
         }
     }
 
@@ -236,12 +236,12 @@ impl Stage for CallTrials<'_, '_, '_> {
         self.context.save_if_due()?;
         let turn = &self.context.turn;
         let is_admitted =
-            self.queue.attempts.front().is_some_and(|next| turn.admits(next.confirmation.company()));
+            self.queue.attempts.front().is_some_and(|next| turn.admits(next.confirmation.sharing()));
         if !is_admitted || turn.is_over() || !self.has_work() {
             return Ok(None);
         }
         let Some(attempt) = self.queue.attempts.pop_front() else { return Ok(None) };
-        self.context.turn.trial_began(attempt.confirmation.company());
+        self.context.turn.trial_began(attempt.confirmation.sharing());
         let out = layout::of_trial(&self.context.campaign.dir, &format!("call-{}", attempt.number));
         let fault = &attempt.listed.fault;
         let mut order = self.order(fault, attempt.confirmation.has_begun());

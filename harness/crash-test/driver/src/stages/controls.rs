@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ordeal_campaign::general_line;
 use ordeal_core::DiskModel;
-use ordeal_crash_test_decisions::{Company, Crash, CrashState, Loss, Moment, TrialResult};
+use ordeal_crash_test_decisions::{Crash, CrashState, Loss, MachineSharing, Moment, TrialResult};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
@@ -84,7 +84,7 @@ fn kill_after_load(context: &StageContext<'_>) -> Crash {
 
 /// Tries a state alone, without `--load-again`.
 fn check(engine: &Engine, context: &StageContext<'_>, state: CrashState) -> Result<JobEnd> {
-    let timeout = context.timeouts.of_start(Company::Alone);
+    let timeout = context.timeouts.of_start(MachineSharing::Alone);
     let order = TrialOrder { only_checks: true, ..context.last_try_order(state.acknowledged, None, timeout) };
     let out = layout::of_trial(&context.campaign.dir, "control");
     run_single(engine, worker_job((), out, WorkerOrder::Try(order), state.files), Duration::MAX)

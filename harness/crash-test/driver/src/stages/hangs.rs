@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use ordeal_crash_test_decisions::{Company, StateId};
+use ordeal_crash_test_decisions::{MachineSharing, StateId};
 use ordeal_engine::pool::clock::Clock;
 
 use super::attempt::{Purpose, StateAttempt};
@@ -36,7 +36,7 @@ impl SuspectedHangs {
 
     /// Queues a slow attempt for its repetition. One that a cause waits for goes first.
     pub(super) fn add(&mut self, attempt: StateAttempt) {
-        let attempt = StateAttempt { company: Company::Alone, ..attempt };
+        let attempt = StateAttempt { sharing: MachineSharing::Alone, ..attempt };
         if matches!(attempt.purpose, Purpose::Explore { .. }) {
             self.waiting.push_back(attempt);
         } else {

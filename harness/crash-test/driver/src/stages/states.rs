@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ordeal_crash_test_decisions::{
-    Cause, Company, Crash, Explanation, Explorer, ExplorerStep, LoneStarts, Moment, StartTimes,
+    Cause, Crash, Explanation, Explorer, ExplorerStep, LoneStarts, MachineSharing, Moment, StartTimes,
     StateConfirmation, StateId, SubjectKind, Symptoms,
 };
 use ordeal_engine::campaign::journal;
@@ -70,7 +70,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
     ) -> Self {
         let after_load = Moment::last_with(context.campaign.results.calls as usize);
         let controls = [after_load, Moment::first_with(0)].map(|moment| {
-            StateAttempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, Company::Alone)
+            StateAttempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, MachineSharing::Alone)
         });
         StateTrials {
             suspects: SuspectedHangs::new(context.campaign.budget.clock.clone()),
@@ -112,7 +112,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
             }
             if let Some(slow) = self.explorer.reopen(state, crash) {
                 let purpose = Purpose::Explore { records_recovery: false };
-                self.suspects.add(StateAttempt::new(slow, purpose, Company::Alone));
+                self.suspects.add(StateAttempt::new(slow, purpose, MachineSharing::Alone));
             }
         }
         Ok(())
@@ -148,7 +148,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         self.is_busy = false;
         let turn = &self.context.turn;
         let has_obstacle = self.context.campaign.results.obstacle.is_some();
-        if has_obstacle || turn.is_cut_off() || !turn.admits(Company::AmongOthers) {
+        if has_obstacle || turn.is_cut_off() || !turn.admits(MachineSharing::AmongOthers) {
             return None;
         }
         let slice_end = self.context.now() + SLICE;
@@ -167,14 +167,14 @@ impl<'a, 'c> StateTrials<'a, 'c> {
     fn choice(&mut self) -> Choice {
         let start = |attempt: Option<StateAttempt>| attempt.map(Box::new).map_or(Choice::Wait, Choice::Start);
         if let Some(first) = self.waiting.front() {
-            let can_start = self.context.turn.admits(first.company);
+            let can_start = self.context.turn.admits(first.sharing);
             return if can_start { start(self.waiting.pop_front()) } else { Choice::Wait };
         }
         if self.context.turn.is_over() {
             return Choice::Wait;
         }
         let has_budget = self.context.has_budget();
-        if has_budget && self.suspects.is_due(self.context.timeouts.of_start(Company::Alone)) {
+        if has_budget && self.suspects.is_due(self.context.timeouts.of_start(MachineSharing::Alone)) {
             self.waiting.extend(self.suspects.take());
             return Choice::AskAgain;
         }
@@ -193,7 +193,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
                     && !state.crash.hits_recovery()
                     && self.recoveries.wants_more(self.context.campaign.budget.total);
                 let purpose = if is_listing { Purpose::Explore { records_recovery } } else { Purpose::Trace };
-                start(Some(StateAttempt::new(state, purpose, Company::AmongOthers)))
+                start(Some(StateAttempt::new(state, purpose, MachineSharing::AmongOthers)))
             }
             ExplorerStep::Explained(state, explanation) => {
                 self.take_explanation(state, explanation);
@@ -247,8 +247,8 @@ impl<'a, 'c> StateTrials<'a, 'c> {
     fn repeat(&mut self, unconfirmed: UnconfirmedCause) {
         self.is_confirming = true;
         let state = self.explorer.state(unconfirmed.cause.crash.clone());
-        let company = unconfirmed.confirmation.company();
-        self.waiting.push_back(StateAttempt::new(state, Purpose::Confirm(unconfirmed), company));
+        let sharing = unconfirmed.confirmation.sharing();
+        self.waiting.push_back(StateAttempt::new(state, Purpose::Confirm(unconfirmed), sharing));
     }
 
     /// Charges the time of a trial to the shares that limit its kind.
@@ -267,10 +267,10 @@ impl<'a, 'c> StateTrials<'a, 'c> {
 
     fn order(&self, attempt: &StateAttempt) -> TrialOrder {
         let StageContext { timeouts, campaign, .. } = &self.context;
-        let timeout = attempt.timeout(timeouts, attempt.company);
+        let timeout = attempt.timeout(timeouts, attempt.sharing);
         TrialOrder {
             is_last_try: attempt.is_alone(),
-            catch_up_alone: timeouts.of_start(Company::Alone),
+            catch_up_alone: timeouts.of_start(MachineSharing::Alone),
             short_wait: if attempt.may_wait_shortly() {
                 timeouts.short_wait(campaign.results.nodes)
             } else {
@@ -295,7 +295,7 @@ impl Stage for StateTrials<'_, '_> {
         self.context.save_if_due()?;
         let Some(attempt) = self.choose() else { return Ok(None) };
         self.started_trials += 1;
-        self.context.turn.trial_began(attempt.company);
+        self.context.turn.trial_began(attempt.sharing);
         let out = layout::of_trial(&self.context.campaign.dir, &self.started_trials.to_string());
         let order = WorkerOrder::Try(self.order(&attempt));
         let disks = attempt.disks();

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_crash_test_decisions::Company;
+use ordeal_crash_test_decisions::MachineSharing;
 use ordeal_engine::campaign::budget::Budget;
 use ordeal_engine::pool::clock::Clock;
 use ordeal_engine::pool::stage::Directive;
@@ -61,16 +61,18 @@ impl Turn {
     }
 
     /// Whether the trials in progress let such a trial start.
-    pub(super) fn admits(&self, company: Company) -> bool {
-        match company {
-            Company::Alone => self.is_idle(),
-            Company::AmongOthers => self.running != RunningTrials::OneAlone,
+    pub(super) fn admits(&self, sharing: MachineSharing) -> bool {
+        match sharing {
+            MachineSharing::Alone => self.is_idle(),
+            MachineSharing::AmongOthers => self.running != RunningTrials::OneAlone,
         }
     }
 
-    pub(super) fn trial_began(&mut self, company: Company) {
-        self.running = match (company, self.running) {
-            (Company::AmongOthers, RunningTrials::Together(count)) => RunningTrials::Together(count + 1),
+    pub(super) fn trial_began(&mut self, sharing: MachineSharing) {
+        self.running = match (sharing, self.running) {
+            (MachineSharing::AmongOthers, RunningTrials::Together(count)) => {
+                RunningTrials::Together(count + 1)
+            }
             _ => RunningTrials::OneAlone,
         };
     }

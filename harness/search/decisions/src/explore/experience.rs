@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lesson::Lesson;
+use super::feedback::RunSummary;
 use super::tactic::Tactic;
 
 /// A kind that so many walks have tried without any effect does not apply to the system.
@@ -39,32 +39,32 @@ struct FailureRate {
 
 impl Experience {
     /// Notes that a run will be made.
-    pub(super) fn begin_run(&mut self, lesson: &Lesson) {
-        self.used_tactics.insert(lesson.tactic);
-        for label in labels(lesson) {
-            *self.tries.entry((lesson.tactic, label.clone())).or_default() += 1;
+    pub(super) fn begin_run(&mut self, summary: &RunSummary) {
+        self.used_tactics.insert(summary.tactic);
+        for label in labels(summary) {
+            *self.tries.entry((summary.tactic, label.clone())).or_default() += 1;
         }
     }
 
     /// Notes what a run has shown.
-    pub(super) fn end_run(&mut self, lesson: &Lesson) {
-        for label in labels(lesson) {
+    pub(super) fn end_run(&mut self, summary: &RunSummary) {
+        for label in labels(summary) {
             // A sweep has the same kinds and options whatever fails, so its failures say nothing about them.
-            let was_drawn = lesson.tactic != Tactic::Sweep || label.starts_with(DISK);
+            let was_drawn = summary.tactic != Tactic::Sweep || label.starts_with(DISK);
             if was_drawn {
                 let rate = self.failure_rates.entry(label.clone()).or_default();
                 rate.runs += 1;
-                rate.suspected += u32::from(lesson.suspects.contains(label));
+                rate.suspected += u32::from(summary.suspects.contains(label));
             }
         }
-        for (kind, has_effect) in &lesson.effects {
+        for (kind, has_effect) in &summary.effects {
             if *has_effect {
                 self.effective.insert(kind.clone());
-            } else if lesson.tactic == Tactic::Walk {
+            } else if summary.tactic == Tactic::Walk {
                 *self.misses.entry(kind.clone()).or_default() += 1;
             }
         }
-        if let Some(overhead_ms) = lesson.overhead_ms {
+        if let Some(overhead_ms) = summary.overhead_ms {
             let place = self.overheads_ms.partition_point(|other| *other < overhead_ms);
             self.overheads_ms.insert(place, overhead_ms);
         }
@@ -115,6 +115,6 @@ impl Experience {
     }
 }
 
-fn labels(lesson: &Lesson) -> BTreeSet<&String> {
-    lesson.kinds.iter().chain(&lesson.settings).collect()
+fn labels(summary: &RunSummary) -> BTreeSet<&String> {
+    summary.kinds.iter().chain(&summary.settings).collect()
 }

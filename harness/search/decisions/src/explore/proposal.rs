@@ -6,9 +6,9 @@ use std::sync::Arc;
 use ordeal_nemesis::Registry;
 
 use super::events::Sighting;
+use super::feedback::{RunFeedback, RunSummary};
 use super::kinds::FaultKind;
 use super::layout::Pace;
-use super::lesson::{Lesson, RunFeedback};
 use super::sweep::Batch;
 use super::system::Space;
 use super::tactic::Tactic;
@@ -57,15 +57,15 @@ impl Proposal {
         names
     }
 
-    /// The lesson of its run, which showed these events, and in which every step took effect.
-    pub fn lesson(self, events: BTreeSet<Sighting>) -> Lesson {
+    /// The summary of its run, which showed these events, and in which every step took effect.
+    pub fn summary(self, events: BTreeSet<Sighting>) -> RunSummary {
         let effects = self.kinds.iter().map(|kind| (kind.label().to_owned(), true)).collect();
         let feedback = RunFeedback { effects, ..RunFeedback::default() };
-        Lesson { events, ..self.lesson_of(&feedback) }
+        RunSummary { events, ..self.summary_of(&feedback) }
     }
 
-    pub(super) fn lesson_of(&self, feedback: &RunFeedback) -> Lesson {
-        Lesson {
+    pub(super) fn summary_of(&self, feedback: &RunFeedback) -> RunSummary {
+        RunSummary {
             tactic: self.tactic,
             kinds: self.kinds.iter().chain(&self.background).map(|kind| kind.label().to_owned()).collect(),
             settings: self.settings.clone(),

@@ -45,7 +45,7 @@ impl TimeShare {
 struct Account {
     begun: u32,
     ended: u32,
-    /// The sum of [`super::lesson::RunFeedback::work`] over the runs that have ended.
+    /// The sum of [`super::feedback::RunFeedback::work`] over the runs that have ended.
     work: u64,
 }
 

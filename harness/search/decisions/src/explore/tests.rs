@@ -9,7 +9,7 @@ use serde_json::json;
 use self::simulated::{
     Run, explorer, label, mark, plan, search, search_failing, search_one, space, step, steps,
 };
-use super::{Explorer, FaultKind, Lesson, Tactic};
+use super::{Explorer, FaultKind, RunSummary, Tactic};
 
 fn of_tactic(runs: Vec<Run>, tactic: Tactic) -> Vec<Run> {
     runs.into_iter().filter(|run| run.proposal.tactic == tactic).collect()
@@ -154,8 +154,8 @@ fn faults_with_arguments_of_the_user_keep_their_nodes() {
 fn the_lessons_continue_a_search() {
     let mut first = explorer();
     let mut resumed = explorer();
-    for Run { lesson, .. } in search_failing(&mut first, 30, &|step| step.fault == "clock-step") {
-        resumed.recall(&serde_json::from_value(json!(lesson)).unwrap());
+    for Run { summary, .. } in search_failing(&mut first, 30, &|step| step.fault == "clock-step") {
+        resumed.recall(&serde_json::from_value(json!(summary)).unwrap());
     }
     for seed in 31..55 {
         assert_eq!(plan(&first.propose(seed)), plan(&resumed.propose(seed)));
@@ -171,7 +171,7 @@ fn a_search_with_scenarios_is_continued_by_a_sweep() {
         "scenarios": [{ "steps": [step], "effects": [true], "new_events": 1 }], "failovers_ms": [900],
     });
     let mut explorer = explorer();
-    explorer.recall(&serde_json::from_value::<Lesson>(stored).unwrap());
+    explorer.recall(&serde_json::from_value::<RunSummary>(stored).unwrap());
     assert_eq!((explorer.events(), explorer.propose(2).tactic), ((1, 0), Tactic::Sweep));
 }
 

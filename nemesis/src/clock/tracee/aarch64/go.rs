@@ -4,7 +4,7 @@
 //! not, and they make system calls instead, which a clock fault would miss although its proof succeeds.
 //! Source: `vdsoSymbolKeys` in Go's `runtime/vdso_linux_arm64.go`.
 
-use crate::clock::tracee::Trouble;
+use crate::clock::tracee::TraceError;
 use crate::clock::tracee::session::Session;
 
 const NAME: &[u8; 22] = b"__kernel_clock_gettime";
@@ -19,7 +19,7 @@ pub(in crate::clock::tracee) fn lead_to_vdso(
     session: &Session,
     pid: i32,
     function: u64,
-) -> Result<(), Trouble> {
+) -> Result<(), TraceError> {
     let Some((start, data)) = data_of(session, pid) else { return Ok(()) };
     let words = data.as_chunks::<8>().0;
     // An entry has the name, its length, the hashes, and a pointer to the result.

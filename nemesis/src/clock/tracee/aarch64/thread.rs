@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::libc::{self, c_int};
 
 use crate::clock::deadline::Call;
-use crate::clock::tracee::Trouble;
+use crate::clock::tracee::TraceError;
 use crate::clock::tracee::stops::{resume, until_stop, until_trap, without_signals};
 use crate::clock::tracee::sys::{
     self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, Registers, Request, trace,
@@ -80,7 +80,7 @@ pub(in crate::clock) fn outputs(registers: &Registers) -> [u64; 2] {
 }
 
 /// Lets a thread at the start of a call make it with an interrupt pending. Returns its raw result.
-pub(in crate::clock) fn interrupt_call(tid: i32) -> Result<i64, Trouble> {
+pub(in crate::clock) fn interrupt_call(tid: i32) -> Result<i64, TraceError> {
     trace(Request::Interrupt, tid, 0)?;
     until_trap(tid, Request::Syscall)?;
     let result = result(&sys::registers(tid)?);
@@ -89,7 +89,7 @@ pub(in crate::clock) fn interrupt_call(tid: i32) -> Result<i64, Trouble> {
 }
 
 /// Changes the number of the call at whose start or end the thread is, and stops the thread after it.
-fn leave_call_as(tid: i32, number: i64) -> Result<(), Trouble> {
+fn leave_call_as(tid: i32, number: i64) -> Result<(), TraceError> {
     sys::write_register_set(tid, NT_ARM_SYSTEM_CALL, &(number as c_int).to_ne_bytes())?;
     resume(tid, 0);
     until_stop(tid)
@@ -120,7 +120,7 @@ pub(in crate::clock) fn begin_again(registers: &mut Registers, call: &Call) {
 
 /// Has the kernel decide how an interrupted call goes on, so that the registers show it. Otherwise a sleep would start
 /// over.
-pub(in crate::clock) fn take_over(tid: i32) -> Result<(), Trouble> {
+pub(in crate::clock) fn take_over(tid: i32) -> Result<(), TraceError> {
     if !is_in_call(tid) {
         return Ok(());
     }
@@ -145,8 +145,8 @@ pub(in crate::clock) fn hand_back(tid: i32) {
 /// Restores the scalable vector registers after some work, because every system call discards them.
 pub(in crate::clock) fn keeping_vectors<T>(
     tid: i32,
-    work: impl FnOnce() -> Result<T, Trouble>,
-) -> Result<T, Trouble> {
+    work: impl FnOnce() -> Result<T, TraceError>,
+) -> Result<T, TraceError> {
     let in_use = [(NT_ARM_SVE, vectors(tid, NT_ARM_SVE)?), (NT_ARM_SSVE, vectors(tid, NT_ARM_SSVE)?)];
     let done = work();
     for (set, bytes) in in_use {

@@ -4,7 +4,7 @@
 use nix::libc;
 
 use crate::clock::deadline::Call;
-use crate::clock::tracee::Trouble;
+use crate::clock::tracee::TraceError;
 use crate::clock::tracee::stops::{resume, until_stop};
 use crate::clock::tracee::sys::{self, RESTART, RESTART_UNLESS_HANDLED, RESUME, Registers};
 
@@ -62,7 +62,7 @@ pub(in crate::clock) fn outputs(registers: &Registers) -> [u64; 2] {
 }
 
 /// Lets a thread at the start of a call make it with an interrupt pending. Returns its raw result.
-pub(in crate::clock) fn interrupt_call(tid: i32) -> Result<i64, Trouble> {
+pub(in crate::clock) fn interrupt_call(tid: i32) -> Result<i64, TraceError> {
     resume(tid, 0);
     until_stop(tid)?;
     Ok(result(&sys::registers(tid)?))
@@ -96,7 +96,7 @@ pub(in crate::clock) fn begin_again(registers: &mut Registers, call: &Call) {
     }
 }
 
-pub(in crate::clock) fn take_over(_: i32) -> Result<(), Trouble> {
+pub(in crate::clock) fn take_over(_: i32) -> Result<(), TraceError> {
     Ok(())
 }
 
@@ -105,7 +105,7 @@ pub(in crate::clock) fn hand_back(_: i32) {}
 /// Neither our code nor a system call changes the vector registers.
 pub(in crate::clock) fn keeping_vectors<T>(
     _: i32,
-    work: impl FnOnce() -> Result<T, Trouble>,
-) -> Result<T, Trouble> {
+    work: impl FnOnce() -> Result<T, TraceError>,
+) -> Result<T, TraceError> {
     work()
 }

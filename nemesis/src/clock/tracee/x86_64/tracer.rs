@@ -29,7 +29,7 @@ use crate::clock::faster::{self, Speed};
 use crate::clock::nodes::name_of;
 use crate::clock::tracee::session::Session;
 use crate::clock::tracee::sys::{self, Request as Trace, trace};
-use crate::clock::tracee::{Trouble, own_plan, place_code};
+use crate::clock::tracee::{TraceError, own_plan, place_code};
 use crate::kernel::tracer_call;
 
 const OPTIONS: i32 = libc::PTRACE_O_EXITKILL
@@ -218,12 +218,12 @@ impl Tracer<'_> {
             placed.redirect(&mut session)
         });
         match patched {
-            Ok(()) | Err(Trouble::Gone) => Ok(()),
+            Ok(()) | Err(TraceError::Gone) => Ok(()),
             // It may have been killed in a way that looks like another error.
             Err(_) if !crate::kernel::processes::runs(pid) => Ok(()),
             // A process with a slower clock than the others could make a correct system fail.
-            Err(Trouble::Failed(why)) => Err(format!("`{}`: {why}", name_of(pid))),
-            Err(Trouble::NoVdso | Trouble::Unpatched) => Err(format!("`{}` has no vDSO", name_of(pid))),
+            Err(TraceError::Failed(why)) => Err(format!("`{}`: {why}", name_of(pid))),
+            Err(TraceError::NoVdso | TraceError::Unpatched) => Err(format!("`{}` has no vDSO", name_of(pid))),
         }
     }
 }

@@ -14,7 +14,7 @@ use ordeal_core::DiskModel::{self, Ext4, Strict};
 use ordeal_core::Rng;
 
 use self::looped::{Looped, with_loop_devices};
-use self::probe::Step;
+use self::probe::FileOperation;
 use self::promises::Promises;
 use self::witness::{Crash, tree};
 use super::model::{Tree, tree_of};
@@ -25,18 +25,18 @@ use crate::disk::file_system::{FileCall, Recorded, Recorder, Recording};
 struct Probed {
     home: Home,
     /// Those that have succeeded.
-    steps: Vec<Step>,
+    steps: Vec<FileOperation>,
     recording: Recording,
     promises: Promises,
 }
 
 impl Probed {
-    fn new(mut steps: Vec<Step>, model: DiskModel) -> Self {
+    fn new(mut steps: Vec<FileOperation>, model: DiskModel) -> Self {
         let recorder = Recorder::new(u64::MAX, || 0);
         let home = Home::with(Some(model), Some(&recorder), probe::prepare);
         let root = home.path("");
         let mut promises = Promises::default();
-        promises.follow(&Step::Syncfs, &root);
+        promises.follow(&FileOperation::Syncfs, &root);
         home.as_node(|| steps.retain(|step| step.run(&root).map(|()| promises.follow(step, &root)).is_ok()));
         Probed { home, steps, recording: recorder.finish().unwrap(), promises }
     }
@@ -53,7 +53,7 @@ impl Probed {
         }));
         // Our renames never leave anything at the old name.
         let old_names = self.steps.iter().filter_map(|step| match step {
-            Step::Rename(from, ..) if kind == "btrfs" => Some(*from),
+            FileOperation::Rename(from, ..) if kind == "btrfs" => Some(*from),
             _ => None,
         });
         Crash::after(&recording, if kind == "ext4" { Ext4 } else { Strict })

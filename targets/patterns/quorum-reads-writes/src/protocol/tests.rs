@@ -67,17 +67,17 @@ fn quorums_must_overlap() {
 #[test]
 fn a_round_ends_as_early_as_possible() {
     let mut round = Round::new(N, 3);
-    assert_eq!(round.answer(0, 'a'), Step::Wait);
-    assert_eq!(round.answer(0, 'a'), Step::Wait, "the same node counts once");
-    assert_eq!(round.fail(1), Step::Wait);
-    assert_eq!(round.answer(2, 'b'), Step::Wait);
+    assert_eq!(round.answer(0, 'a'), RoundState::Wait);
+    assert_eq!(round.answer(0, 'a'), RoundState::Wait, "the same node counts once");
+    assert_eq!(round.fail(1), RoundState::Wait);
+    assert_eq!(round.answer(2, 'b'), RoundState::Wait);
     assert!(round.is_open(3) && !round.is_open(1));
-    assert_eq!(round.answer(3, 'c'), Step::Enough);
+    assert_eq!(round.answer(3, 'c'), RoundState::Enough);
     assert_eq!(round.into_answers(), [(0, 'a'), (2, 'b'), (3, 'c')]);
 
     let mut round = Round::<()>::new(N, 3);
-    assert_eq!((round.fail(0), round.fail(1)), (Step::Wait, Step::Wait));
-    assert_eq!(round.fail(2), Step::Failed);
+    assert_eq!((round.fail(0), round.fail(1)), (RoundState::Wait, RoundState::Wait));
+    assert_eq!(round.fail(2), RoundState::Failed);
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn a_move_changes_the_owner_once_and_late_commands_have_no_effect() {
     while let Some(change) = routing.change.clone() {
         let before = routing.shards[&1].clone();
         assert!(apply(&mut routing, Command::Advance { change: change.clone() }));
-        let switched = matches!(change.step, Step::Freezing { .. });
+        let switched = matches!(change.step, ChangeStep::Freezing { .. });
         assert_eq!(switched, routing.shards[&1] != before);
         over.push(change);
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::table::{Probe, Step, Table};
+use super::table::{Probe, ProbeRequest, Table};
 use super::values::{Fit, Scope, abridged, fit};
 use super::wire::{Request, Response, Wire};
 use crate::checking::probes::{Conclusion, Demand, Exchange, Violation, Wrong};
@@ -185,7 +185,7 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
-    async fn forbidden(&mut self, step: &Step) -> Result<(), Stop> {
+    async fn forbidden(&mut self, step: &ProbeRequest) -> Result<(), Stop> {
         let watched = &self.probe.block.watched;
         for read in watched {
             if self.read(read, &read.patterns).await?.0 != Shown::Due {
@@ -213,7 +213,7 @@ impl<'a> Script<'a> {
         if is_decided { Ok(()) } else { Err(Stop::Inconclusive) }
     }
 
-    async fn valid(&mut self, step: &Step) -> Result<(), Stop> {
+    async fn valid(&mut self, step: &ProbeRequest) -> Result<(), Stop> {
         let response = self.send(step).await;
         if response.is_refusal() && response.is_definite && !self.is_pending(&response) {
             return Err(Stop::Broken(Wrong::Refused));
@@ -239,7 +239,7 @@ impl<'a> Script<'a> {
     }
 
     /// Each read has a pattern for the effect of the first request, and one for that of the second.
-    async fn race(&mut self, steps: [&Step; 2]) -> Result<(), Stop> {
+    async fn race(&mut self, steps: [&ProbeRequest; 2]) -> Result<(), Stop> {
         // Not every contract lets two nodes agree on a request id.
         let places = [self.place, self.place + usize::from(!self.probe.is_reuse)];
         let [one, other] = steps.map(|step| self.request(step, 0));
@@ -264,7 +264,7 @@ impl<'a> Script<'a> {
         Ok(())
     }
 
-    fn request(&self, step: &Step, body_bytes: usize) -> Request {
+    fn request(&self, step: &ProbeRequest, body_bytes: usize) -> Request {
         Request {
             operation: step.operation.to_owned(),
             fields: self.scope.fill_fields(&step.fields),
@@ -273,7 +273,7 @@ impl<'a> Script<'a> {
     }
 
     /// Sends the request under test.
-    async fn send(&mut self, step: &Step) -> Response {
+    async fn send(&mut self, step: &ProbeRequest) -> Response {
         let request = self.request(step, self.probe.body_bytes);
         sleep(self.pause).await;
         let (response, exchange) = self.wire.send(self.place, &request).await;
@@ -283,7 +283,7 @@ impl<'a> Script<'a> {
     }
 
     /// What a read shows, and the evidence in case that is wrong. Without patterns, no record is due.
-    async fn read(&mut self, step: &Step, patterns: &[Value]) -> Result<(Shown, Wrong), Stop> {
+    async fn read(&mut self, step: &ProbeRequest, patterns: &[Value]) -> Result<(Shown, Wrong), Stop> {
         sleep(self.pause).await;
         let (response, read) = self.wire.read(self.place, self.request(step, 0)).await;
         let has_valid_id = self.probe.demand != Demand::Range || self.probe.long_name.is_none();

@@ -22,7 +22,7 @@ pub(crate) struct Table {
     pub(super) contract: &'static Contract,
     pub(super) mode: Mode,
     /// The ordinary request of each operation. The pattern of a read is its answer about an unknown record.
-    pub(super) templates: HashMap<&'static str, Step>,
+    pub(super) templates: HashMap<&'static str, ProbeRequest>,
     /// The responses and statuses that decide nothing.
     pub(super) pending: Vec<Value>,
     pub(super) probes: Vec<Probe>,
@@ -30,7 +30,7 @@ pub(crate) struct Table {
 
 /// A request.
 #[derive(Clone, Default)]
-pub(super) struct Step {
+pub(super) struct ProbeRequest {
     /// The `operationId`.
     pub(super) operation: &'static str,
     /// Its parameters and the fields of its body.
@@ -51,7 +51,7 @@ pub(super) struct Probe {
     /// Whether the business forbids its value. Other limits are technical, and a service may accept more.
     pub(super) is_of_business: bool,
     pub(super) block: Block,
-    pub(super) requests: Vec<Step>,
+    pub(super) requests: Vec<ProbeRequest>,
     /// A name, and the length to which it is padded.
     pub(super) long_name: Option<(String, usize)>,
     /// The size to which the body is padded.
@@ -61,12 +61,12 @@ pub(super) struct Probe {
 /// What the probes of one block share.
 #[derive(Clone, Default)]
 pub(super) struct Block {
-    ordinary: Step,
-    pub(super) given: Vec<Step>,
+    ordinary: ProbeRequest,
+    pub(super) given: Vec<ProbeRequest>,
     /// The reads whose answers a forbidden request must not change.
-    pub(super) watched: Vec<Step>,
+    pub(super) watched: Vec<ProbeRequest>,
     /// The reads after a valid request, or after a race.
-    pub(super) expected: Vec<Step>,
+    pub(super) expected: Vec<ProbeRequest>,
     /// The anomaly of the use case's own rule that a changed answer breaks.
     pub(super) breaks: Option<&'static str>,
 }
@@ -137,7 +137,7 @@ impl Table {
         match keyword {
             "request" => {
                 let (operation, rest) = first_word(rest);
-                let ordinary = Step { operation, times: 1, ..Step::default() };
+                let ordinary = ProbeRequest { operation, times: 1, ..ProbeRequest::default() };
                 self.templates.insert(operation, changed(&ordinary, rest)?.pop()?);
             }
             "pending" => self.pending.extend(values(rest)?),
@@ -146,7 +146,7 @@ impl Table {
             "given" => block.given.push(self.step(rest)?),
             "repeat" => {
                 let (times, rest) = first_word(rest);
-                block.given.push(Step { times: times.parse().ok()?, ..self.step(rest)? });
+                block.given.push(ProbeRequest { times: times.parse().ok()?, ..self.step(rest)? });
             }
             "watch" => block.watched.push(self.step(rest)?),
             "expect" => block.expected.push(self.step(rest)?),
@@ -180,7 +180,7 @@ impl Table {
     }
 
     /// An operation, with the fields that differ from its template, and its patterns.
-    fn step(&self, text: &'static str) -> Option<Step> {
+    fn step(&self, text: &'static str) -> Option<ProbeRequest> {
         let (operation, rest) = first_word(text);
         changed(self.templates.get(operation)?, rest)?.pop()
     }
@@ -245,11 +245,11 @@ fn values(text: &str) -> Option<Vec<Value>> {
 }
 
 /// A request for each object before the arrow, or else one, with the patterns after it.
-fn changed(ordinary: &Step, text: &str) -> Option<Vec<Step>> {
+fn changed(ordinary: &ProbeRequest, text: &str) -> Option<Vec<ProbeRequest>> {
     let (changes, patterns) = text.split_once("->").unwrap_or((text, ""));
     let changes = if changes.trim().is_empty() { "{}" } else { changes };
     let step = |change: Value| {
-        let mut step = Step { patterns: values(patterns)?, ..ordinary.clone() };
+        let mut step = ProbeRequest { patterns: values(patterns)?, ..ordinary.clone() };
         step.fields.extend(change.as_object()?.clone());
         Some(step)
     };

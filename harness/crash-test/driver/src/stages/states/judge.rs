@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use ordeal_crash_test_decisions::{
-    CatchUp, Company, Crash, CrashKind, CrashState, Loss, StateResult, StateVerdict, TrialResult,
+    CatchUp, Crash, CrashKind, CrashState, Loss, MachineSharing, StateResult, StateVerdict, TrialResult,
 };
 use ordeal_engine::error::Result;
 use ordeal_runner::names_full_disk;
@@ -73,7 +73,7 @@ impl StateTrials<'_, '_> {
         if matches!(result, StateResult::Failed(_)) {
             self.log_if_listed(&attempt);
         }
-        let timeout = attempt.timeout(&self.context.timeouts, Company::Alone);
+        let timeout = attempt.timeout(&self.context.timeouts, MachineSharing::Alone);
         let tear = attempt.state.crash.loss.tear();
         let order = self.context.last_try_order(attempt.state.acknowledged, tear, timeout);
         let StateAttempt { state, purpose, .. } = attempt;

@@ -5,7 +5,9 @@
 use std::path::Path;
 
 use ordeal_core::names;
-use ordeal_crash_test_decisions::{Company, CrashState, LoneStart, LoneStep, SubjectKind, TrialResult};
+use ordeal_crash_test_decisions::{
+    CrashState, LoneStart, LoneStep, MachineSharing, SubjectKind, TrialResult,
+};
 use ordeal_engine::error::Result;
 
 use super::{Choice, StateTrials};
@@ -28,7 +30,7 @@ impl StateTrials<'_, '_> {
         self.times.lone += self.context.now() - began;
         match step {
             LoneStep::Try(start, state) => {
-                let attempt = StateAttempt::new(state, Purpose::Lone(start), Company::AmongOthers);
+                let attempt = StateAttempt::new(state, Purpose::Lone(start), MachineSharing::AmongOthers);
                 Some(Choice::Start(Box::new(attempt)))
             }
             LoneStep::Busy => Some(Choice::AskAgain),
@@ -45,7 +47,7 @@ impl StateTrials<'_, '_> {
         if !has_passed && let Some(state) = self.explorer.reopen(state.id, state.crash) {
             campaign.log(JournalEntry::StateDue(state.id, state.crash.clone()));
             let purpose = Purpose::Explore { records_recovery: false };
-            self.waiting.push_back(StateAttempt::new(state, purpose, Company::AmongOthers));
+            self.waiting.push_back(StateAttempt::new(state, purpose, MachineSharing::AmongOthers));
         }
         campaign.log(JournalEntry::Lone { start, has_passed });
         Ok(())

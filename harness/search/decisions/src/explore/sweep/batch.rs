@@ -11,9 +11,9 @@ use super::point::Point;
 use super::state::Sweep;
 use super::steps::Scenario;
 use super::trial::{Injection, PARTS_OF_RUN, Trial, TrialOutcome};
+use crate::explore::feedback::{NewFailure, RunFeedback};
 use crate::explore::kinds::FaultKind;
 use crate::explore::layout::Layout;
-use crate::explore::lesson::{NewFailure, RunFeedback};
 use crate::explore::system::Space;
 
 /// The most trials on one cluster.

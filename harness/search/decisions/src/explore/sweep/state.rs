@@ -9,7 +9,7 @@ use super::point::Point;
 use super::recording::{Recording, Trace};
 use super::trial::{Injection, Trial, TrialOutcome};
 use crate::explore::events::Event;
-use crate::explore::lesson::Lesson;
+use crate::explore::feedback::RunSummary;
 use crate::explore::system::Space;
 use ordeal_campaign::Shard;
 
@@ -82,20 +82,20 @@ impl Sweep {
     }
 
     /// Notes what became of the trials of a run.
-    pub(in crate::explore) fn end_run(&mut self, lesson: &Lesson) {
-        for (trial, outcome) in &lesson.trials {
+    pub(in crate::explore) fn end_run(&mut self, summary: &RunSummary) {
+        for (trial, outcome) in &summary.trials {
             self.end_trial(trial, outcome);
         }
-        if let [(alone, _)] = &lesson.trials[..]
+        if let [(alone, _)] = &summary.trials[..]
             && let Some(strikes) = self.fallbacks.remove(alone)
-            && lesson.suspects.is_empty()
+            && summary.suspects.is_empty()
         {
             self.repetitions.push(strikes);
         }
-        if let [earlier @ .., last] = &lesson.last_strikes[..] {
+        if let [earlier @ .., last] = &summary.last_strikes[..] {
             self.repetitions.push(vec![last.clone()]);
             if !earlier.is_empty() {
-                self.fallbacks.insert(last.clone(), lesson.last_strikes.clone());
+                self.fallbacks.insert(last.clone(), summary.last_strikes.clone());
             }
         }
     }

@@ -6,9 +6,9 @@ use ordeal_core::{CallSequence, FaultStep, Plan, ScenarioMark, TrialPart};
 use ordeal_nemesis::disk::{CallClass, CallKind, Classifier, WantedClass};
 use serde_json::json;
 
-use crate::explore::lesson::{NewFailure, RunFeedback};
+use crate::explore::feedback::{NewFailure, RunFeedback};
 use crate::explore::sweep::{Trace, TrialOutcome};
-use crate::explore::{Explorer, FaultKind, Lesson, Proposal, Space};
+use crate::explore::{Explorer, FaultKind, Proposal, RunSummary, Space};
 
 /// A run has time for so many strikes in one phase.
 const STRIKES_MAX: usize = 4;
@@ -206,7 +206,7 @@ fn feedback(proposal: &Proposal, plan: &Plan, fatal: &dyn Fn(&FaultStep) -> bool
 pub(super) struct Run {
     pub(super) proposal: Proposal,
     pub(super) plan: Plan,
-    pub(super) lesson: Lesson,
+    pub(super) summary: RunSummary,
 }
 
 pub(super) fn search_failing(
@@ -220,7 +220,7 @@ pub(super) fn search_failing(
 pub(super) fn search_one(explorer: &mut Explorer, seed: u64, fatal: &dyn Fn(&FaultStep) -> bool) -> Run {
     let proposal = explorer.propose(seed);
     let plan = plan(&proposal);
-    Run { lesson: explorer.learn(&proposal, &feedback(&proposal, &plan, fatal)), proposal, plan }
+    Run { summary: explorer.learn(&proposal, &feedback(&proposal, &plan, fatal)), proposal, plan }
 }
 
 pub(super) fn search(explorer: &mut Explorer, runs: u64) -> Vec<Run> {

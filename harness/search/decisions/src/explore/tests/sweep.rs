@@ -20,7 +20,7 @@ fn sweeps(runs: &[Run]) -> impl Iterator<Item = &Run> {
 /// Each strike at a new class: its trial, and the class.
 fn strikes(runs: &[Run]) -> Vec<(Value, CallClass)> {
     let mut all = Vec::new();
-    for (trial, outcome) in runs.iter().flat_map(|run| &run.lesson.trials) {
+    for (trial, outcome) in runs.iter().flat_map(|run| &run.summary.trials) {
         if let TrialOutcome::Repeated { strikes, .. } = outcome {
             all.extend(strikes.iter().map(|strike| (json!(trial), strike.clone())));
         }
@@ -67,7 +67,7 @@ fn the_first_run_of_the_sweep_strikes_calls_although_no_phase_is_known() {
     let runs = search(&mut explorer(), 5);
     let first = sweeps(&runs).next().unwrap();
     let calls = Vec::from_iter(strikes(std::slice::from_ref(first)).into_iter().map(|(_, class)| class.call));
-    assert_eq!(calls, [CallKind::Write, CallKind::Create, CallKind::Rename], "{:?}", first.lesson);
+    assert_eq!(calls, [CallKind::Write, CallKind::Create, CallKind::Rename], "{:?}", first.summary);
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn the_strike_before_a_new_violation_is_repeated_alone_and_the_later_classes_are
             && step.args["power"] == false
     };
     let runs = search_failing(&mut explorer, 160, &is_fatal);
-    let failing = Vec::from_iter(runs.iter().filter(|run| !run.lesson.suspects.is_empty()));
+    let failing = Vec::from_iter(runs.iter().filter(|run| !run.summary.suspects.is_empty()));
     let [first, repetition] = failing[..] else { panic!("{} runs have failed", failing.len()) };
     assert!(first.plan.faults.iter().any(|step| step.args["class"]["new"].is_object()));
     let [step] = Vec::from_iter(injections(std::slice::from_ref(repetition)))[..] else { panic!("several") };
@@ -267,7 +267,7 @@ fn the_last_strikes_are_repeated_together_if_the_last_one_passes_alone() {
             && step.args["power"] == false
     };
     let runs = search_failing(&mut explorer(), 20, &fails_once);
-    let mut later = sweeps(&runs).skip_while(|run| run.lesson.suspects.is_empty()).skip(1);
+    let mut later = sweeps(&runs).skip_while(|run| run.summary.suspects.is_empty()).skip(1);
     let mut calls = || {
         Vec::from_iter(
             injections(std::slice::from_ref(later.next().unwrap()))
@@ -291,9 +291,9 @@ fn a_stored_sweep_is_continued() {
         json!({ "traced": { "events": events, "firsts": firsts, "renames": [] } }),
     ] {
         let trials = json!([[recording, outcome], [kill, "struck"]]);
-        let lesson = json!({ "tactic": "sweep", "kinds": [], "events": [], "trials": trials, "suspected_trial": kill });
+        let summary = json!({ "tactic": "sweep", "kinds": [], "events": [], "trials": trials, "suspected_trial": kill });
         let mut explorer = explorer();
-        explorer.recall(&serde_json::from_value(lesson).unwrap());
+        explorer.recall(&serde_json::from_value(summary).unwrap());
         let progress = explorer.sweep_progress();
         assert_eq!((progress.recorded, progress.hits, explorer.events()), (1, 1, (2, 1)));
         assert!(!strikes(&search(&mut explorer, 5)).is_empty());

@@ -10,7 +10,7 @@ use nix::libc;
 
 use super::calls::{CALLS, Call, Format, IsDeadline};
 use crate::clock::faster::Speed;
-use crate::clock::tracee::Trouble;
+use crate::clock::tracee::TraceError;
 use crate::clock::tracee::session::Session;
 use crate::clock::tracee::sys::{self, RESTART, RESTART_ALWAYS, RESTART_UNLESS_HANDLED, RESUME, Registers};
 use crate::clock::tracee::x86_64::code::PAGE;
@@ -28,7 +28,7 @@ const RED_ZONE: u64 = 128;
 const TRAP: u64 = 1 << 8;
 
 /// Copies the gate into a stopped process. `syscall`: the address of such an instruction there.
-pub(super) fn place(session: &mut Session, tid: i32, syscall: u64, speed: &Speed) -> Result<(), Trouble> {
+pub(super) fn place(session: &mut Session, tid: i32, syscall: u64, speed: &Speed) -> Result<(), TraceError> {
     let private = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE) as u64;
     let executable = (libc::PROT_READ | libc::PROT_EXEC) as u64;
     session.call(tid, syscall, libc::SYS_mmap, [ADDRESS, PAGE, executable, private, u64::MAX, 0])?;
@@ -56,7 +56,7 @@ pub(super) fn contains(address: u64) -> bool {
 }
 
 /// Takes a thread out of the gate before a signal's handler runs: to the end of its call if that is over, else to its start.
-pub(super) fn leave(session: &mut Session, tid: i32) -> Result<(), Trouble> {
+pub(super) fn leave(session: &mut Session, tid: i32) -> Result<(), TraceError> {
     let syscall =
         ADDRESS + ((&raw const ordeal_gate_syscall).addr() - (&raw const ordeal_gate_start).addr()) as u64;
     let mut registers = sys::registers(tid)?;

@@ -13,7 +13,7 @@ use crate::clock::faster::Speed;
 use crate::clock::tracee::requests::Request;
 use crate::clock::tracee::session::{STOP_TIMEOUT, Session, sleeping_first};
 use crate::clock::tracee::sys::{self, Registers, trace};
-use crate::clock::tracee::{Trouble, attach_in, read_in, retime_in};
+use crate::clock::tracee::{TraceError, attach_in, read_in, retime_in};
 use crate::kernel::tracer_call::Message;
 
 /// The requests that wait.
@@ -33,7 +33,8 @@ impl Jobs {
     pub(super) fn take(&mut self, pending: PendingRequest, stopped: &HashSet<i32>) {
         match &pending.request {
             None => {
-                pending.answer::<()>(&Err(Trouble::Failed("the tracer cannot read the request".to_owned())));
+                pending
+                    .answer::<()>(&Err(TraceError::Failed("the tracer cannot read the request".to_owned())));
             }
             Some(Message::Stopped { tids }) => {
                 let tids: Vec<i32> = tids.iter().copied().filter(|tid| stopped.contains(tid)).collect();
@@ -54,7 +55,7 @@ impl Jobs {
         };
         match threads.into_iter().find(|&tid| trace(sys::Request::Interrupt, tid, 0).is_ok()) {
             Some(tid) => self.0.push(Job { pending, pid, tid, deadline: Instant::now() + STOP_TIMEOUT }),
-            None => pending.answer::<()>(&Err(Trouble::Gone)),
+            None => pending.answer::<()>(&Err(TraceError::Gone)),
         }
     }
 
@@ -95,7 +96,7 @@ impl Jobs {
     pub(super) fn expire(&mut self) {
         for Job { pending, tid, .. } in self.0.extract_if(.., |job| job.deadline < Instant::now()) {
             let why = format!("its thread {tid} did not stop within {STOP_TIMEOUT:?}");
-            pending.answer::<()>(&Err(Trouble::Failed(why)));
+            pending.answer::<()>(&Err(TraceError::Failed(why)));
         }
     }
 }
@@ -126,7 +127,7 @@ impl PendingRequest {
     }
 
     /// Lets the thread continue with this answer. If that cannot be written, it reads none.
-    fn answer<T: Serialize>(mut self, answer: &Result<T, Trouble>) {
+    fn answer<T: Serialize>(mut self, answer: &Result<T, TraceError>) {
         let mut text = serde_json::to_vec(answer).unwrap_or_default();
         text.truncate(self.registers.rdx as usize);
         let written = memory(self.tid).and_then(|memory| memory.write_all_at(&text, self.registers.rdi));

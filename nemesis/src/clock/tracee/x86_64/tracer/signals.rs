@@ -9,9 +9,9 @@ use nix::libc;
 
 use super::gate;
 use crate::clock::deadline::{Times, timespec};
+use crate::clock::tracee::error::TraceError;
 use crate::clock::tracee::session::Session;
 use crate::clock::tracee::sys::{self, RESTART_UNLESS_HANDLED, Registers, Request, trace};
-use crate::clock::tracee::trouble::Trouble;
 
 /// The signal by which glibc cancels a thread. Its handler unwinds the stack, and would stop at the gate.
 const CANCEL: i32 = 32;
@@ -73,7 +73,7 @@ impl Signals {
     }
 
     /// A traced thread is also woken by the signals that it ignores. Source: ptrace(2), BUGS.
-    fn repeat_unless_handled(&mut self, tid: i32, registers: &Registers) -> Result<(), Trouble> {
+    fn repeat_unless_handled(&mut self, tid: i32, registers: &Registers) -> Result<(), TraceError> {
         sys::set_registers(tid, &Registers { rax: RESTART_UNLESS_HANDLED as u64, ..*registers })?;
         let Some(since) = self.0.get_mut(&tid).filter(|_| gate::contains(registers.rip)) else {
             return Ok(());
@@ -91,7 +91,7 @@ impl Signals {
 }
 
 /// Delivers [`CANCEL`] outside the gate.
-fn cancel(tid: i32) -> Result<(), Trouble> {
+fn cancel(tid: i32) -> Result<(), TraceError> {
     let signal = sys::signal(tid)?;
     let mut session = Session::of_tracer(tid, CANCEL)?;
     let left = gate::leave(&mut session, tid);

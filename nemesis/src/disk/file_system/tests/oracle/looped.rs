@@ -8,7 +8,7 @@ use nix::sched::{CloneFlags, unshare};
 
 use super::super::model::{Tree, tree_of};
 use super::super::{shell, until};
-use super::probe::{Step, prepare};
+use super::probe::{FileOperation, prepare};
 
 /// The longest tick of the kernel's clock. ext4 does not journal an overwrite that leaves the file's time as it is.
 const TICK: Duration = Duration::from_millis(10);
@@ -53,11 +53,11 @@ impl Looped {
     }
 
     /// What a power loss leaves after these steps.
-    pub(super) fn crash_after(&self, steps: &[Step]) -> Tree {
+    pub(super) fn crash_after(&self, steps: &[FileOperation]) -> Tree {
         let root = self.folder.path().join("at/data");
         let device = self.shell("rm -f live; cp new live; mount -o loop live at; findmnt -no SOURCE at");
         for step in steps {
-            if self.kind == "ext4" && matches!(step, Step::Write { .. }) {
+            if self.kind == "ext4" && matches!(step, FileOperation::Write { .. }) {
                 std::thread::sleep(TICK);
             }
             step.run(&root).unwrap();

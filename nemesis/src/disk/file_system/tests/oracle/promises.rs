@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::super::model::Tree;
-use super::probe::{DIRECTORIES, FILES, Step};
+use super::probe::{DIRECTORIES, FILES, FileOperation};
 
 #[derive(Default)]
 pub(super) struct Promises {
@@ -43,28 +43,32 @@ impl Promised {
 
 impl Promises {
     /// Follows a step that has just succeeded.
-    pub(super) fn follow(&mut self, step: &Step, root: &Path) {
+    pub(super) fn follow(&mut self, step: &FileOperation, root: &Path) {
         match *step {
-            Step::Create(name) => {
+            FileOperation::Create(name) => {
                 self.withdraw(name);
                 *self.file(&root.join(name)) = Promised::default();
             }
-            Step::Mkdir(name) | Step::Remove(name) | Step::Link(_, name) => self.withdraw(name),
-            Step::Rename(from, to, _) => [from, to].into_iter().for_each(|name| self.withdraw(name)),
-            Step::Write { name, at, bytes, value, flags } => {
+            FileOperation::Mkdir(name) | FileOperation::Remove(name) | FileOperation::Link(_, name) => {
+                self.withdraw(name);
+            }
+            FileOperation::Rename(from, to, _) => [from, to].into_iter().for_each(|name| self.withdraw(name)),
+            FileOperation::Write { name, at, bytes, value, flags } => {
                 let at = at.unwrap_or_else(|| root.join(name).metadata().unwrap().len() - bytes);
                 self.file(&root.join(name)).set(&(at..at + bytes), (flags != 0).then_some(value));
             }
-            Step::Truncate(name, size) => {
+            FileOperation::Truncate(name, size) => {
                 let file = self.file(&root.join(name));
                 file.size = None;
                 file.bytes.truncate(size as usize);
             }
-            Step::Allocate(name, _, mode) if mode.is_empty() => self.file(&root.join(name)).size = None,
-            Step::Allocate(name, ref range, _) => self.file(&root.join(name)).set(range, None),
-            Step::WriteBack(..) => {}
-            Step::Fsync(name) | Step::Fdatasync(name) => self.sync(name, root),
-            Step::Syncfs => {
+            FileOperation::Allocate(name, _, mode) if mode.is_empty() => {
+                self.file(&root.join(name)).size = None;
+            }
+            FileOperation::Allocate(name, ref range, _) => self.file(&root.join(name)).set(range, None),
+            FileOperation::WriteBack(..) => {}
+            FileOperation::Fsync(name) | FileOperation::Fdatasync(name) => self.sync(name, root),
+            FileOperation::Syncfs => {
                 [""].iter().chain(&DIRECTORIES).chain(&FILES).for_each(|name| self.sync(name, root));
             }
         }

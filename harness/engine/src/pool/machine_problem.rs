@@ -1,4 +1,4 @@
-//! Trouble of this machine, for which the system under test is not to blame.
+//! Problems of this machine, for which the system under test is not to blame.
 
 use std::path::Path;
 
@@ -14,18 +14,18 @@ use crate::stored::saved;
 const PLENTY_BYTES: u128 = 1 << 30;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Trouble {
+pub(super) enum MachineProblem {
     #[error("the disk of this machine is nearly full")]
     DiskFull,
     #[error("a process of Ordeal was killed, perhaps for lack of memory")]
     Killed,
 }
 
-impl Trouble {
+impl MachineProblem {
     /// What may have kept the job in this directory from passing.
-    pub(super) fn of(backend: &dyn Backend, out: &Path, exit_code: i32) -> Option<Trouble> {
+    pub(super) fn of(backend: &dyn Backend, out: &Path, exit_code: i32) -> Option<MachineProblem> {
         if exit_code == 128 + Signal::SIGKILL as i32 && matches!(backend.outcome(out), JobResult::NotRun(_)) {
-            return Some(Trouble::Killed);
+            return Some(MachineProblem::Killed);
         }
         let folder = out.parent()?;
         if free_bytes(folder)? >= PLENTY_BYTES {
@@ -38,13 +38,13 @@ impl Trouble {
             JobResult::Undecided(why) => why.contains(FAILED_ON_FULL_DISK) || has_node_lacked_space(out),
             JobResult::NotRun(why) => names_full_disk(&[why]),
         };
-        if is_spoiled { Some(Trouble::DiskFull) } else { None }
+        if is_spoiled { Some(MachineProblem::DiskFull) } else { None }
     }
 
     pub(super) fn remedy(&self) -> &'static str {
         match self {
-            Trouble::DiskFull => "Free some space",
-            Trouble::Killed => "Lower --jobs, or free some memory",
+            MachineProblem::DiskFull => "Free some space",
+            MachineProblem::Killed => "Lower --jobs, or free some memory",
         }
     }
 }

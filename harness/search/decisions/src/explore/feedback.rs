@@ -9,9 +9,9 @@ use super::events::Sighting;
 use super::sweep::{Trial, TrialOutcome};
 use super::tactic::Tactic;
 
-/// What an explorer learns from a run. A new explorer that recalls the same lessons continues the search.
+/// What an explorer learns from a run. A new explorer that recalls the same summaries continues the search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Lesson {
+pub struct RunSummary {
     pub(super) tactic: Tactic,
     pub(super) kinds: Vec<String>,
     #[serde(default)]
