@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Key};
 use serde_json::{Value, json};
 
@@ -89,6 +88,7 @@ pub(super) fn divergence(
                 .map(|(node, a)| json!({"node": node, "answer": a.value, "invoked": a.op.index()}))
                 .collect::<Vec<_>>(),
         }),
+        ..Anomaly::default()
     };
     match (odd, majority.first()) {
         (Some(odd), Some(node)) => anomaly.blaming(odd.op.index()).marking(mark(node, reference, &odd.value)),

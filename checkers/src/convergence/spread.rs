@@ -4,10 +4,9 @@
 //! during a rest differ, the nodes had not agreed when the earlier one began. A write of unknown outcome may take effect
 //! at any time, so its key never rests again.
 
-use ordeal_core::rules::{Evidence, Marked, Rule};
+use ordeal_core::rules::{Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, TimeBound, Timeline, Verdict};
-use serde_json::Value;
+use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Timeline, Verdict};
 
 use crate::finding::format::{lasting, of_key};
 use crate::history::hashing::FastMap;
@@ -152,7 +151,7 @@ impl Lag<'_> {
         );
         let events = [self.write].iter().chain(&self.reads).flat_map(OpRecord::cite).collect();
         let name = IN_TIME.anomalies[0].to_owned();
-        Anomaly { name, message, key: self.key.clone(), events, details: Value::Null }
+        Anomaly { name, message, key: self.key.clone(), events, ..Anomaly::default() }
             .blaming(self.reads[0].index())
             .marking(format!("still different after {lag}"))
             .time_bound()

@@ -1,7 +1,6 @@
 //! How all checkers describe what they find: formats, the rules for a first sentence, and counts of violations.
 
 pub(crate) mod about;
-pub(crate) mod anomaly;
 pub mod format;
 pub(crate) mod time;
 pub(crate) mod violation_counts;

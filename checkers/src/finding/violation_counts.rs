@@ -48,7 +48,6 @@ impl Reported {
 #[cfg(test)]
 mod tests {
     use ordeal_core::Verdict;
-    use serde_json::Value;
 
     use super::*;
 
@@ -57,13 +56,7 @@ mod tests {
         let mut reported = Reported::default();
         for name in std::iter::repeat_n("frequent", 70).chain(["rare"]) {
             let message = String::new();
-            reported.note(name, || Anomaly {
-                name: name.into(),
-                message,
-                key: None,
-                events: Vec::new(),
-                details: Value::Null,
-            });
+            reported.note(name, || Anomaly { name: name.into(), message, ..Anomaly::default() });
         }
         let finding = reported.add_to(Finding::new("checker", Verdict::Invalid, ""));
         assert_eq!(finding.anomalies.len(), DESCRIBED_MAX + 1);

@@ -53,7 +53,6 @@ pub fn first_sentence(anomaly: &Anomaly) -> Result<&str, String> {
 #[cfg(test)]
 mod tests {
     use ordeal_core::Key;
-    use serde_json::Value;
 
     use super::*;
 
@@ -62,8 +61,7 @@ mod tests {
             name: "stale-read".to_owned(),
             message: message.to_owned(),
             key: Some(Key::Text("a. b".to_owned())),
-            events: Vec::new(),
-            details: Value::Null,
+            ..Anomaly::default()
         };
         first_sentence(&anomaly).map(str::to_owned)
     }

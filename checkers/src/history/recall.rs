@@ -181,7 +181,10 @@ pub(crate) fn anomaly_of(
 ) -> Anomaly {
     let events = distinct(cited.iter().flat_map(|op| op.borrow().cite()));
     let message = of_key(key) + message;
-    blaming_last(Anomaly { name: name.to_owned(), message, key: key.cloned(), events, details }, cited)
+    blaming_last(
+        Anomaly { name: name.to_owned(), message, key: key.cloned(), events, details, ..Anomaly::default() },
+        cited,
+    )
 }
 
 /// Blames the last of the operations that an anomaly cites: the one that contradicts the others.

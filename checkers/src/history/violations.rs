@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
@@ -118,7 +117,9 @@ impl Fault<'_> {
             message: format!("{}{says}.{others}", of_key(self.key)),
             key: self.key.cloned(),
             events: distinct(flaws.iter().take(LISTED).flat_map(cited)),
-            details: json!({ "total": total, format!("{}s", self.noun): values }),
+            total: Some(total as u64),
+            details: json!({ format!("{}s", self.noun): values }),
+            ..Anomaly::default()
         };
         match flaws.first() {
             Some(first) => blaming_last(anomaly, &first.ops).marking(self.wrong.mark(first.value)),

@@ -1,7 +1,6 @@
 //! Describes a violation in words and as data.
 
 use ordeal_core::Anomaly;
-use ordeal_core::rules::Marked;
 use serde_json::{Value, json};
 
 use super::case::{Case, READABLE};
@@ -225,6 +224,7 @@ impl Case<'_> {
                 "due": due.map(|due| due.named(object, |_| true)).map(|it| json!({ "states": it.states, "answers": it.answers })),
                 "legal_with": Value::from_iter(self.cause.story.iter().map(|change| self.change(change))),
             }),
+            ..Anomaly::default()
         };
         if let Some(refused) = &refused {
             anomaly.details["failed_write"] = self.change(refused);
@@ -233,7 +233,7 @@ impl Case<'_> {
         let origins = self.origins(blamed);
         let printed = self.printed(blamed, &origins, due);
         let requests = self.requests(&printed, blamed, &origins, change);
-        anomaly.details["example"] = distinct(requests.iter().map(|events| events[0])).into();
+        anomaly.proof = Some(distinct(requests.iter().map(|events| events[0])));
         let others = self.core().unwrap_or_default().iter().copied().chain(violation.failing);
         let others = others.flat_map(|at| self.citations.events(self.cite(at)));
         anomaly.events = distinct(requests.into_iter().flatten().chain(others));

@@ -10,7 +10,7 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -267,6 +267,7 @@ fn anomaly(who: &Witnesses, f: &str, key: Option<&Key>, adds: &[Add], read: &Rea
             "additions_begun": adds.iter().filter(|add| add.call < read.op.ret).count(),
             "additions_acknowledged": adds.iter().filter(|add| add.ret < read.op.call).count(),
         }),
+        ..Anomaly::default()
     }
     .blaming(read.op.index())
     .marking(format!("the additions make {bound}"))

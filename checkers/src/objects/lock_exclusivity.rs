@@ -20,8 +20,8 @@ pub(crate) mod holdings;
 #[cfg(test)]
 mod tests;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, TimeBound, Verdict};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use self::holdings::{Act, Ends, Excuses, Holding, Lock, LongHolds, start_of};

@@ -15,7 +15,7 @@ mod log;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 

@@ -25,7 +25,7 @@ mod standstill;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS};
 use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 

@@ -13,14 +13,12 @@ use std::collections::BTreeMap;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{
-    Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, NodeExit,
-    Operation, Phase, Restart, RunEvent, Timeline, Verdict, finding_names, names,
+    Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, LogExcerpt,
+    NodeExit, Operation, Phase, Restart, RunEvent, Timeline, Verdict, finding_names, names,
 };
-use serde_json::json;
 
 use self::describe::{LogCause, Stops, is_fatal_signal};
 use crate::finding::about::About;
-use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::{count, cut, listed};
 
 /// Registry entry.
@@ -199,8 +197,8 @@ pub fn is_runtime_error(panic: &Anomaly) -> bool {
     const WORDS: [&str; 5] =
         ["runtime error: ", "SIGSEGV", "index out of bounds", "out of range for slice", " with overflow"];
     // Rust prints the reason on the second line.
-    let lines = panic.details["log"].as_array().into_iter().flatten().take(2);
-    lines.filter_map(|line| line.as_str()).any(|line| WORDS.iter().any(|words| line.contains(words)))
+    let mut lines = panic.log.iter().flat_map(|log| &log.lines).take(2);
+    lines.any(|line| WORDS.iter().any(|words| line.contains(words)))
 }
 
 /// The panics in one node's log, as anomalies named `panic`. Lines that follow a panic closely (its message, a
@@ -220,8 +218,12 @@ pub fn panics_in_log(node: &str, text: &str) -> Vec<Anomaly> {
         let end = quiet_until.min(lines.len());
         let message =
             format!("{node} panicked, as line {} of its log says: {}.", at + 1, cut(&panic_line, SHOWN));
-        let details = json!({"node": node, "line": at + 1, "log": &lines[at..end]});
-        anomalies.push(keyless_anomaly("panic", message, Vec::new(), details));
+        let log = LogExcerpt {
+            first_line: at + 1,
+            lines: lines[at..end].iter().map(|&it| it.to_owned()).collect(),
+        };
+        let panic = Anomaly::new("panic", message, Vec::new());
+        anomalies.push(Anomaly { node: Some(node.to_owned()), log: Some(log), ..panic });
         if anomalies.len() == INCIDENTS {
             break;
         }
@@ -263,6 +265,7 @@ pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
 mod tests {
     use ordeal_core::rules::{RuleOutcome, rule_results};
     use ordeal_core::{FaultReport, Topology};
+    use serde_json::json;
 
     use super::*;
     use crate::testing::histories;
@@ -466,7 +469,7 @@ mod tests {
         {
             let found = panics_in_log("n1", text);
             assert_eq!(found.len(), 1, "{text}");
-            assert_eq!((&*found[0].name, &found[0].details["line"]), ("panic", &json!(line)));
+            assert_eq!((&*found[0].name, found[0].log.as_ref().unwrap().first_line), ("panic", line));
             assert!(found[0].message.starts_with("n1 "));
         }
         let two = "thread 'a' panicked at x\nthread 'b' panicked at y\n";

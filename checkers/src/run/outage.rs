@@ -17,12 +17,11 @@ use std::collections::BTreeSet;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
-    TimeBound, Timeline, Verdict, finding_names, sorting,
+    Timeline, Verdict, finding_names, sorting,
 };
 use serde_json::json;
 
 use crate::finding::about::About;
-use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::ms;
 use causes::by_fault;
 use figures::{Baseline, error_class, figures};
@@ -401,7 +400,6 @@ impl<'c> AvailabilityLog<'c> {
             self.events.iter().filter(around).map(|event| event.index).chain(bad).collect();
         events.sort_unstable();
         let message = sentence::too_long(scope, span, limit_ms, faults);
-        let details = json!({ "from_ms": ms(span.0), "to_ms": ms(span.1) });
-        Some(keyless_anomaly("outage-too-long", message, events, details).time_bound())
+        Some(Anomaly::new("outage-too-long", message, events).lasting(ms(span.0), ms(span.1)).time_bound())
     }
 }

@@ -8,13 +8,12 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 
 use super::steps::Txn;
 use crate::finding::about::About;
-use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::{count, listed};
 use crate::history::recall::Keyed;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
@@ -343,7 +342,7 @@ fn more_or_less(difference: i128) -> String {
 fn anomaly(kind: usize, key: Option<&Key>, txn: &Txn, wrong: &str) -> Anomaly {
     let bank = key.map(|key| format!("key {key}: ")).unwrap_or_default();
     let message = format!("{bank}{} read {wrong},{}.", txn.client(), txn.at_time());
-    let anomaly = keyless_anomaly(KINDS[kind], message, txn.events().collect(), Value::Null);
+    let anomaly = Anomaly::new(KINDS[kind], message, txn.events().collect());
     Anomaly { key: key.cloned(), ..anomaly }.blaming(txn.index).marking(wrong)
 }
 

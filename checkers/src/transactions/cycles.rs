@@ -5,8 +5,7 @@
 //! overwritten), `G-nonadjacent` several that are not adjacent, and `G2-item` any number. The suffixes `-process` and
 //! `-realtime` mean that the cycle needs the order of a process, or real time.
 
-use ordeal_core::Anomaly;
-use serde_json::{Value, json};
+use ordeal_core::{Anomaly, Dependency};
 
 use super::graph::{EVERY, Edge, Graph, Kind};
 use super::steps::Txn;
@@ -17,8 +16,6 @@ use crate::history::value::Atom;
 const WORK: u64 = 5_000_000;
 /// The number of transactions that the first sentence names.
 const IN_SENTENCE: usize = 4;
-/// The key of the detail with an anomaly's common name.
-pub(crate) const KNOWN_AS: &str = "known_as";
 /// The end of the first sentence.
 pub(crate) const NO_ORDER: &str = ", so no order is possible";
 /// The number of nodes at which such a search may start.
@@ -214,22 +211,14 @@ impl Cycle {
             .zip(&reasons)
             .map(|(e, why)| format!("{} before {}, for {why}", of(txns, e.from), of(txns, e.to)))
             .collect();
-        let links = self.edges.iter().zip(&reasons);
-        let links: Vec<Value> = links
-            .map(|(e, why)| {
-                json!({
-                    "from": of(txns, e.from), "to": of(txns, e.to), "kind": kind_name(e.kind), "why": why,
-                })
-            })
-            .collect();
-        let members: Vec<u32> = self.edges.iter().map(|e| e.from).collect();
-        let mut details = json!({
-            "cycle": links,
-            "transactions": members.iter().map(|&t| did(t)).collect::<Vec<_>>(),
+        let edges = self.edges.iter().zip(reasons).map(|(edge, why)| Dependency {
+            from: of(txns, edge.from),
+            to: of(txns, edge.to),
+            kind: kind_name(edge.kind).to_owned(),
+            why,
         });
-        if let Some(known_as) = known_as {
-            details[KNOWN_AS] = json!(known_as);
-        }
+        let members: Vec<u32> = self.edges.iter().map(|e| e.from).collect();
+        let transactions = members.iter().map(|&t| did(t)).collect();
         let in_words: Vec<&Txn> = members.iter().filter_map(|&t| txns.get(t as usize)).collect();
         let mut named = in_words.clone();
         if named.len() > IN_SENTENCE {
@@ -238,11 +227,9 @@ impl Cycle {
             named.rotate_left(stale.unwrap_or(0).min(in_words.len()));
         }
         let mut anomaly = Anomaly {
-            message: String::new(),
-            name,
-            key: None,
-            events: in_words.iter().flat_map(|txn| txn.events()).collect(),
-            details,
+            known_as: known_as.map(str::to_owned),
+            cycle: Some(ordeal_core::Cycle { edges: edges.collect(), transactions }),
+            ..Anomaly::new(name, "", in_words.iter().flat_map(|txn| txn.events()).collect())
         };
         anomaly.message = format!("{}: {}. {}.", title(&anomaly), circle(&named), story.join("; "));
         anomaly
@@ -263,7 +250,7 @@ fn circle(txns: &[&Txn]) -> String {
 
 /// `G-single (lost update)`: the name of an anomaly, with its common name.
 fn title(anomaly: &Anomaly) -> String {
-    match anomaly.details.get(KNOWN_AS).and_then(Value::as_str) {
+    match &anomaly.known_as {
         Some(known_as) => format!("{} ({known_as})", anomaly.name),
         None => anomaly.name.clone(),
     }

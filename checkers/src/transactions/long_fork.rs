@@ -16,7 +16,6 @@ use serde_json::json;
 
 use super::steps::{Step, Txn, steps};
 use crate::finding::about::About;
-use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::count;
 use crate::history::recall::MalformedOps;
 use crate::history::value::Atom;
@@ -174,7 +173,7 @@ fn fork(keys: &[Atom], first: &GroupRead, second: &GroupRead, a: usize, b: usize
         other.at_time()
     );
     let details = json!({ "keys": keys.iter().map(Atom::to_string).collect::<Vec<_>>() });
-    keyless_anomaly(ABOUT.name, message, one.events().chain(other.events()).collect(), details)
+    Anomaly { details, ..Anomaly::new(ABOUT.name, message, one.events().chain(other.events()).collect()) }
         .blaming(other.index)
 }
 

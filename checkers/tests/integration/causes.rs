@@ -34,7 +34,7 @@ fn names(anomaly: &Anomaly, invoke: &Event) -> bool {
         |after: &str| [' ', ','].iter().any(|end| after.starts_with(&format!(" by client {client}{end}")));
     let mut quotations =
         pieces.windows(2).filter(|pair| is_by_client(pair[1])).map(|pair| pair[0].trim_end_matches('…'));
-    if anomaly.blamed() == Some(invoke.index) {
+    if anomaly.blamed == Some(invoke.index) {
         return quotations.next().is_some();
     }
     let lists = [&anomaly.details["core"]["operations"], &anomaly.details["legal_with"]];
@@ -144,19 +144,19 @@ fn explained(model: &str, script: &str) -> Anomaly {
 fn the_earliest_contradiction_is_shown() {
     let anomaly =
         explained("register", "write 1; read 1; read null; write 2; read 2; read null; read 2; read null");
-    assert_eq!(anomaly.blamed(), Some(4), "{}", anomaly.message);
+    assert_eq!(anomaly.blamed, Some(4), "{}", anomaly.message);
     assert!(anomaly.events.iter().all(|&index| index <= 5), "{}", anomaly.message);
 }
 
 #[test]
 fn nil_is_the_initial_value_of_a_counter() {
-    assert_eq!(explained("counter", "read null; add 1; read 1; read null").blamed(), Some(6));
+    assert_eq!(explained("counter", "read null; add 1; read 1; read null").blamed, Some(6));
 }
 
 #[test]
 fn a_lost_write_is_shown_by_the_read_that_misses_it() {
     let anomaly = explained("versioned-register", "write [1,17]; write [2,18]; read [1,17]; read [1,17]");
-    assert_eq!(anomaly.blamed(), Some(4), "{}", anomaly.message);
+    assert_eq!(anomaly.blamed, Some(4), "{}", anomaly.message);
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_stale_read_is_called_stale_and_gets_no_guess() {
         ("list", "append 1; append 2; read [1]", "stale: lacks 2"),
     ] {
         let anomaly = explained(model, script);
-        assert_eq!(anomaly.details["mark"], mark, "{script}");
+        assert_eq!(anomaly.mark.as_deref(), Some(mark), "{script}");
         assert!(!anomaly.sentence().contains("as if"), "{}", anomaly.message);
     }
 }
@@ -233,7 +233,7 @@ fn a_failed_write_that_explains_an_answer_is_cited_beside_other_violations() {
 #[test]
 fn a_story_that_explains_only_the_beginning_is_not_told() {
     let anomaly = explained("counter", "add 1; add 6; read 8; read 1000");
-    assert_eq!(anomaly.blamed(), Some(4));
+    assert_eq!(anomaly.blamed, Some(4));
     assert!(!anomaly.message.contains(" if "), "{}", anomaly.message);
 }
 

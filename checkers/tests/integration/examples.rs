@@ -75,8 +75,8 @@ fn an_example_is_invalid_beside_all_writes_of_its_key() {
                 assert!(object.is_none(), "{name}: a planted violation was not found");
                 continue;
             };
-            let printed: HashSet<u64> = serde_json::from_value(anomaly.details["example"].clone()).unwrap();
-            assert!(printed.contains(&anomaly.blamed().unwrap()), "{name}: {anomaly:#?}");
+            let printed: HashSet<u64> = anomaly.proof.clone().unwrap().into_iter().collect();
+            assert!(printed.contains(&anomaly.blamed.unwrap()), "{name}: {anomaly:#?}");
             let mut operations = history.operations().unwrap();
             operations.retain(|op| {
                 op.kind() != EventKind::Fail && (printed.contains(&op.index()) || !only_reads(op))

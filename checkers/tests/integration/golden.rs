@@ -11,8 +11,8 @@ use ordeal_checkers::{
     LockExclusivity, LongHolds, MODELS, Options, Outage, RULES, Recovery, Register, Shape, judge_named,
     panics_in_log,
 };
-use ordeal_core::rules::{CheckerRules, Marked, RuleOutcome, STANDSTILLS, rule_results};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, TimeBound, Verdict};
+use ordeal_core::rules::{CheckerRules, RuleOutcome, STANDSTILLS, rule_results};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
 
 use crate::rules::assert_has_rules;
 
@@ -147,10 +147,10 @@ fn check_form(finding: &Finding, history: &History, file: &Path) {
             assert!((*index as usize) < history.events.len(), "{at}: cites {index}");
         }
         // Of a cycle or of replicas that differ, no single operation is wrong.
-        let is_collective =
-            ["cycle", "answers", "core"].iter().any(|field| anomaly.details.get(field).is_some());
+        let is_collective = anomaly.cycle.is_some()
+            || ["answers", "core"].iter().any(|field| anomaly.details.get(field).is_some());
         let is_invocation = |index: u64| history.events[index as usize].kind == EventKind::Invoke;
-        match anomaly.blamed() {
+        match anomaly.blamed {
             Some(index) => {
                 assert!(anomaly.events.contains(&index) && is_invocation(index), "{at}: blames {index}");
             }
@@ -165,7 +165,7 @@ fn check_form(finding: &Finding, history: &History, file: &Path) {
             "stale-too-long",
         ]
         .contains(&&*anomaly.name);
-        assert_eq!(anomaly.is_time_bound(), is_about_time, "{at}: {}", anomaly.name);
+        assert_eq!(anomaly.is_time_bound, is_about_time, "{at}: {}", anomaly.name);
         first_sentence(anomaly).unwrap_or_else(|why| panic!("{at}: {}: {why}", anomaly.name));
     }
     let text = serde_json::to_string(finding).unwrap();
@@ -338,7 +338,7 @@ fn stable_latencies_leave_out_the_warm_up() {
 #[test]
 fn an_anomaly_blames_the_read_and_shows_how_the_set_changed() {
     let anomaly = &finding("linearizable-grow-set", "invalid/an-element-is-missing").anomalies[0];
-    assert_eq!(anomaly.blamed(), Some(2));
+    assert_eq!(anomaly.blamed, Some(2));
     let change = &anomaly.details["longest_order"]["last"][0]["change"];
     assert_eq!(*change, serde_json::json!({ "added": ["1"], "removed": [] }));
 }
@@ -510,7 +510,7 @@ fn marks_name_the_wrong_value() {
     ];
     for (folder, case, mark) in cases {
         let finding = finding(folder, &format!("invalid/{case}"));
-        assert_eq!(finding.anomalies[0].mark(), Some(mark), "{folder}/{case}");
+        assert_eq!(finding.anomalies[0].mark.as_deref(), Some(mark), "{folder}/{case}");
     }
 }
 
@@ -524,7 +524,7 @@ fn a_failed_write_that_is_read_is_cited() {
     for (folder, case, failed) in cases {
         let anomaly = &finding(folder, &format!("invalid/{case}")).anomalies[0];
         assert_eq!(anomaly.events[0], failed, "{anomaly:#?}");
-        assert_eq!(anomaly.blamed(), Some(failed + 2), "{anomaly:#?}");
+        assert_eq!(anomaly.blamed, Some(failed + 2), "{anomaly:#?}");
         assert!(anomaly.sentence().contains("failed"), "{}", anomaly.message);
     }
 }

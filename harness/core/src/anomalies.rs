@@ -1,71 +1,190 @@
-//! What a checker says about an anomaly beside its message.
+//! An anomaly: one violation, with all that the checkers and the judge know about it.
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Number, Value};
 
-use crate::Anomaly;
+use crate::Key;
+use crate::stored::verdict::{StoredAnomaly, or_default};
+use crate::suite::{Difference, Sequence};
 
-/// The field of an anomaly's details with what `--known` names.
-pub const KNOWN_AS: &str = "known_as";
-/// The field with the lines that an example has after the first sentence of the message.
-pub const EXPLANATION: &str = "explanation";
-/// The field with the text of a shell script that reproduces it.
-pub const SCRIPT: &str = "script";
-/// The field with a word that stands for the argument that the user must give that script.
-pub const SCRIPT_ARGUMENT: &str = "script_argument";
-/// The field with the names of the variables that it needs.
-pub const SCRIPT_VARIABLES: &str = "script_variables";
-/// The measurement of a finding with a table for the report: a list of rows, the first with the headings.
-pub const TABLE: &str = "table";
+/// One violation, with the operations that show it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "StoredAnomaly", into = "StoredAnomaly")]
+pub struct Anomaly {
+    /// The established name, e.g. `nonlinearizable`, `lost-element`, `divergence`.
+    pub name: String,
+    /// An explanation in one or two sentences.
+    pub message: String,
+    /// The object (key) concerned.
+    pub key: Option<Key>,
+    /// The indices of the events that show the violation, in the order in which to read them.
+    pub events: Vec<u64>,
+    /// The index of the invocation whose result is wrong; `None` if no single operation is to blame.
+    pub blamed: Option<u64>,
+    /// What is wrong with that result, in a few words: `lacks "e975"`. Reports print it in place of the message.
+    pub mark: Option<String>,
+    /// The invocations that prove or explain the violation; `None` if all cited ones do.
+    pub proof: Option<Vec<u64>>,
+    /// The number of violations that it stands for, if the checker has counted them.
+    pub total: Option<u64>,
+    /// Whether something did not happen in time. That only counts if the machine has kept time.
+    pub is_time_bound: bool,
+    /// How long it lasted, if its events do not show that.
+    pub period: Option<Period>,
+    /// The id of the node that has failed.
+    pub node: Option<String>,
+    /// The line that best tells why.
+    pub fatal_line: Option<String>,
+    /// Where that node's log has a panic.
+    pub log: Option<LogExcerpt>,
+    /// Its common name or its cause, which `--known` matches.
+    pub known_as: Option<String>,
+    /// The lines that an example has after the first sentence of the message.
+    pub explanation: Vec<String>,
+    /// What else would explain it, such as a mistake in a manifest, in whole sentences that say what to do.
+    pub alternatives: Vec<String>,
+    /// A script that reproduces it without faults.
+    pub script: Option<Script>,
+    /// The transactions that have no order.
+    pub cycle: Option<Cycle>,
+    /// The repetition of a suite that shows it.
+    pub trial: Option<SuiteTrial>,
+    /// The faults during its operations.
+    pub faults_during: Vec<String>,
+    /// The faults between its operations.
+    pub faults_between: Vec<String>,
+    /// The commands that send its requests again, each with the index of its invocation, in that order.
+    pub commands: Vec<(u64, String)>,
+    /// Its events in the terms of an HTTP contract.
+    pub wordings: Vec<Wording>,
+    /// Further evidence, in a form that depends on the checker.
+    pub details: Value,
+}
 
-/// The field of an anomaly's details that marks it as time-bound.
-const TIME_BOUND: &str = "time-bound";
-/// The field with what else would explain it.
-const ALTERNATIVES: &str = "alternatives";
+impl Anomaly {
+    /// An anomaly that concerns no single key, and cites these events.
+    pub fn new(name: impl Into<String>, message: impl Into<String>, events: Vec<u64>) -> Self {
+        Anomaly { name: name.into(), message: message.into(), events, ..Anomaly::default() }
+    }
 
-/// Marks anomalies which mean that something did not happen in time. They only count if the machine has kept time.
-pub trait TimeBound {
-    /// Adds the mark. Call it after the details are set.
+    /// Sets [`Anomaly::blamed`].
     #[must_use]
-    fn time_bound(self) -> Self;
-
-    /// Whether it has the mark.
-    fn is_time_bound(&self) -> bool;
-}
-
-impl TimeBound for Anomaly {
-    fn time_bound(mut self) -> Self {
-        *field(&mut self, TIME_BOUND) = true.into();
-        self
+    pub fn blaming(self, invocation: u64) -> Self {
+        Anomaly { blamed: Some(invocation), ..self }
     }
 
-    fn is_time_bound(&self) -> bool {
-        self.details[TIME_BOUND] == true
-    }
-}
-
-/// What else than a bug of the system would explain an anomaly, such as a mistake in its manifest or its client.
-pub trait Alternatives {
-    /// Adds an explanation, in whole sentences that say what to do.
-    fn add_alternative(&mut self, text: String);
-
-    /// Those that were added.
-    fn alternatives(&self) -> Vec<&str>;
-}
-
-impl Alternatives for Anomaly {
-    fn add_alternative(&mut self, text: String) {
-        let all = [self.alternatives(), vec![&text]].concat().into();
-        *field(self, ALTERNATIVES) = all;
+    /// Sets [`Anomaly::mark`].
+    #[must_use]
+    pub fn marking(self, wrong: impl Into<String>) -> Self {
+        Anomaly { mark: Some(wrong.into()), ..self }
     }
 
-    fn alternatives(&self) -> Vec<&str> {
-        self.details[ALTERNATIVES].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+    /// Sets [`Anomaly::is_time_bound`].
+    #[must_use]
+    pub fn time_bound(self) -> Self {
+        Anomaly { is_time_bound: true, ..self }
+    }
+
+    /// Sets [`Anomaly::period`], which is stored with the type of these numbers.
+    #[must_use]
+    pub fn lasting<N: Into<Value>>(self, from_ms: N, to_ms: N) -> Self {
+        let ends = from_ms.into().as_number().cloned().zip(to_ms.into().as_number().cloned());
+        Anomaly { period: ends.map(|(from_ms, to_ms)| Period { from_ms, to_ms }), ..self }
+    }
+
+    /// Whether the operation with this invocation is among those that prove or explain the violation.
+    pub fn is_shown_by(&self, invocation: u64) -> bool {
+        self.blamed == Some(invocation) || self.proof.as_ref().is_none_or(|proof| proof.contains(&invocation))
+    }
+
+    /// The wording of one of its events.
+    pub fn wording(&self, event: u64) -> Option<&Wording> {
+        self.wordings.iter().find(|wording| wording.event == event)
     }
 }
 
-fn field<'a>(anomaly: &'a mut Anomaly, name: &str) -> &'a mut Value {
-    if !anomaly.details.is_object() && !anomaly.details.is_null() {
-        anomaly.details = json!({ "value": anomaly.details });
-    }
-    &mut anomaly.details[name]
+/// A part of a run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Period {
+    /// Its start.
+    pub from_ms: Number,
+    /// Its end.
+    pub to_ms: Number,
+}
+
+/// Some lines of a node's log.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LogExcerpt {
+    /// The number of the first, from 1.
+    #[serde(rename = "line")]
+    pub first_line: usize,
+    /// Their text.
+    #[serde(rename = "log")]
+    pub lines: Vec<String>,
+}
+
+/// A shell script that reproduces an anomaly.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Script {
+    /// The contents of its file.
+    #[serde(rename = "script")]
+    pub text: String,
+    /// The names of the variables that it needs.
+    #[serde(rename = "script_variables", default)]
+    pub variables: Vec<String>,
+    /// A word that stands for the argument that the user must give it.
+    #[serde(rename = "script_argument", skip_serializing_if = "Option::is_none")]
+    pub argument: Option<String>,
+}
+
+/// Transactions of which each must come before the next, and the last before the first.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Cycle {
+    /// The dependencies, in that order.
+    #[serde(rename = "cycle")]
+    pub edges: Vec<Dependency>,
+    /// What each transaction did.
+    #[serde(default)]
+    pub transactions: Vec<String>,
+}
+
+/// An edge of a [`Cycle`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Dependency {
+    /// The earlier transaction.
+    pub from: String,
+    /// The later one.
+    pub to: String,
+    /// The established name, such as `rw`.
+    pub kind: String,
+    /// The reason, as a clause.
+    pub why: String,
+}
+
+/// The repetition in which `ordeal test` has found a violation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SuiteTrial {
+    /// Its number.
+    pub repetition: u32,
+    /// The file with the suite's output, relative to the run directory.
+    pub output: String,
+    /// The calls of the request that the fault has hit.
+    #[serde(default, deserialize_with = "or_default")]
+    pub sequence: Option<Box<Sequence>>,
+    /// The wrong answer.
+    #[serde(default, deserialize_with = "or_default")]
+    pub difference: Option<Box<Difference>>,
+}
+
+/// An event in the terms of an HTTP contract.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Wording {
+    /// Its index.
+    pub event: u64,
+    /// The `operationId`.
+    pub operation: String,
+    /// Method and URL.
+    pub request: String,
+    /// Of the response if the event is a success, else of the request.
+    pub body: String,
 }

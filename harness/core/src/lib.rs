@@ -80,9 +80,7 @@ mod upsets;
 mod verdict;
 mod workload;
 
-pub use anomalies::{
-    Alternatives, EXPLANATION, KNOWN_AS, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE, TimeBound,
-};
+pub use anomalies::{Anomaly, Cycle, Dependency, LogExcerpt, Period, Script, SuiteTrial, Wording};
 pub use arguments::Words;
 pub use arming::{Arming, Latch};
 pub use availability::{AvailabilityRequirement, Disruption, RequestKind};
@@ -143,6 +141,7 @@ pub use stages::{
     BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, StageSpan, Stages,
 };
 pub use step::{FaultStep, LONG_FAULT_MS};
+pub use stored::verdict::SCRIPT;
 pub use target::{
     Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, URL_TARGET, Versions,
 };
@@ -152,7 +151,7 @@ pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
 pub use upsets::upset_nodes;
-pub use verdict::{Anomaly, Finding, Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
+pub use verdict::{Finding, Judgement, TABLE, Totals, VERDICT_VERSION, Verdict, VerdictFile};
 pub use workload::{EndState, LaterProbes, PROBE_EVENT, ProbeHost, Probes, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.

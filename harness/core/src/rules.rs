@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::numbers::thousands;
-use crate::{Anomaly, Finding, Verdict};
+use crate::{Finding, Verdict};
 
 /// The measurement with a number or a reason for each rule, by the name of its first anomaly.
 const EVIDENCE: &str = "evidence";
@@ -22,8 +22,6 @@ pub const INCOMPLETE: &str = "incomplete";
 pub const STANDSTILLS: &str = "standstills";
 /// Why a rule without a violation of its own is not held beside the violation of another.
 pub const MAY_BE_HIDDEN: &str = "another violation may hide it; fix that first";
-/// The field of an anomaly's details that says what is wrong with the result of the blamed operation.
-const MARK: &str = "mark";
 
 /// A promise that users would recognise as one of their system.
 #[derive(Clone, Copy, Debug)]
@@ -153,30 +151,6 @@ fn with_entry(mut finding: Finding, measurement: &str, rule: &Rule, value: Value
     finding
 }
 
-/// Marks the wrong value of an anomaly.
-pub trait Marked {
-    /// Says in a few words what is wrong with the result of the blamed operation: `lacks "e975"`, `price 128, not 131`.
-    /// Reports print it after that result, in place of the message. Call it after the details are set.
-    #[must_use]
-    fn marking(self, wrong: impl Into<String>) -> Self;
-
-    /// Those words.
-    fn mark(&self) -> Option<&str>;
-}
-
-impl Marked for Anomaly {
-    fn marking(mut self, wrong: impl Into<String>) -> Self {
-        if self.details.is_object() || self.details.is_null() {
-            self.details[MARK] = wrong.into().into();
-        }
-        self
-    }
-
-    fn mark(&self) -> Option<&str> {
-        self.details[MARK].as_str()
-    }
-}
-
 /// What a run or a campaign says about a rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RuleResult {
@@ -284,7 +258,7 @@ fn broken(finding: &Finding, names: &[&str], cause: &str) -> Option<RuleOutcome>
 fn violations(finding: &Finding, name: &str) -> u64 {
     let counted = finding.measurements.get(COUNTS).and_then(|counts| counts[name].as_u64());
     let listed = finding.anomalies.iter().filter(|anomaly| anomaly.name == name);
-    counted.unwrap_or_else(|| listed.map(|anomaly| anomaly.details["total"].as_u64().unwrap_or(1)).sum())
+    counted.unwrap_or_else(|| listed.map(|anomaly| anomaly.total.unwrap_or(1)).sum())
 }
 
 /// The results of the rules of a finding. A checker without `rules` is the user's own, and is one rule.
@@ -315,6 +289,7 @@ pub fn rule_results(finding: &Finding, rules: Option<&CheckerRules>) -> Vec<Rule
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Anomaly;
 
     const fn rule(anomalies: &'static [&'static str]) -> Rule {
         Rule { sentence: "", anomalies, cause: "", evidence: "read(s) after a write" }
@@ -325,13 +300,7 @@ mod tests {
 
     fn finding(anomalies: &[&str]) -> Finding {
         let verdict = if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid };
-        let anomaly = |name: &&str| Anomaly {
-            name: (*name).to_owned(),
-            message: String::new(),
-            key: None,
-            events: Vec::new(),
-            details: Value::Null,
-        };
+        let anomaly = |name: &&str| Anomaly::new(*name, "", Vec::new());
         Finding { anomalies: anomalies.iter().map(anomaly).collect(), ..Finding::new("reads", verdict, "") }
     }
 

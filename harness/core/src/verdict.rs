@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Key, newer};
+use crate::Anomaly;
+
+/// The measurement of a finding with a table for the report: a list of rows, the first with the headings.
+pub const TABLE: &str = "table";
 
 /// The format version of `verdict.json`.
 pub const VERDICT_VERSION: u32 = 1;
@@ -46,67 +49,6 @@ impl Verdict {
     }
 }
 
-/// One violation, with the operations that show it.
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Anomaly {
-    /// The established name, e.g. `nonlinearizable`, `lost-element`, `divergence`.
-    pub name: String,
-    /// An explanation in one or two sentences.
-    pub message: String,
-    /// The object (key) concerned.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key: Option<Key>,
-    /// The indices of the events that show the violation, in the order in which to read them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub events: Vec<u64>,
-    /// Further details as data.
-    #[serde(default, skip_serializing_if = "Value::is_null")]
-    pub details: Value,
-}
-
-/// The field of an anomaly's details that holds the blamed operation.
-const BLAMED: &str = "blamed";
-
-impl Anomaly {
-    /// Records the operation whose result is wrong, by the index of its invocation. Reports mark it.
-    #[must_use]
-    pub fn blaming(mut self, invocation: u64) -> Self {
-        if self.details.is_object() || self.details.is_null() {
-            self.details[BLAMED] = invocation.into();
-        }
-        self
-    }
-
-    /// The index of the invocation whose result is wrong; `None` if no single operation is to blame.
-    pub fn blamed(&self) -> Option<u64> {
-        self.details[BLAMED].as_u64()
-    }
-
-    /// The first sentence of the message, without the leading key and the full stop. Reports show it alone. Full stops
-    /// within backticks do not end it.
-    pub fn sentence(&self) -> &str {
-        let of_key = self.key.as_ref().map(|key| format!("key {key}: "));
-        let message = of_key.and_then(|of_key| self.message.strip_prefix(&*of_key)).unwrap_or(&self.message);
-        let line = message.lines().next().unwrap_or_default();
-        let mut quoted = false;
-        for (at, c) in line.char_indices() {
-            if c == '`' {
-                // A quoted name may itself contain a backtick. So a quotation does not begin after a letter or digit,
-                // nor end before one.
-                let after_word = line[..at].ends_with(char::is_alphanumeric);
-                let before_word = line[at + 1..].starts_with(char::is_alphanumeric);
-                quoted = if quoted { before_word } else { !after_word };
-            }
-            // `[.. 7 8]` is a list whose beginning was left out, not the end of a sentence.
-            if !quoted && line[at..].starts_with(". ") && !line[..at].ends_with('.') {
-                return &line[..at];
-            }
-        }
-        line.trim_end_matches('.')
-    }
-}
-
 /// The result of one checker.
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -119,6 +61,7 @@ pub struct Finding {
     pub summary: String,
     /// The violations, most severe first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<crate::stored::verdict::StoredAnomaly>"))]
     pub anomalies: Vec<Anomaly>,
     /// Measurements by name; the name includes the unit, e.g. `latency_ms_p99`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -181,22 +124,6 @@ pub struct Totals {
     pub time_ns_max: u64,
 }
 
-impl VerdictFile {
-    /// Reads a verdict of this version or an older one.
-    ///
-    /// # Errors
-    /// Why the file cannot be read, in one sentence.
-    pub fn from_json(text: &str) -> Result<VerdictFile, String> {
-        let value: Value = serde_json::from_str(text).map_err(|e| format!("not a verdict: {e}"))?;
-        match value.get("version").and_then(Value::as_u64) {
-            Some(version) if version > u64::from(VERDICT_VERSION) => {
-                Err(newer("verdict", version, VERDICT_VERSION))
-            }
-            _ => serde_json::from_value(value).map_err(|e| format!("not a verdict: {e}")),
-        }
-    }
-}
-
 /// The result of a run: all findings and the most severe verdict among them.
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -220,30 +147,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn full_stops_in_quotations_do_not_end_a_sentence() {
-        for (message, sentence) in [
-            ("n1 answered `a. b` late. It was asked.", "n1 answered `a. b` late"),
-            ("at 1.5 s nothing came.\nMore.", "at 1.5 s nothing came"),
-            ("`open. end", "`open. end"),
-            ("n`1 answered `read. ` late. More.", "n`1 answered `read. ` late"),
-            ("`n1 answered `read. 1` late. More.", "`n1 answered `read. 1` late"),
-            ("n1` answered late. More.", "n1` answered late"),
-            ("it read [.. 6 7] late. More.", "it read [.. 6 7] late"),
-            ("key a. b: `x` is gone. More.", "`x` is gone"),
-            ("", ""),
-        ] {
-            let anomaly = Anomaly {
-                name: "lost".to_owned(),
-                message: message.to_owned(),
-                key: Some(Key::Text("a. b".to_owned())),
-                events: Vec::new(),
-                details: Value::Null,
-            };
-            assert_eq!(anomaly.sentence(), sentence);
-        }
-    }
-
-    #[test]
     fn a_violation_is_never_masked() {
         use Verdict::{Invalid, Unknown, Vacuous, Valid};
         for other in [Valid, Vacuous, Unknown, Invalid] {
@@ -252,17 +155,6 @@ mod tests {
         }
         assert_eq!(Valid.merge(Vacuous), Vacuous);
         assert_eq!(Vacuous.merge(Unknown), Unknown);
-    }
-
-    #[test]
-    fn a_verdict_without_a_version_has_version_1() {
-        let first = r#"{"verdict": "valid", "findings": []}"#;
-        let file = VerdictFile::from_json(first).unwrap();
-        assert_eq!((file.version, file.judgement.verdict, file.totals), (1, Verdict::Valid, None));
-        let now = VerdictFile { totals: Some(Totals { ok: 3, ..Totals::default() }), ..file };
-        assert_eq!(VerdictFile::from_json(&serde_json::to_string(&now).unwrap()), Ok(now));
-        let later = VerdictFile::from_json(r#"{"version": 2, "verdicts": []}"#).unwrap_err();
-        assert!(later.contains("written by a later ordeal"), "{later}");
     }
 
     #[test]

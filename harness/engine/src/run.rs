@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 use ordeal_campaign::Order;
 use ordeal_control::Endpoint;
-use ordeal_core::{TimeBound, Verdict};
+use ordeal_core::Verdict;
 use ordeal_planner::Resolved;
 use ordeal_report::Judged;
 use ordeal_runner::{Progress, RunConfig, sandbox};
@@ -133,5 +133,5 @@ fn inside(
 
 fn has_violation(config: &RunConfig) -> bool {
     let found = ordeal_judge::violations_so_far(config).unwrap_or_default();
-    found.iter().any(|anomaly| !anomaly.is_time_bound())
+    found.iter().any(|anomaly| !anomaly.is_time_bound)
 }

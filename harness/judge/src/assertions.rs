@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_checkers::at_time;
 use ordeal_checkers::format::{count, listed, quoted};
-use ordeal_checkers::{at_time, keyless_anomaly};
 use ordeal_core::assertions::{Assertion, Demand};
 use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome, RuleResult, rule_results};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict, words};
@@ -102,7 +102,8 @@ fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, ev
         format!(", with {}", code(&details.to_string(), DETAILS_CHARS))
     };
     let message = format!("{by} {what} `{}`{place}{}{with}.", demand.as_str(), at_time(event.time));
-    keyless_anomaly(&format!("failed-assertion-{name}"), message, vec![event.index], event.value.clone())
+    Anomaly::new(format!("failed-assertion-{name}"), message, vec![event.index])
+        .with_stored_details(event.value.clone())
 }
 
 /// The assertions of a run that need a result in some run, such as `sometimes`, each with whether it had it here.

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use ordeal_checkers::at_time;
 use ordeal_checkers::format::quoted;
-use ordeal_checkers::{at_time, keyless_anomaly};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
-    CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
-    Promise, Settings, TimeBound, Timeline, Verdict,
+    Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
+    Phases, Promise, Settings, Timeline, Verdict,
 };
 
 use crate::checking::streaming;
@@ -166,7 +166,7 @@ impl Intake for Outcomes {
         let (Verdict::Invalid, Some((node, first))) = (verdict, first) else { return finding };
         let message =
             format!("{node} did not serve {}{}. Only {counts}.", first.text, at_time(first.from_ns));
-        let anomaly = keyless_anomaly("unavailable", message, first.events.to_vec(), Default::default());
+        let anomaly = Anomaly::new("unavailable", message, first.events.to_vec());
         finding
             .anomalies
             .push(anomaly.blaming(first.events[0]).marking(format!("only {counts}")).time_bound());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::rules::CheckerRules;
-use ordeal_core::{Anomaly, CheckTime, Phase, Plan, TimeBound};
+use ordeal_core::{Anomaly, CheckTime, Phase, Plan};
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
 use ordeal_workloads::{SERVING, find_pattern, rules_of};
@@ -113,7 +113,7 @@ async fn irrevocable_so_far(config: Arc<RunConfig>) -> Vec<String> {
 
 /// Whether no later event can explain this anomaly.
 pub(crate) fn is_irrevocable(plan: &Plan, anomaly: &Anomaly) -> bool {
-    let own = if anomaly.is_time_bound() {
+    let own = if anomaly.is_time_bound {
         // Their time has already run out.
         anomalies_of(rules_of(Some(&plan.workload), true, SERVING).into_iter())
     } else {

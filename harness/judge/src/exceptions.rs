@@ -5,8 +5,6 @@ use ordeal_core::Anomaly;
 
 use crate::node_logs::Printed;
 
-/// The field of an anomaly's details with the line that best tells why a node failed.
-pub(crate) const FATAL_LINE: &str = "fatal_line";
 /// The most characters of such a line.
 const CHARS: usize = 500;
 /// The line with which Python begins a stack, whether or not the exception was handled.
@@ -43,7 +41,9 @@ pub(crate) fn last_line(printed: &[Printed]) -> Option<String> {
 
 /// The line of an anomaly of [`ordeal_checkers::panics_in_log`], for Rust with the message from the next one.
 pub(crate) fn of_panic(panic: &Anomaly) -> String {
-    let [first, second] = [0, 1].map(|at| panic.details["log"][at].as_str().unwrap_or_default().trim());
+    let mut lines = panic.log.iter().flat_map(|log| &log.lines).map(|line| line.trim());
+    let first = lines.next().unwrap_or_default();
+    let second = lines.next().unwrap_or_default();
     match first.find("panicked at ").map(|at| &first[at..]) {
         Some(place) if place.ends_with(':') => shortened(&format!("{place} {second}")),
         place => shortened(place.unwrap_or(first)),

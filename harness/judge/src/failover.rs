@@ -7,14 +7,13 @@ mod absences;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use ordeal_checkers::{at_time, keyless_anomaly};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_checkers::at_time;
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Alternatives, Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake,
-    Operation, Plan, TimeBound, Timeline, Topology, Verdict, Workload, names,
+    Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Plan,
+    Timeline, Topology, Verdict, Workload, names,
 };
-use serde_json::json;
 
 use self::absences::Absence;
 use crate::checking::streaming;
@@ -267,14 +266,13 @@ impl Observed<'_> {
         if let Some(successor) = self.successors(absence).first() {
             message += &format!(" {successor} had taken over, but that did not reach the clients.");
         }
-        let details =
-            json!({ "node": absence.node, "from_ms": first.from_ns / MS, "to_ms": last.to_ns / MS });
-        let anomaly = keyless_anomaly(LATE, message, vec![first.index, last.index], details);
-        let mut anomaly = anomaly
+        let late = Anomaly::new(LATE, message, vec![first.index, last.index]);
+        let mut anomaly = Anomaly { node: Some(absence.node.to_owned()), ..late }
+            .lasting(first.from_ns / MS, last.to_ns / MS)
             .blaming(last.index)
             .marking(format!("no write for {lasted}; the limit is {}", seconds(self.promised_ms)))
             .time_bound();
-        anomaly.add_alternative(
+        anomaly.alternatives.push(
             "If writes only take longer while a node is away, raise `--op-timeout`. If their errors are right answers, \
              such as \"sold out\", let the client report them as `ok`."
                 .to_owned(),

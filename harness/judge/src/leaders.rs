@@ -1,8 +1,7 @@
 //! Judges whether a group that had one primary before the faults has at most one after them.
 
-use ordeal_checkers::keyless_anomaly;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Alternatives, Event, Finding, RunEvent, TimeBound, Timeline, Verdict};
+use ordeal_core::{Anomaly, Event, Finding, RunEvent, Timeline, Verdict};
 use serde_json::json;
 
 use crate::words::seconds;
@@ -42,9 +41,11 @@ pub(crate) fn finding(events: &[Event], recovery_ms: Option<u64>) -> Option<Find
         promised_ms as f64 / 1e3
     );
     let to_ms = event.time / 1_000_000;
-    let details = json!({ "nodes": several, "from_ms": to_ms.saturating_sub(for_ms), "to_ms": to_ms });
-    let mut anomaly = keyless_anomaly(SEVERAL, message, vec![event.index], details).time_bound();
-    anomaly.add_alternative(SHARDS.to_owned());
+    let mut anomaly = Anomaly::new(SEVERAL, message, vec![event.index])
+        .lasting(to_ms.saturating_sub(for_ms), to_ms)
+        .time_bound();
+    anomaly.details = json!({ "nodes": several });
+    anomaly.alternatives.push(SHARDS.to_owned());
     Some(Finding { anomalies: vec![anomaly], ..finding(Verdict::Invalid, &symptom) })
 }
 

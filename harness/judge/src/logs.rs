@@ -64,7 +64,6 @@ fn is_alarming(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_checkers::keyless_anomaly;
 
     use super::*;
 
@@ -83,7 +82,7 @@ mod tests {
         let event = r#"{"index":4,"time":8900000000,"process":0,"type":"ok","f":"read","value":1}"#;
         let history = History::parse(&format!("{event}\n")).unwrap();
         let mut finding = ordeal_core::Finding::new("x", ordeal_core::Verdict::Invalid, "");
-        finding.anomalies.push(keyless_anomaly("lost", String::new(), vec![4], serde_json::Value::Null));
+        finding.anomalies.push(ordeal_core::Anomaly::new("lost", "", vec![4]));
         let lines = shown(&run, &Judgement::of(vec![finding]), &history);
         let texts: Vec<&str> = lines.iter().map(|line| &*line.text).collect();
         assert_eq!(texts[LINES - 1..], ["early", "WARN of it", "late"]);

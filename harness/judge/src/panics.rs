@@ -15,7 +15,7 @@ use ordeal_core::{
 use ordeal_runner::{LogTimes, RunDir};
 use serde_json::{Value, json};
 
-use crate::exceptions::{self, FATAL_LINE};
+use crate::exceptions::{self};
 use crate::findings::{Findings, Subject};
 use crate::node_logs::{self, LOG_BYTES, Life};
 
@@ -61,10 +61,10 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
             }
             let mut panics = ordeal_checkers::panics_in_log(&id, &String::from_utf8_lossy(&bytes));
             for panic in &mut panics {
-                panic.details[FATAL_LINE] = exceptions::of_panic(panic).into();
+                panic.fatal_line = Some(exceptions::of_panic(panic));
             }
             anomalies.extend(panics.into_iter().filter(|panic| {
-                let before = panic.details["line"].as_u64().unwrap_or(1) as usize - 1;
+                let before = panic.log.as_ref().map_or(0, |log| log.first_line - 1);
                 let begins =
                     bytes.split_inclusive(|byte| *byte == b'\n').take(before).map(<[u8]>::len).sum::<usize>();
                 let at_ns = times.at(&id, name, begins as u64 + 1).or_else(|| time_so_far(history));
@@ -138,9 +138,7 @@ pub(crate) fn note_causes(dir: &RunDir, history: &History, findings: &mut Findin
                 continue;
             };
             *crash = crash_with_cause(&history.events, &exit, event, &cause);
-            if let Some(line) = cause.line(&exit) {
-                crash.details[FATAL_LINE] = line.into();
-            }
+            crash.fatal_line = cause.line(&exit).map(str::to_owned);
         }
         let Some(Value::Array(excused)) = finding.measurements.remove(EXCUSED_EXITS) else { continue };
         let exits = excused.iter().filter_map(Value::as_u64).take(CAUSES_MAX).filter_map(exit_at);

@@ -16,8 +16,8 @@ use ordeal_checkers::format::listed;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, TimeBound,
-    Timeline, Topology, Verdict, Workload, finding_names,
+    Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, Timeline, Topology,
+    Verdict, Workload, finding_names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -137,7 +137,7 @@ impl Intake for Observed<'_> {
             Ok(violations) => {
                 finding.verdict = Verdict::Invalid;
                 finding.anomalies.extend(violations.iter().map(|(symptom, it)| healed.anomaly(symptom, it)));
-                sort_by_key(&mut finding.anomalies, Anomaly::is_time_bound);
+                sort_by_key(&mut finding.anomalies, |anomaly| anomaly.is_time_bound);
             }
             Err(reason) => {
                 finding.verdict = Verdict::Unknown;

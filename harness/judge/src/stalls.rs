@@ -28,11 +28,15 @@ pub(crate) fn finding(stalls: &[Stall]) -> Option<Finding> {
     Some(Finding::new(STALLS, Verdict::Valid, summary).with("stalls", stalls.len()))
 }
 
-/// Whether a stall overlaps the events of the anomaly, or the period in its details. One without either concerns the
+/// Whether a stall overlaps the events of the anomaly, or its period. One without either concerns the
 /// whole run.
 pub(crate) fn overlap(stalls: &[Stall], anomaly: &Anomaly, history: &History) -> bool {
     let times = anomaly.events.iter().filter_map(|index| Some(history.event(*index)?.time));
-    let period = ["from_ms", "to_ms"].into_iter().filter_map(|end| anomaly.details[end].as_f64());
+    let period = anomaly
+        .period
+        .iter()
+        .flat_map(|period| [&period.from_ms, &period.to_ms])
+        .filter_map(|ms| ms.as_f64());
     let times = times.chain(period.map(|ms| (ms * 1e6) as u64));
     let (from_ns, to_ns) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(u64::MAX));
     stalls.iter().any(|stall| stall.start <= to_ns && from_ns <= stall.end)

@@ -6,12 +6,11 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use ordeal_checkers::keyless_anomaly;
 use ordeal_core::assertions::Demand;
 use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{
-    Alternatives, Caveat, Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit,
-    Phase, Plan, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
+    Anomaly, Caveat, Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit, Phase,
+    Plan, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{RULE_RESULTS, RuleList, UNTRIED, phrases, rule_results_of};
@@ -165,7 +164,7 @@ fn every_anomaly_of_the_judge_breaks_a_rule() {
 #[test]
 fn a_load_that_fails_breaks_its_rule() {
     let mut finding = Finding::new(Plan::LOAD, Verdict::Invalid, "it failed");
-    finding.anomalies.push(keyless_anomaly(Plan::LOAD, "it failed".to_owned(), Vec::new(), Value::Null));
+    finding.anomalies.push(Anomaly::new(Plan::LOAD, "it failed".to_owned(), Vec::new()));
     let mut judgement = Judgement::of(vec![finding]);
     let history = History { events: Vec::new(), truncated: None };
     note_rules_of_run(&mut judgement, &history, &Plan::nothing(Plan::COMMAND, "x"));
@@ -303,7 +302,7 @@ fn a_failure_is_questioned_only_if_it_was_sent_and_excuses_no_arbitrary_loss() {
         let judgement = run.end(9, 5, None).judgement();
         assert_eq!(judgement.verdict, Verdict::Invalid, "{judgement:?}");
         let mut anomalies = judgement.findings.iter().flat_map(|finding| &finding.anomalies);
-        anomalies.any(|anomaly| anomaly.alternatives().iter().any(|it| it.contains("disappears if")))
+        anomalies.any(|anomaly| anomaly.alternatives.iter().any(|it| it.contains("disappears if")))
     };
     let register =
         |error| Run::new().op(2, "write", json!(2), "fail", Some(error)).op(3, "read", json!(2), "ok", None);

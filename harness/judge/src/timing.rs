@@ -1,6 +1,6 @@
 //! Anomalies that mean that something did not happen in time. They only count if the machine has kept time.
 
-use ordeal_core::{Anomaly, TimeBound};
+use ordeal_core::Anomaly;
 
 /// The anomalies that were time-bound before verdicts had the mark. New ones get only the mark.
 const TIME_BOUND: &[&str] = &[
@@ -26,5 +26,5 @@ pub fn is_time_bound(anomaly: &str) -> bool {
 
 /// Whether the anomaly has the mark, or one of the names that still count for users' own checks and checkers.
 pub fn is_about_time(anomaly: &Anomaly) -> bool {
-    anomaly.is_time_bound() || is_time_bound(&anomaly.name)
+    anomaly.is_time_bound || is_time_bound(&anomaly.name)
 }

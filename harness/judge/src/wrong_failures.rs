@@ -10,8 +10,7 @@ use ordeal_campaign::general_line;
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Alternatives, CLIENT_ERROR, Event, EventKind, Finding, History, Key, Limits, NOT_SENT, Plan, Process,
-    Verdict, Workload,
+    CLIENT_ERROR, Event, EventKind, Finding, History, Key, Limits, NOT_SENT, Plan, Process, Verdict, Workload,
 };
 use ordeal_runner::RunDir;
 
@@ -66,8 +65,8 @@ pub(crate) fn note(dir: &RunDir, workload: &dyn Workload, plan: &Plan, findings:
             let remaining = Vec::from_iter(again.iter().flat_map(|it| &it.anomalies));
             for anomaly in &mut finding.anomalies {
                 let remains = remaining.iter().any(|it| it.name == anomaly.name && it.key == anomaly.key);
-                if !remains && anomaly.alternatives().is_empty() {
-                    anomaly.add_alternative(question(&suspects));
+                if !remains && anomaly.alternatives.is_empty() {
+                    anomaly.alternatives.push(question(&suspects));
                 }
             }
         }

@@ -40,7 +40,7 @@ pub(crate) fn links(judged: &Judged<'_>, operations: &Operations, id: &str, anom
 
 /// The commands that send its requests again.
 pub(crate) fn commands(anomaly: &Anomaly) -> Markup {
-    let commands = curl::commands(anomaly);
+    let commands = &anomaly.commands;
     html! {
         @if !commands.is_empty() {
             details.curl {
@@ -115,8 +115,9 @@ pub(crate) fn proof(judged: &Judged<'_>, names: &NodeNames, anomaly: &Anomaly) -
             @for line in anomaly.message.lines() { p { (format::with_code(line)) } }
             (order(anomaly, names))
             @if !anomaly.events.is_empty() { pre { @for event in format::cited(judged, anomaly) { (event) "\n" } } }
-            @if !anomaly.details.is_null() {
-                pre { (serde_json::to_string_pretty(&anomaly.details).unwrap_or_default()) }
+            @let details = anomaly.stored_details();
+            @if !details.is_null() {
+                pre { (serde_json::to_string_pretty(&details).unwrap_or_default()) }
             }
         }
     }

@@ -8,7 +8,6 @@ use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{Effect, Effects, HarnessEvent, NodeNames, Operation, Timeline};
 use serde_json::{Value, json};
 
-use crate::blamed::blamed;
 use crate::execution_table::anchor;
 use crate::executions::Execution;
 use crate::pairs::{cut, is_stamped, known, with_key};
@@ -220,7 +219,7 @@ fn of_time(judged: &Judged<'_>, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
             "from": from,
             "to": to,
             "events": anomaly.events,
-            "blamed": blamed(anomaly),
+            "blamed": anomaly.blamed,
             "notes": crate::selection::notes(anomaly, &names),
         }))
     });

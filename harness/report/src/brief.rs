@@ -2,7 +2,7 @@
 
 use std::fmt::{Result, Write};
 
-use ordeal_core::{Anomaly, Finding, KNOWN_AS, Verdict, suite};
+use ordeal_core::{Anomaly, Finding, Verdict, suite};
 
 use crate::escape::{line, shell_word, without_commands};
 use crate::layout::{Style, row, unbroken_row};
@@ -108,8 +108,7 @@ impl Brief<'_> {
             let cause = sentence::cause(anomaly).map_or(name.clone(), |cause| format!("{name}: {cause}"));
             format!("--known {}", shell_word(&cause))
         };
-        let is_accepted =
-            |it: &&Anomaly| sentence::is_of_suite(judgement) || it.details[KNOWN_AS].is_string();
+        let is_accepted = |it: &&Anomaly| sentence::is_of_suite(judgement) || it.known_as.is_some();
         let flags = Vec::from_iter(sentence::anomalies(judgement).into_iter().filter(is_accepted).map(flag));
         (!flags.is_empty()).then(|| flags.join(" "))
     }
@@ -233,7 +232,7 @@ VALID";
         };
         let lost = Anomaly {
             name: "never-completed".to_owned(),
-            ..anomaly("`POST /` is never completed if it fails", &[], json!({ KNOWN_AS: "`POST /`" }))
+            ..anomaly("`POST /` is never completed if it fails", &[], json!({ "known_as": "`POST /`" }))
         };
         let text = shown(vec![
             Finding { anomalies: vec![crash(1), crash(2)], ..Finding::new("crashes", Verdict::Invalid, "") },

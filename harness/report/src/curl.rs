@@ -1,14 +1,11 @@
 //! The commands that send the cited requests again. The judge supplies them, because it knows contracts and secrets.
 
-use ordeal_core::{Anomaly, Event, History, Judgement};
-use serde::Deserialize;
+use ordeal_core::{Event, History, Judgement};
 
 use crate::example::{DRAWN_MAX, by_rank};
 use crate::pairs;
 
-/// The field of an anomaly's details with the commands.
-const CURL: &str = "curl";
-/// What stands above them.
+/// What stands above the commands.
 pub(crate) const TITLE: &str = "To send these requests again inside `ordeal up`";
 
 /// Notes in each anomaly the command for each of its most important invocations, or else those that
@@ -29,13 +26,8 @@ pub fn note_commands(
         {
             commands.extend(of_event(event).into_iter().map(|command| (event.index, command)));
         }
-        if !commands.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
-            anomaly.details[CURL] = serde_json::json!(commands);
+        if !commands.is_empty() {
+            anomaly.commands = commands;
         }
     }
-}
-
-/// Those of an anomaly, each with the index of its invocation, in that order.
-pub(crate) fn commands(anomaly: &Anomaly) -> Vec<(u64, String)> {
-    Vec::deserialize(&anomaly.details[CURL]).unwrap_or_default()
 }

@@ -3,7 +3,7 @@
 use std::f64::consts::{PI, TAU};
 
 use maud::{Markup, html};
-use ordeal_core::Anomaly;
+use ordeal_core::{Anomaly, Cycle, Dependency};
 
 use crate::format::with_code;
 
@@ -18,39 +18,27 @@ const RADIUS: Point = (230.0, 100.0);
 
 type Point = (f64, f64);
 
-/// A dependency: `to` comes after `from`.
-struct Edge<'a> {
-    from: &'a str,
-    to: &'a str,
-    kind: &'a str,
-    why: &'a str,
-}
-
 /// The cycle, if the anomaly is one.
 pub(crate) fn drawn(anomaly: &Anomaly) -> Markup {
-    let edges = anomaly.details["cycle"].as_array().into_iter().flatten().map(|edge| {
-        let [from, to, kind, why] = ["from", "to", "kind", "why"].map(|field| edge[field].as_str());
-        Some(Edge { from: from?, to: to?, kind: kind?, why: why? })
-    });
-    let Some(edges) = edges.collect::<Option<Vec<_>>>().filter(|edges| !edges.is_empty()) else {
+    let Some(Cycle { edges, transactions }) = anomaly.cycle.as_ref().filter(|it| !it.edges.is_empty()) else {
         return html! {};
     };
     html! {
-        @if edges.len() <= DRAWN { (graph(&edges)) }
+        @if edges.len() <= DRAWN { (graph(edges)) }
         p { "Each of these must come before the next, and the last before the first, so no order is valid:" }
         ol {
-            @for Edge { from, to, kind, why } in &edges {
+            @for Dependency { from, to, kind, why } in edges {
                 li { b { (from) " → " (to) } " (" (kind) "): " (with_code(why)) }
             }
         }
-        @for transaction in anomaly.details["transactions"].as_array().into_iter().flatten() {
-            div { code { (transaction.as_str().unwrap_or_default()) } }
+        @for transaction in transactions {
+            div { code { (transaction) } }
         }
     }
 }
 
-fn graph(edges: &[Edge<'_>]) -> Markup {
-    let names: Vec<&str> = edges.iter().map(|edge| edge.from).collect();
+fn graph(edges: &[Dependency]) -> Markup {
+    let names: Vec<&str> = edges.iter().map(|edge| &*edge.from).collect();
     // Two stand side by side, more begin at the top.
     let first = if names.len() == 2 { PI } else { -PI / 2.0 };
     let angle = |place: f64| first + place * TAU / names.len() as f64;
@@ -76,7 +64,7 @@ fn around(angle: f64, radii: f64) -> Point {
 }
 
 /// A bent arrow from the first of these angles to the last, with its kind in the middle.
-fn arrow(edge: &Edge<'_>, angles: &[f64; 3], all: usize) -> Markup {
+fn arrow(edge: &Dependency, angles: &[f64; 3], all: usize) -> Markup {
     let bend = if all == 2 { 1.1 } else { 1.0 / (PI / all as f64).cos() };
     let (from, over, to) = (around(angles[0], 1.0), around(angles[1], bend), around(angles[2], 1.0));
     let at = |t: f64| {
@@ -116,7 +104,7 @@ mod tests {
             "{page}"
         );
         assert!(page.contains("<li><b>T1 → T2</b> (rw): T1 missed &lt;T2&gt;</li>"), "{page}");
-        anomaly.details = json!({});
+        anomaly.cycle = None;
         assert_eq!(drawn(&anomaly).into_string(), "");
     }
 }

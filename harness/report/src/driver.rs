@@ -101,7 +101,7 @@ pub(crate) fn run_again(judged: &Judged<'_>, dir: &Path) -> String {
 
 /// The command that repeats only this violation of a suite.
 pub fn own_plan(dir: &Path, anomaly: &Anomaly) -> Option<String> {
-    let file = dir.join(plan_file(u32::deserialize(&anomaly.details["repetition"]).ok()?));
+    let file = dir.join(plan_file(anomaly.trial.as_ref()?.repetition));
     file.is_file().then(|| format!("ordeal run --plan {}", shell_word(&file.to_string_lossy())))
 }
 
@@ -123,9 +123,9 @@ pub(crate) fn follows_plan(judgement: &Judgement) -> bool {
 /// Where the output of the suite or command is, relative to the run directory.
 pub(crate) fn output<'j>(judged: &Judged<'j>) -> Option<&'j str> {
     let plan = judged.plan.filter(|plan| plan.load_command().is_some())?;
-    let mut anomalies = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+    let anomalies = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
     let of_violation =
-        anomalies.find_map(|it| it.details["output"].as_str().filter(|file| is_suite_log(file)));
+        anomalies.filter_map(|it| Some(&*it.trial.as_ref()?.output)).find(|file| is_suite_log(file));
     let file = if is_suite(plan) { of_violation.unwrap_or(SUITE_FOLDER) } else { LOAD_LOG };
     judged.dir?.join(file).exists().then_some(file)
 }

@@ -1,12 +1,10 @@
 //! The example of a broken rule: all requests that prove it, what is wrong with them, and the faults of that time.
 
-use ordeal_core::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Alternatives, Anomaly, EXPLANATION, EventKind, History, Judgement, Operation, SCRIPT};
+use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::blamed::{blamed, is_proof};
 use crate::during::{Faults, span};
 use crate::exchange::Exchange;
 use crate::gist::Focus;
@@ -23,11 +21,6 @@ const EXCHANGES: &str = "exchanges";
 
 /// The faults of an example that came before all of them.
 pub(crate) const NO_FAULT: &str = "no fault was needed";
-
-/// Whether it has recurred without faults, so that a script can show it.
-pub(crate) fn has_script(anomaly: &Anomaly) -> bool {
-    !anomaly.details[SCRIPT].is_null()
-}
 
 /// One violation of a rule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -112,7 +105,7 @@ impl<'j> Examples<'j> {
     }
 
     fn disturbance(&self, anomaly: &Anomaly) -> Disturbance {
-        if has_script(anomaly) {
+        if anomaly.script.is_some() {
             Disturbance::None
         } else if sentence::faults(anomaly).is_some() {
             Disturbance::Meanwhile
@@ -126,17 +119,17 @@ impl<'j> Examples<'j> {
     pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
         let shown = evidence(&self.known, anomaly, self.judged.history);
         let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op, &shown)));
-        let has_mark = anomaly.mark().is_some() && requests.iter().any(|request| request.wrong.is_some());
+        let has_mark = anomaly.mark.is_some() && requests.iter().any(|request| request.wrong.is_some());
         let mut explanation = Vec::new();
         if !has_mark {
             explanation.push(anomaly.sentence().to_owned());
         }
         if requests.is_empty() {
-            explanation.extend(sentence::after_sentence(anomaly).into_iter().map(str::to_owned));
+            explanation.extend(anomaly.after_sentence().into_iter().map(str::to_owned));
         }
-        explanation.extend(Vec::<String>::deserialize(&anomaly.details[EXPLANATION]).unwrap_or_default());
+        explanation.extend(anomaly.explanation.iter().cloned());
         let names = format::names(self.judged.history);
-        explanation.extend(anomaly.alternatives().into_iter().map(|text| names.in_message(text)));
+        explanation.extend(anomaly.alternatives.iter().map(|text| names.in_message(text)));
         let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
         let script = self.judged.dir.and_then(|dir| scripts::command(dir, self.judged.judgement, anomaly));
         let commands = [("only this", own_plan), ("with curl", script)].into_iter();
@@ -145,7 +138,7 @@ impl<'j> Examples<'j> {
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: 0,
             faults: match (self.faults_in_words(anomaly, &shown, &requests), self.stage(anomaly, &shown)) {
-                (Some(faults), Some(stage)) if !has_script(anomaly) => {
+                (Some(faults), Some(stage)) if anomaly.script.is_none() => {
                     Some(format!("{faults} (stage {stage})"))
                 }
                 (faults, _) => faults,
@@ -160,7 +153,7 @@ impl<'j> Examples<'j> {
 
     /// The stage of the wrong answer. If that came after the load, it is the stage of the last request before it.
     fn stage(&self, anomaly: &Anomaly, shown: &[Operation<'_>]) -> Option<&str> {
-        let wrong_ns = shown.iter().find(|op| blamed(anomaly) == Some(op.index())).map(|op| span(op).1);
+        let wrong_ns = shown.iter().find(|op| anomaly.blamed == Some(op.index())).map(|op| span(op).1);
         let earlier_ns = shown.iter().rev().map(|op| span(op).0);
         wrong_ns
             .or(self.end_ns(anomaly))
@@ -198,7 +191,7 @@ impl<'j> Examples<'j> {
 
     fn request(&self, anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>]) -> CitedRequest {
         let names = format::names(self.judged.history);
-        let is_blamed = blamed(anomaly) == Some(op.index());
+        let is_blamed = anomaly.blamed == Some(op.index());
         let end = op.complete.unwrap_or(op.invoke);
         let mut place = match end.node.as_deref().or(op.node()) {
             Some(node) => names.get(node).to_owned(),
@@ -215,7 +208,7 @@ impl<'j> Examples<'j> {
             span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
             place,
             exchange: exchange.with_names(&names),
-            wrong: is_blamed.then(|| names.in_message(anomaly.mark().unwrap_or_default())),
+            wrong: is_blamed.then(|| names.in_message(anomaly.mark.as_deref().unwrap_or_default())),
         }
     }
 }
@@ -223,11 +216,11 @@ impl<'j> Examples<'j> {
 /// The operations that show the violation, in the order of their starts.
 fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
     let mut operations = pairs::cited(known, anomaly, history);
-    operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
+    operations.retain(|op| anomaly.is_shown_by(op.index()));
     // Of many values with the same flaw, each has its operations, which end with the one to blame.
-    if anomaly.details["total"].as_u64().is_some_and(|total| total > 1) && blamed(anomaly).is_some() {
+    if anomaly.total.is_some_and(|total| total > 1) && anomaly.blamed.is_some() {
         let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
-        operations.retain(|op| place(Some(op.index())) <= place(blamed(anomaly)));
+        operations.retain(|op| place(Some(op.index())) <= place(anomaly.blamed));
     }
     sort_by_number(&mut operations, |op| op.call);
     operations
@@ -235,7 +228,7 @@ fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History
 
 fn rank(op: &Operation<'_>, anomaly: &Anomaly) -> u64 {
     match anomaly.events.iter().position(|index| *index == op.index()) {
-        Some(place) if blamed(anomaly) != Some(op.index()) => 1 + place as u64,
+        Some(place) if anomaly.blamed != Some(op.index()) => 1 + place as u64,
         _ => 0,
     }
 }
@@ -254,7 +247,7 @@ fn twin(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], terms: T
 }
 
 fn exchange(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], terms: Terms<'_>) -> Exchange {
-    let text = anomaly.mark().unwrap_or_default();
+    let text = anomaly.mark.as_deref().unwrap_or_default();
     let mut ids = ids_in(text);
     // An operation on the key has nothing else; in any other, the key is the element to look for.
     let own_key = op.key().map(ToString::to_string);

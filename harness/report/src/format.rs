@@ -10,13 +10,13 @@ use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Anomaly, DiskModel, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan, Process, Role,
-    Timeline, Topology, URL_TARGET,
+    Timeline, Topology, URL_TARGET, Wording,
 };
 use serde_json::Value;
 
 pub(crate) use crate::escape::plain;
 use crate::keys::{mentions, shows};
-use crate::request::{Wording, body_text};
+use crate::request::{body_text, wording_text};
 use crate::{Judged, Totals};
 
 /// Nanoseconds as seconds, rounded to milliseconds as in the checkers' sentences.
@@ -101,9 +101,9 @@ pub(crate) fn event(event: &Event) -> String {
 }
 
 /// What an event does: as its contract says, or else as recorded. A long value is cut around `focus`.
-pub(crate) fn action(event: &Event, wording: Option<Wording>, focus: Option<&str>) -> String {
+pub(crate) fn action(event: &Event, wording: Option<&Wording>, focus: Option<&str>) -> String {
     if let Some(wording) = wording {
-        return wording.text(event.kind);
+        return wording_text(wording, event.kind);
     }
     let mut text = event.f.to_string();
     if let Some(key) = &event.key {
@@ -145,7 +145,7 @@ pub(crate) fn cited(judged: &Judged<'_>, anomaly: &Anomaly) -> impl Iterator<Ite
         let is_ours = judged.plan.is_some() && cited.process == Process::nemesis();
         let process = if is_ours { Process::Named("ordeal".into()) } else { cited.process.clone() };
         let node = cited.node.as_deref().map(|id| names.get(id).to_owned().into());
-        let action = action(cited, Wording::of(anomaly, cited), key.as_deref());
+        let action = action(cited, anomaly.wording(cited.index), key.as_deref());
         event_line(&Event { process, node, ..cited.clone() }, has_times, &action)
     })
 }

@@ -3,7 +3,6 @@
 
 mod anomalies;
 mod axis;
-mod blamed;
 mod brief;
 mod broken_rules;
 mod campaign;
@@ -84,7 +83,7 @@ pub use ordeal_core::Totals;
 pub use page::page;
 pub use release::RELEASE;
 pub use remarks::not_tested;
-pub use request::{Request, Terms, Wording};
+pub use request::{Request, Terms};
 pub use rule_list::{ListedRule, MAIN_RULES, RULE_RESULTS, RuleList, results as rule_results_of};
 pub use rule_text::{Length, rule_text};
 pub use scripts::scripts;

@@ -9,13 +9,11 @@ use maud::{Markup, html};
 use ordeal_core::{Anomaly, EventKind, FaultWindow, History, NodeNames, Operation};
 use serde_json::Value;
 
-use crate::blamed::{blamed, is_proof};
 use crate::during::Faults;
 use crate::example::{DRAWN_MAX, noted_exchange};
 use crate::format::seconds;
 use crate::layout::wrap;
 use crate::pairs::{cited, cut, in_words, is_stamped, known, with_key};
-use crate::request::Wording;
 use crate::{Judged, format};
 
 /// The measures of a picture. A page has both, and shows the one that fits its window.
@@ -105,12 +103,12 @@ impl<'h> Scene<'h> {
 /// The picture, if the anomaly cites operations.
 pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
     let mut operations = cited(&scene.operations, anomaly, scene.history);
-    operations.retain(|op| blamed(anomaly) == Some(op.index()) || is_proof(anomaly, Some(op.index())));
+    operations.retain(|op| anomaly.is_shown_by(op.index()));
     if operations.is_empty() {
         return html! {};
     }
     let all = operations.len();
-    let impossible = blamed(anomaly);
+    let impossible = anomaly.blamed;
     // Keep the latest operations, and the impossible one.
     let mut earlier = all.saturating_sub(DRAWN_MAX);
     operations.retain(|op| {
@@ -140,12 +138,12 @@ pub(crate) fn drawn(scene: &Scene<'_>, anomaly: &Anomaly) -> Markup {
 fn svg(scene: &Scene<'_>, anomaly: &Anomaly, operations: &[Operation<'_>], axis: &Axis) -> Markup {
     let frame = axis.frame;
     let faults = during(&scene.faults, operations);
-    let has_requests = operations.iter().any(|op| Wording::of(anomaly, op.invoke).is_some());
+    let has_requests = operations.iter().any(|op| anomaly.wording(op.invoke.index).is_some());
     let missed = missed(anomaly, operations, has_requests);
     // All reads that lack a lost element are wrong.
     let is_lost =
         anomaly.details["elements"].is_array() && operations.iter().any(|op| without(op, &missed).is_some());
-    let impossible = if is_lost { None } else { blamed(anomaly) };
+    let impossible = if is_lost { None } else { anomaly.blamed };
     let lines = |op: &Operation<'_>| {
         let mut caption = caption(op, anomaly, without(op, &missed).as_deref());
         if frame == NARROW {
@@ -189,7 +187,7 @@ fn svg(scene: &Scene<'_>, anomaly: &Anomaly, operations: &[Operation<'_>], axis:
                 @let last = op.complete.unwrap_or(op.invoke);
                 @let from = if has_own_rows { axis.x(op.call).min(latest_start(frame, &captions[nth])) } else { axis.x(op.call) };
                 g {
-                    title { (format::event_line(last, true, &format::action(last, Wording::of(anomaly, last), None))) }
+                    title { (format::event_line(last, true, &format::action(last, anomaly.wording(last.index), None))) }
                     (interval(axis, op, ys[nth] + 19.0, class, scene.is_whole))
                     (label(from, room(nth), ys[nth], &captions[nth]))
                 }
@@ -213,7 +211,7 @@ fn row<'h>(op: &Operation<'h>) -> (u64, &'h str) {
 
 /// The text above an operation. `lacks`: the values that it should have read.
 fn caption(op: &Operation<'_>, anomaly: &Anomaly, lacks: Option<&str>) -> String {
-    let sent = Wording::of(anomaly, op.invoke).map(|sent| sent.request);
+    let sent = anomaly.wording(op.invoke.index).map(|sent| sent.request.clone());
     if let Some(lacks) = lacks {
         return format!("{} without {lacks}", sent.as_deref().unwrap_or(op.f()));
     }

@@ -1,14 +1,11 @@
 //! Operations in the terms of an HTTP contract. The judge supplies them, because only a workload knows its contract.
 
-use ordeal_core::{Anomaly, Event, EventKind};
-use serde::{Deserialize, Serialize};
+use ordeal_core::{Anomaly, Event, EventKind, Wording};
 use serde_json::Value;
 
 use crate::fields::abridged;
 use crate::keys::{ids_in, mentions};
 
-/// The field of an anomaly's details with the [`Wording`] of its events.
-const REQUESTS: &str = "requests";
 /// The longest body in a line of text.
 pub(crate) const BODY_CHARS: usize = 300;
 
@@ -68,35 +65,10 @@ pub(crate) fn body_text(body: &Value, focus: Option<&str>) -> String {
     if body.is_null() { String::new() } else { abridged(body, focus, BODY_CHARS) }
 }
 
-/// An event in the terms of the contract, as a verdict stores it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Wording {
-    event: u64,
-    pub(crate) operation: String,
-    pub(crate) request: String,
-    /// Of the response if the event is a success, else of the request.
-    pub(crate) body: String,
-}
-
-impl Wording {
-    /// Records the wordings of an anomaly's events.
-    pub fn note(anomaly: &mut Anomaly, wordings: &[Wording]) {
-        if !wordings.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
-            anomaly.details[REQUESTS] = serde_json::json!(wordings);
-        }
-    }
-
-    /// The wording that an anomaly has recorded for this event.
-    pub(crate) fn of(anomaly: &Anomaly, event: &Event) -> Option<Wording> {
-        let mut all = anomaly.details[REQUESTS].as_array()?.iter();
-        Wording::deserialize(all.find(|wording| wording["event"] == event.index)?).ok()
-    }
-
-    /// `standing: GET /matches/m1 → {home: 1}`.
-    pub(crate) fn text(&self, kind: EventKind) -> String {
-        let arrow = if kind == EventKind::Ok && !self.body.is_empty() { " →" } else { "" };
-        format!("{}: {}{arrow} {}", self.operation, self.request, self.body).trim_end().to_owned()
-    }
+/// `standing: GET /matches/m1 → {home: 1}`.
+pub(crate) fn wording_text(Wording { operation, request, body, .. }: &Wording, kind: EventKind) -> String {
+    let arrow = if kind == EventKind::Ok && !body.is_empty() { " →" } else { "" };
+    format!("{operation}: {request}{arrow} {body}").trim_end().to_owned()
 }
 
 #[cfg(test)]

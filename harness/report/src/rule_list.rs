@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use ordeal_core::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
-use ordeal_core::{Anomaly, Finding, Judgement, KNOWN_AS, Verdict, finding_names};
+use ordeal_core::{Anomaly, Finding, Judgement, Verdict, finding_names};
 use serde::{Deserialize, Serialize};
 
 use crate::early_end::EarlyEnd;
-use crate::example::{Example, Examples, has_script};
+use crate::example::{Example, Examples};
 use crate::{Judged, sentence};
 
 /// The measurement in which the judge notes the [`RuleResult`]s of a finding.
@@ -131,8 +131,8 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             // Its violations have different causes.
             let distinct = sentence::anomalies(judged.judgement);
             anomalies.retain(|anomaly| distinct.contains(anomaly));
-        } else if anomalies.iter().any(|anomaly| !anomaly.details[KNOWN_AS].is_string()) {
-            let unscripted = anomalies.extract_if(.., |it| !has_script(it));
+        } else if anomalies.iter().any(|anomaly| anomaly.known_as.is_none()) {
+            let unscripted = anomalies.extract_if(.., |it| it.script.is_none());
             let simplest = unscripted.min_by_key(|it| (is_consequence(it), examples.complexity(it)));
             anomalies.extend(simplest);
         }

@@ -224,7 +224,7 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS, rule_results};
+    use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS, rule_results};
     use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan};
     use serde_json::{Value, json};
 

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, NodeNames};
 
-use crate::blamed::blamed;
-use crate::curl;
 use crate::format::unquoted;
 
 /// Lines of text, by the index of an invocation.
@@ -27,13 +24,15 @@ pub(crate) fn notes(anomaly: &Anomaly, names: &NodeNames) -> BTreeMap<u64, Vec<S
         }
         before = after;
     }
-    if let Some(index) = blamed(anomaly) {
-        let wrong =
-            anomaly.mark().map_or_else(|| anomaly.sentence().to_owned(), |mark| names.in_message(mark));
+    if let Some(index) = anomaly.blamed {
+        let wrong = anomaly
+            .mark
+            .as_deref()
+            .map_or_else(|| anomaly.sentence().to_owned(), |mark| names.in_message(mark));
         notes.entry(index).or_default().push(format!("Wrong: {wrong}"));
     }
-    for (index, command) in curl::commands(anomaly) {
-        notes.entry(index).or_default().push(command);
+    for (index, command) in &anomaly.commands {
+        notes.entry(*index).or_default().push(command.clone());
     }
     notes
 }

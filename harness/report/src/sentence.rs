@@ -5,18 +5,13 @@ use std::collections::BTreeSet;
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::suite::{NOT_COUNTED, NOTES, WORKLOAD};
-use ordeal_core::{Anomaly, Finding, History, Judgement, KNOWN_AS, LEFT_OUT, Operation, Plan, Verdict};
-use serde_json::Value;
+use ordeal_core::{Anomaly, Finding, History, Judgement, LEFT_OUT, Operation, Plan, Verdict};
 
-use crate::blamed::{blamed, is_proof};
 use crate::during::{Faults, Span, span};
 use crate::early_end::is_interruption;
 use crate::pairs::{cited, known};
 use crate::{driver, format};
 
-/// The fields of an anomaly's details that list the faults: those during its operations, and those between them.
-const DURING: &str = "during";
-const BETWEEN: &str = "between";
 /// Of more faults than this, only those next to the evidence are named: the first and the last.
 const FAULTS: usize = 3;
 
@@ -50,8 +45,8 @@ pub(crate) fn is_of_suite(judgement: &Judgement) -> bool {
 
 /// What tells an anomaly from others of its name: the request, job or fault of a suite, or the last words of a node.
 pub(crate) fn cause(anomaly: &Anomaly) -> Option<&str> {
-    let fatal_line = anomaly.details["fatal_line"].as_str().filter(|line| line.contains(char::is_alphabetic));
-    anomaly.details[KNOWN_AS].as_str().or(fatal_line)
+    let fatal_line = anomaly.fatal_line.as_deref().filter(|line| line.contains(char::is_alphabetic));
+    anomaly.known_as.as_deref().or(fatal_line)
 }
 
 /// The anomalies of all findings. A suite provokes a crash again and again, so there each cause has only its first.
@@ -59,7 +54,7 @@ pub(crate) fn anomalies(judgement: &Judgement) -> Vec<&Anomaly> {
     let mut all = Vec::from_iter(judgement.findings.iter().flat_map(|finding| &finding.anomalies));
     if is_of_suite(judgement) {
         let mut causes = BTreeSet::new();
-        all.retain(|it| it.details[KNOWN_AS].is_string() || causes.insert((&it.name, cause(it))));
+        all.retain(|it| it.known_as.is_some() || causes.insert((&it.name, cause(it))));
     }
     all
 }
@@ -73,13 +68,7 @@ pub(crate) fn is_in_headline(finding: &Finding, judgement: &Judgement) -> bool {
 /// The lines of the first violation's message that the headline lacks.
 pub(crate) fn after_headline(judgement: &Judgement) -> Vec<&str> {
     let anomaly = decisive(judgement).and_then(|finding| finding.anomalies.first());
-    anomaly.map(after_sentence).unwrap_or_default()
-}
-
-/// The lines of a message after its first sentence.
-pub(crate) fn after_sentence(anomaly: &Anomaly) -> Vec<&str> {
-    let rest = anomaly.message.split_once(anomaly.sentence()).map_or("", |(_, rest)| rest);
-    rest.trim_start_matches('.').trim().lines().collect()
+    anomaly.map(Anomaly::after_sentence).unwrap_or_default()
 }
 
 /// The measurement in which a valid finding lists the reasons why its run has tested little.
@@ -154,13 +143,11 @@ pub(crate) fn title(name: &str) -> String {
 pub(crate) fn of(anomaly: &Anomaly) -> String {
     let sentence = anomaly.sentence();
     let key = anomaly.key.as_ref().map_or_else(String::new, |key| format!(" (key {key})"));
-    let is_predicate =
-        |name: &str| anomaly.details[KNOWN_AS].is_string() && sentence.contains(&format!(" {name} if "));
-    let has_name = sentence.starts_with(&anomaly.name)
-        || is_predicate(&anomaly.name)
-        || is_predicate(&anomaly.name.replace('-', " "));
-    let sentence =
-        if has_name { sentence.to_owned() } else { format!("{}{key}: {sentence}", title(&anomaly.name)) };
+    let sentence = if anomaly.is_named_in_sentence() {
+        sentence.to_owned()
+    } else {
+        format!("{}{key}: {sentence}", title(&anomaly.name))
+    };
     match faults(anomaly) {
         Some(faults) => format!("{sentence} ({faults})"),
         None => sentence,
@@ -169,14 +156,13 @@ pub(crate) fn of(anomaly: &Anomaly) -> String {
 
 /// The faults during and between the operations of an anomaly.
 pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
-    let during = listed(&anomaly.details[DURING]).map(|faults| format!("during {faults}"));
-    let between = listed(&anomaly.details[BETWEEN]).map(|faults| format!("{faults} in between"));
+    let during = listed(&anomaly.faults_during).map(|faults| format!("during {faults}"));
+    let between = listed(&anomaly.faults_between).map(|faults| format!("{faults} in between"));
     let faults: Vec<String> = during.into_iter().chain(between).collect();
     if faults.is_empty() { None } else { Some(faults.join("; ")) }
 }
 
-fn listed(faults: &Value) -> Option<String> {
-    let faults: Vec<&str> = faults.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+fn listed(faults: &[String]) -> Option<String> {
     match faults.len() {
         0 => None,
         1..=FAULTS => Some(faults.join(", ")),
@@ -190,9 +176,10 @@ pub fn note_faults(judgement: &mut Judgement, history: &History) {
     let known = known(history, judgement);
     for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
         let (during, between) = faults.during(&spans(anomaly, history, &known));
-        for (field, faults) in [(DURING, during), (BETWEEN, between)] {
-            if !faults.is_empty() && (anomaly.details.is_object() || anomaly.details.is_null()) {
-                anomaly.details[field] = faults.into();
+        for (field, faults) in [(&mut anomaly.faults_during, during), (&mut anomaly.faults_between, between)]
+        {
+            if !faults.is_empty() {
+                *field = faults;
             }
         }
     }
@@ -202,13 +189,11 @@ pub fn note_faults(judgement: &mut Judgement, history: &History) {
 /// cites.
 fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<Span> {
     let operations = cited(known, anomaly, history);
-    let blamed = blamed(anomaly);
-    // The anomaly also cites the operation that fits into no order, even if others prove the violation.
-    let is_evidence = |op: &&Operation<'_>| blamed == Some(op.index()) || is_proof(anomaly, Some(op.index()));
     let events = anomaly.events.iter().filter_map(|index| history.event(*index));
     let others =
         events.filter(|event| event.process.client().is_none()).map(|event| (event.time, event.time));
-    operations.iter().filter(is_evidence).map(span).chain(others).collect()
+    // The anomaly also cites the operation that fits into no order, even if others prove the violation.
+    operations.iter().filter(|op| anomaly.is_shown_by(op.index())).map(span).chain(others).collect()
 }
 
 #[cfg(test)]
@@ -221,12 +206,13 @@ mod tests {
             name: "lost".to_owned(),
             message: "key a. b: `x` is gone. More.".to_owned(),
             key: Some(ordeal_core::Key::Text("a. b".to_owned())),
-            events: Vec::new(),
-            details: serde_json::json!({ "during": ["kill n1"], "between": ["pause n2"] }),
+            faults_during: vec!["kill n1".to_owned()],
+            faults_between: vec!["pause n2".to_owned()],
+            ..Anomaly::default()
         };
         assert_eq!(of(&anomaly), "Lost (key a. b): `x` is gone (during kill n1; pause n2 in between)");
-        let many = Anomaly { details: serde_json::json!({ "between": ["a", "b", "c", "d"] }), ..anomaly };
-        assert!(of(&many).ends_with("(a, 2 other faults and d in between)"));
+        let many = Anomaly { faults_between: ["a", "b", "c", "d"].map(str::to_owned).into(), ..anomaly };
+        assert!(of(&many).ends_with("; a, 2 other faults and d in between)"));
     }
 
     #[test]

@@ -1,9 +1,8 @@
 //! A sequence diagram of the request in which a fault has struck: its calls across the services, from top to bottom.
 
 use maud::{Markup, html};
-use ordeal_core::Anomaly;
 use ordeal_core::suite::{Arrow, CallFault, Difference, Sequence};
-use serde::Deserialize;
+use ordeal_core::{Anomaly, SuiteTrial};
 
 use crate::pairs::cut;
 
@@ -32,8 +31,10 @@ fn row<'a>(from: &'a str, to: &'a str, text: &str, class: &'static str) -> Row<'
 
 /// Nothing, unless the anomaly has a sequence.
 pub(crate) fn drawn(anomaly: &Anomaly) -> Markup {
-    let Ok(sequence) = Sequence::deserialize(&anomaly.details[Sequence::FIELD]) else { return html! {} };
-    let rows = rows(&sequence, Difference::deserialize(&anomaly.details["difference"]).ok());
+    let Some(SuiteTrial { sequence: Some(sequence), difference, .. }) = &anomaly.trial else {
+        return html! {};
+    };
+    let rows = rows(sequence, difference.as_deref());
     let mut services = Vec::new();
     for name in rows.iter().flat_map(|row| [row.from, row.to]) {
         if !services.contains(&name) {
@@ -59,7 +60,7 @@ pub(crate) fn drawn(anomaly: &Anomaly) -> Markup {
     }
 }
 
-fn rows(sequence: &Sequence, difference: Option<Difference>) -> Vec<Row<'_>> {
+fn rows<'a>(sequence: &'a Sequence, difference: Option<&Difference>) -> Vec<Row<'a>> {
     let Sequence { route, service, status, calls, job } = sequence;
     let mut rows = vec![row(TESTS, service, route, "")];
     rows.extend(rows_of_calls(calls));

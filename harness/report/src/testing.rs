@@ -19,7 +19,7 @@ pub(crate) fn history(events: &[(u64, u64, &str, &str)]) -> History {
 
 /// An anomaly that cites these events.
 pub(crate) fn anomaly(message: &str, events: &[u64], details: Value) -> Anomaly {
-    Anomaly { name: "wrong".into(), message: message.into(), key: None, events: events.to_vec(), details }
+    Anomaly::new("wrong", message, events.to_vec()).with_stored_details(details)
 }
 
 /// An anomaly of this name without events or details.

@@ -2,8 +2,7 @@
 
 use std::fmt::Write;
 
-use ordeal_core::rules::Marked;
-use ordeal_core::{Alternatives, Anomaly, Event, Finding, History, Judgement, NodeNames, Topology};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, NodeNames, Topology};
 
 use crate::escape::{line, without_commands};
 use crate::keys::shows;
@@ -207,16 +206,16 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
     let key = anomaly.key.as_ref().map(|k| format!(" (key {k})")).unwrap_or_default();
     writeln!(out, "\n      {}{}", line(&anomaly.name), line(&key))?;
     let names = format::names(judged.history);
-    let alternatives = anomaly.alternatives().into_iter().map(|text| format!("\n{}", names.in_message(text)));
+    let alternatives = anomaly.alternatives.iter().map(|text| format!("\n{}", names.in_message(text)));
     let message = anomaly.message.clone() + &alternatives.collect::<String>();
     for line in format::plain(&message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }
     write_events(out, judged, anomaly, style)?;
-    if let Some((index, mark)) = anomaly.blamed().zip(anomaly.mark()) {
+    if let Some((index, mark)) = anomaly.blamed.zip(anomaly.mark.as_deref()) {
         write_wrapped(out, "      ", &line(&format!("#{index} ← {}", names.in_message(mark))), style)?;
     }
-    let commands = curl::commands(anomaly);
+    let commands = &anomaly.commands;
     if !commands.is_empty() {
         writeln!(out, "      {}:", curl::TITLE)?;
     }
@@ -267,7 +266,7 @@ pub fn history_line(
     request: Option<&Request>,
     key: Option<&str>,
 ) -> String {
-    let mut action = format::action(event, request.map(|request| request.wording(event, key)), key);
+    let mut action = format::action(event, request.map(|request| request.wording(event, key)).as_ref(), key);
     if let Some(key) = key.filter(|key| !shows(&action, key)) {
         let _ = write!(action, "  (key {key})");
     }

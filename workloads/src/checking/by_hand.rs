@@ -5,7 +5,7 @@ use std::panic::Location;
 use std::path::Path;
 
 use ordeal_checkers::wording::first_sentence;
-use ordeal_core::rules::{CheckerRules, Marked, RuleOutcome, rule_results};
+use ordeal_core::rules::{CheckerRules, RuleOutcome, rule_results};
 use ordeal_core::{Checker, Event, EventKind, Finding, History, Key, Op, Plan, Process, Verdict, Workload};
 use serde_json::{Value, json};
 
@@ -200,7 +200,7 @@ fn workload_of(test: &'static Location<'static>) -> &'static str {
 
 /// The mark of each anomaly.
 pub(crate) fn marks(finding: &Finding) -> Vec<&str> {
-    finding.anomalies.iter().map(|anomaly| anomaly.mark().unwrap()).collect()
+    finding.anomalies.iter().map(|anomaly| anomaly.mark.as_deref().unwrap()).collect()
 }
 
 /// For each listed rule, its evidence or else its status.
@@ -253,7 +253,7 @@ pub(crate) fn explanation(checker: &dyn Checker, history: &History, name: &str) 
     let anomaly = finding.anomalies.iter().find(|anomaly| anomaly.name == name).expect(name);
     let cited = history.events.iter().filter(|event| anomaly.events.contains(&event.index));
     let starts = cited.filter(|event| event.kind == EventKind::Invoke).map(|event| event.time / 1_000_000);
-    (anomaly.details["mark"].as_str().unwrap_or_default().to_owned(), starts.collect())
+    (anomaly.mark.as_deref().unwrap_or_default().to_owned(), starts.collect())
 }
 
 /// The result of a checker that finds exactly this anomaly.

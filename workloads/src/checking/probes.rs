@@ -9,9 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::count;
 use ordeal_core::rules::{Evidence, Rule};
-use ordeal_core::{
-    Alternatives, Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, PROBE_EVENT,
-};
+use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, PROBE_EVENT};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -353,8 +351,8 @@ fn anomaly(demand: Demand, about: &str, violation: &Violation, event: &Event) ->
     let name = demand.rule().anomalies[usize::from(is_mishandled)].to_owned();
     let abridged = |exchange: &Exchange| Exchange { whole: None, ..exchange.clone() };
     let details = json!({ "setup": Vec::from_iter(violation.setup.iter().map(abridged)) });
-    let mut anomaly = Anomaly { name, message, key: None, events: vec![event.index], details };
-    anomaly.add_alternative(match demand {
+    let mut anomaly = Anomaly { name, message, events: vec![event.index], details, ..Anomaly::default() };
+    anomaly.alternatives.push(match demand {
         Demand::Range if !violation.is_refused => {
             "If the service need not validate, set `--promise probes=in-range`.".to_owned()
         }

@@ -122,7 +122,7 @@ pub(crate) fn anomaly(
         message: format!("{key_is}{message}"),
         key: key.cloned(),
         events,
-        details: Value::Null,
+        ..Anomaly::default()
     };
     match shown_by.iter().max_by_key(|op| op.call) {
         Some(last) => found.blaming(last.index()),

@@ -10,9 +10,8 @@ use ordeal_checkers::format::{count, seconds};
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, LEFT_OUT, Op,
-    Operation, RunEvent, TimeBound, Timeline,
+    Operation, RunEvent, Timeline,
 };
-use serde_json::Value;
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, ended_ns};
@@ -152,7 +151,7 @@ fn stopped(last: &Operation<'_>, trial: &ConsumerTrial, index: u64) -> Anomaly {
         trial.for_ms / 1_000,
     );
     // That delivery was right, so no operation is blamed.
-    let mut found = Anomaly { details: Value::Null, ..anomaly(STOPPED, None, &[last], message) };
+    let mut found = Anomaly { blamed: None, ..anomaly(STOPPED, None, &[last], message) };
     found.events.push(index);
     found.time_bound()
 }
@@ -160,7 +159,7 @@ fn stopped(last: &Operation<'_>, trial: &ConsumerTrial, index: u64) -> Anomaly {
 #[cfg(test)]
 mod tests {
     use ordeal_core::Verdict;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::checking::by_hand::{Line, checked, fault, history, outcomes};

@@ -4,7 +4,7 @@
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, Finding, Generator, Intake, Op, Operation, Plan, Sequence, Verdict, Workload,
 };

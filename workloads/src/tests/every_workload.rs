@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 use std::fs;
 
-use ordeal_core::{History, Key, Next, Plan, TimeBound};
+use ordeal_core::{History, Key, Next, Plan};
 use serde_json::json;
 
 use super::{DRAWS, KEYS, ask, build, draw, ok, plan, run, with_reference_settings, written};
@@ -155,7 +155,7 @@ fn exactly_the_anomalies_that_break_a_limit_of_time_are_time_bound() {
         for file in fs::read_dir(folder.path()).unwrap().flatten() {
             let history = History::parse(&fs::read_to_string(file.path()).unwrap()).unwrap();
             let anomalies = checkers.iter().flat_map(|checker| checker.check(&history).anomalies);
-            marked.extend(anomalies.filter(TimeBound::is_time_bound).map(|anomaly| anomaly.name));
+            marked.extend(anomalies.filter(|anomaly| anomaly.is_time_bound).map(|anomaly| anomaly.name));
         }
     }
     let expected = [

@@ -1,7 +1,7 @@
 //! The rules of registers and sets that only promise to converge, and the words for their violations.
 
-use ordeal_core::rules::{CheckerRules, Marked, Rule};
-use ordeal_core::{Alternatives, Anomaly, Key};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
 use super::object::{Action, Analysis, Flaw, Problem, Shape, Step};
@@ -147,7 +147,7 @@ pub(super) fn anomaly(analysis: &Analysis<'_>, key: Option<&Key>, read: &Step, f
     let mut anomaly = anomaly_of(name, key, &format!("{sentence}."), &cited, details).marking(mark);
     if cause.shown_by.is_some() {
         let remedy = "The write of unknown outcome counts because it was read; `--promise unacknowledged=may-vanish` allows its loss.";
-        anomaly.add_alternative(remedy.to_owned());
+        anomaly.alternatives.push(remedy.to_owned());
     }
     anomaly
 }

@@ -1,7 +1,7 @@
 //! Combines the results of all registers into one finding.
 
-use ordeal_core::rules::{Evidence, INCOMPLETE, Marked};
-use ordeal_core::{Anomaly, Finding, Key, TimeBound, Verdict};
+use ordeal_core::rules::{Evidence, INCOMPLETE};
+use ordeal_core::{Anomaly, Finding, Key, Verdict};
 use serde_json::{Value, json};
 
 use super::accesses::{Access, Register};

@@ -4,13 +4,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use ordeal_core::{
-    Alternatives, Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit,
-    NodeNames, Restart, RunEvent, Topology, names,
+    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, NodeNames, Restart,
+    RunEvent, Topology, names,
 };
 use serde_json::json;
 
 use crate::at_time;
-use crate::finding::anomaly::keyless_anomaly;
 use crate::finding::format::{count, cut, listed, quoted};
 use crate::finding::wording::LONGEST;
 
@@ -200,14 +199,17 @@ impl Stops {
         if let Some(line) = cause.line(exit).filter(|line| !sentence.contains(line) && !rest.contains(line)) {
             rest += &format!("\nThe likely cause: {line}");
         }
-        let mut crash = keyless_anomaly("crash", format!("{sentence}.{rest}"), vec![event.index], details);
+        let mut crash = Anomaly::new("crash", format!("{sentence}.{rest}"), vec![event.index])
+            .with_stored_details(details);
         let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
         if let Some(change) = self.last_change(&exit.node, event.time) {
-            crash.add_alternative(format!("Before that, {}; {}.", change.in_words(name), change.remedy()));
+            crash.alternatives.push(format!("Before that, {}; {}.", change.in_words(name), change.remedy()));
         } else if role.is_some_and(|role| role.restart.covers(status)) && !is_fatal_signal(status) {
-            crash.add_alternative("`restart` does not excuse an error before any fault or burst.".to_owned());
+            crash
+                .alternatives
+                .push("`restart` does not excuse an error before any fault or burst.".to_owned());
         } else if let Some(policy) = restart_policy(status) {
-            crash.add_alternative(format!(
+            crash.alternatives.push(format!(
                 "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."
             ));
         }

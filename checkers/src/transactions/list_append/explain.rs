@@ -1,7 +1,6 @@
 //! Descriptions of violations.
 
 use ordeal_core::Anomaly;
-use ordeal_core::rules::Marked;
 
 use super::direct::Direct;
 use super::edges::last_writer;

@@ -173,7 +173,7 @@ fn a_very_stale_read_is_explained_by_a_cycle_of_two() {
     lines.push((7, "-", json!([["r", 1, [0, 1, 2]]])));
     let finding = checked(&lines);
     assert_eq!(names(&finding), ["G-single-realtime"]);
-    assert_eq!(finding.anomalies[0].details["cycle"].as_array().unwrap().len(), 2, "{finding:#?}");
+    assert_eq!(finding.anomalies[0].cycle.as_ref().unwrap().edges.len(), 2, "{finding:#?}");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use super::super::cycles::KNOWN_AS;
 use super::super::level::{Level, LevelResult, Time, Visibility};
 use super::super::order::keeps_to;
 use super::super::versions::{Raw, Versions};
@@ -98,7 +97,7 @@ impl<'a> Case<'a> {
         };
         if let LevelResult::Broken(_, anomalies) = &mut result
             && level.visibility() >= Visibility::Snapshot
-            && anomalies.iter().all(|anomaly| anomaly.details.get(KNOWN_AS).is_none())
+            && anomalies.iter().all(|anomaly| anomaly.known_as.is_none())
             && let Some(simpler) = textbook::find(self.raw, versions, level)
         {
             *anomalies = vec![simpler];

@@ -1,8 +1,6 @@
 //! Describes contradictions that need no order.
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Key};
-use serde_json::json;
 
 use super::{Fault, NONE, Raw, RawStep, Versions};
 use crate::finding::format::quoted;
@@ -117,7 +115,7 @@ pub(crate) fn anomaly(name: &str, key: Atom, message: &str, of: &[Txn]) -> Anoma
         key => Some(key.as_int().map_or_else(|| Key::Text(key.to_string()), Key::Int)),
     };
     let events = of.iter().flat_map(Txn::events).collect();
-    let anomaly = Anomaly { name: name.to_owned(), message, key, events, details: json!(null) };
+    let anomaly = Anomaly { name: name.to_owned(), message, key, events, ..Anomaly::default() };
     match of.last() {
         Some(txn) => anomaly.blaming(txn.index),
         None => anomaly,

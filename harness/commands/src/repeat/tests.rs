@@ -32,9 +32,7 @@ impl SimulatedBackend for ThirdFails {
             finding.anomalies.push(Anomaly {
                 name: "nonlinearizable".to_owned(),
                 message: "A read is stale.".to_owned(),
-                key: None,
-                events: Vec::new(),
-                details: serde_json::Value::Null,
+                ..Anomaly::default()
             });
         }
         job.write_run(&self.0, &[], Judgement::of(vec![finding]))

@@ -151,11 +151,6 @@ pub struct Sequence {
     pub job: Vec<Arrow>,
 }
 
-impl Sequence {
-    /// The field of an anomaly's details that has one.
-    pub const FIELD: &str = "sequence";
-}
-
 /// A call in a [`Sequence`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "as in a point")]

@@ -16,7 +16,7 @@ const LAG_MS: u64 = 1_500;
 /// The clues of the earliest anomaly of this name; `None` if it cites no events.
 pub(super) fn read(run: &Path, outcome: &RunOutcome, name: &str, plan: &Plan) -> Option<Clues> {
     let named = outcome.violations().filter(|anomaly| anomaly.name == name && !anomaly.events.is_empty());
-    let Anomaly { key, events, details, .. } = named.min_by_key(|anomaly| anomaly.events.iter().max())?;
+    let Anomaly { key, events, node, .. } = named.min_by_key(|anomaly| anomaly.events.iter().max())?;
     let mut cited = Vec::new();
     let mut of_harness = Vec::new();
     saved::read_events(&RunDir::open(run), |event| {
@@ -28,7 +28,7 @@ pub(super) fn read(run: &Path, outcome: &RunOutcome, name: &str, plan: &Plan) ->
         }
     })?;
     let starts = Starts::read(run, &mut [].into())?;
-    let node = details["node"].as_str().or(cited.last()?.node.as_deref());
+    let node = node.as_deref().or(cited.last()?.node.as_deref());
     let injections = Timeline::of(&of_harness).injections;
     let mut unused = BTreeSet::from_iter(0..plan.faults.len());
     let mut on_its_node = Vec::new();

@@ -21,9 +21,7 @@ fn judgement(plan: &Plan) -> Judgement {
     let anomaly = Anomaly {
         name: "nonlinearizable".to_owned(),
         message: "A read is stale.".to_owned(),
-        key: None,
-        events: Vec::new(),
-        details: serde_json::Value::Null,
+        ..Anomaly::default()
     };
     Judgement::of(vec![Finding {
         anomalies: vec![anomaly],

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::{Moment, Symptom, general_line};
-use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, KNOWN_AS, Phase, RunEvent, Verdict};
+use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
 use ordeal_os::text::without_colours;
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;
@@ -145,10 +145,10 @@ fn names_a_failure(line: &str) -> bool {
 
 /// The cause that the anomaly names itself, or else the general form of the log line that tells why a node has failed.
 pub fn fatal_line(anomaly: &Anomaly) -> Option<String> {
-    if let Some(cause) = anomaly.details[KNOWN_AS].as_str() {
+    if let Some(cause) = anomaly.known_as.as_deref() {
         return Some(cause.to_owned());
     }
-    let line = general_line(&without_colours(anomaly.details["fatal_line"].as_str()?));
+    let line = general_line(&without_colours(anomaly.fatal_line.as_deref()?));
     line.contains(char::is_alphabetic).then_some(line)
 }
 
@@ -272,13 +272,8 @@ mod tests {
 
     #[test]
     fn the_colours_of_a_fatal_line_are_no_part_of_it() {
-        let anomaly = Anomaly {
-            name: "crash".to_owned(),
-            message: String::new(),
-            key: None,
-            events: Vec::new(),
-            details: serde_json::json!({ "fatal_line": "\u{1b}[1;31mFATAL\u{1b}[0m entry 7 is \u{1b}[3mempty\u{1b}[m" }),
-        };
+        let line = "\u{1b}[1;31mFATAL\u{1b}[0m entry 7 is \u{1b}[3mempty\u{1b}[m";
+        let anomaly = Anomaly { fatal_line: Some(line.to_owned()), ..Anomaly::default() };
         assert_eq!(fatal_line(&anomaly).as_deref(), Some("FATAL entry … is empty"));
     }
 }

@@ -91,7 +91,7 @@ pub fn read_events(dir: &RunDir, mut take: impl FnMut(&ordeal_core::Event)) -> O
 pub fn history_of_verdict(dir: &RunDir, plan: &Plan, judgement: &mut Judgement) -> History {
     let mut history = harness_events(dir);
     ordeal_judge::add_cited(&dir.history(), &ordeal_judge::OPTIONS, judgement, &mut history, false);
-    let has_faults = |it: &Anomaly| it.details.get("during").or(it.details.get("between")).is_some();
+    let has_faults = |it: &Anomaly| !it.faults_during.is_empty() || !it.faults_between.is_empty();
     if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
         ordeal_report::note_faults(judgement, &history);
     }

@@ -1,6 +1,5 @@
 //! Tests each condition under which a doubt arises, matters and covers a finding.
 
-use ordeal_checkers::keyless_anomaly;
 use ordeal_core::{Event, HarnessEvent, Phase};
 use serde_json::{Value, json};
 
@@ -11,7 +10,7 @@ use super::*;
 fn finding(verdict: Verdict) -> Finding {
     let mut finding = Finding::new("checker", verdict, "");
     if verdict == Invalid {
-        finding.anomalies.push(keyless_anomaly("lost", "It is lost.".to_owned(), Vec::new(), Value::Null));
+        finding.anomalies.push(Anomaly::new("lost", "It is lost.".to_owned(), Vec::new()));
     }
     finding
 }

@@ -1,9 +1,7 @@
 use std::collections::BTreeSet;
 
-use ordeal_checkers::keyless_anomaly;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome};
-use ordeal_core::{Event, HarnessEvent, Judgement, Phase, Plan, RunEvent, TimeBound};
-use serde_json::{Value, json};
+use ordeal_core::{Event, HarnessEvent, Judgement, Phase, Plan, RunEvent};
 
 use super::*;
 use crate::crash_test::timeless_violation;
@@ -23,7 +21,7 @@ static RULES: [CheckerRules; 3] = [
 
 fn invalid(checker: &str, anomalies: &[&str]) -> Finding {
     let anomaly = |name: &&str| {
-        let anomaly = keyless_anomaly(name, format!("{name}. More."), Vec::new(), Value::Null);
+        let anomaly = Anomaly::new(*name, format!("{name}. More."), Vec::new());
         if *name == "slow" { anomaly.time_bound() } else { anomaly }
     };
     Finding { anomalies: anomalies.iter().map(anomaly).collect(), ..Finding::new(checker, Invalid, "") }
@@ -121,8 +119,8 @@ fn only_time_bound_violations_that_overlap_a_stall_are_undecided() {
     ] {
         let mut finding = Finding::new("checker", Invalid, "");
         for (name, events) in anomalies {
-            let details = (*name == "outage-too-long").then(|| json!({ "from_ms": 2000, "to_ms": 7000 }));
-            let anomaly = keyless_anomaly(name, String::new(), events.to_vec(), details.unwrap_or_default());
+            let anomaly = Anomaly::new(*name, "", events.to_vec());
+            let anomaly = if *name == "outage-too-long" { anomaly.lasting(2000, 7000) } else { anomaly };
             finding.anomalies.push(if *name == "lost-element" { anomaly } else { anomaly.time_bound() });
         }
         let mut findings = vec![(Answers, finding)];

@@ -3,9 +3,8 @@
 
 use std::path::Path;
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Event, EventKind, History, Judgement, Operation};
-use ordeal_report::{Terms, Wording, abridged};
+use ordeal_report::{Terms, abridged};
 use serde_json::Value;
 
 use super::divergence;
@@ -48,7 +47,9 @@ pub(super) fn restate(judgement: &mut Judgement, history: &History, path: &Path,
         anomaly.message = quotations.replace(&anomaly.message);
         restate_states(anomaly, history, terms);
         divergence::restate(anomaly, &operations, terms);
-        Wording::note(anomaly, &wordings);
+        if !wordings.is_empty() {
+            anomaly.wordings = wordings;
+        }
     }
 }
 
@@ -89,8 +90,7 @@ fn cited<'h>(anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
 
 /// The state of a register is the input of a write. If that is a tuple, it gets the fields of its request.
 fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
-    let mut mark = anomaly.mark().map(str::to_owned);
-    let Anomaly { key, message, details, .. } = anomaly;
+    let Anomaly { key, message, mark, details, .. } = anomaly;
     let restated = |state: &Value| {
         let state = state.as_str().filter(|state| state.starts_with('['))?;
         let tuple: Value = state[..=state.rfind(']')?].parse().ok()?;
@@ -103,7 +103,7 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
     let mut restate = |state: &mut Value| {
         if let Some((old, new)) = restated(state) {
             *message = message.replace(&old, &new);
-            mark = mark.take().map(|mark| mark.replace(&old, &new));
+            *mark = mark.take().map(|mark| mark.replace(&old, &new));
             *state = new.into();
         }
     };
@@ -111,7 +111,4 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
         items(details, pointer).iter_mut().for_each(&mut restate);
     }
     items(details, ORDER).iter_mut().filter_map(|op| op.get_mut("state")).for_each(restate);
-    if let Some(mark) = mark {
-        *anomaly = anomaly.clone().marking(mark);
-    }
 }

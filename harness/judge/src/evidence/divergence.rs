@@ -1,7 +1,6 @@
 //! Restates that replicas differ, with the fields of their responses.
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, Operation};
 use ordeal_report::{Terms, abridged};
 use serde_json::Value;
@@ -35,11 +34,10 @@ pub(super) fn restate(anomaly: &mut Anomaly, cited: &[Operation<'_>], terms: Ter
         asked.did("answered", odd.operation),
         Vec::from_iter(majority.iter().map(|at| reads[*at].0.place())).join(", "),
     );
-    let mark = format!("{} answered {expected}", first.place());
+    anomaly.mark = Some(format!("{} answered {expected}", first.place()));
     for (answer, (_, request)) in answers.iter_mut().zip(reads) {
         answer["response"] = request.response;
     }
-    *anomaly = anomaly.clone().marking(mark);
     Some(())
 }
 

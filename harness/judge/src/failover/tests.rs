@@ -2,7 +2,7 @@ use std::ops::Range;
 
 use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{Condition, FaultReport, HarnessEvent, History, Plan, Role, RunEvent};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::*;
 

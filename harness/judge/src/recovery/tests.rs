@@ -7,7 +7,6 @@ use super::decision::Reason;
 use super::*;
 use crate::doubts::detect::{self, Stage};
 use crate::doubts::tests::{documented, variants, word};
-use crate::exceptions::FATAL_LINE;
 use crate::findings::Subject;
 
 const S: u64 = 1_000_000_000;
@@ -167,8 +166,8 @@ fn an_unusable_node_is_a_violation_if_a_thread_of_its_current_life_has_died() {
     for run in unusable() {
         assert!(run.clone().is(UNDECIDED).summary.contains("--promise recovery="));
         run.clone().prints(5, STACK).is(UNDECIDED);
-        let details = &run.clone().dead_thread().is(NODE).anomalies[0].details;
-        assert_eq!((&details["node"], &details[FATAL_LINE]), (&json!("n3"), &json!("KeyError: 1")));
+        let found = &run.clone().dead_thread().is(NODE).anomalies[0];
+        assert_eq!((found.node.as_deref(), found.fatal_line.as_deref()), (Some("n3"), Some("KeyError: 1")));
         run.clone().dead_thread().with(4, &started("n3")).is(NODE);
         run.clone().dead_thread().with(6, &started("n3")).is(UNDECIDED);
         // The start is recorded after the first lines.

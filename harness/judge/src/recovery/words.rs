@@ -3,14 +3,13 @@
 use std::fmt;
 
 use ordeal_checkers::format::{cut, quoted};
-use ordeal_checkers::{keyless_anomaly, last_change_of_files};
-use ordeal_core::{Alternatives, Anomaly, Settings, TimeBound};
+use ordeal_checkers::last_change_of_files;
+use ordeal_core::{Anomaly, Settings};
 use ordeal_os::text::without_colours;
-use serde_json::json;
 
 use super::decision::{Healed, Reason, Violation};
 use super::symptoms::{Seen, Symptom};
-use crate::exceptions::{self, FATAL_LINE};
+use crate::exceptions::{self};
 use crate::node_logs::Life;
 use crate::words::{code, seconds};
 
@@ -101,19 +100,17 @@ impl Healed<'_> {
                 (format!("and {IDLE}, as in an earlier run of this plan"), symptom.node.as_ref(), None)
             }
         };
-        let mut details =
-            json!({ "from_ms": self.healed_ns as f64 / 1e6, "to_ms": symptom.time_ns as f64 / 1e6 });
-        for (field, value) in [("node", node), (FATAL_LINE, line.as_ref())] {
-            if let Some(value) = value {
-                details[field] = value.as_str().into();
-            }
-        }
         let name = if node.is_some() { "unusable-node" } else { "unusable-system" };
-        let anomaly = keyless_anomaly(name, format!("{symptom}, {clause}."), vec![symptom.index], details);
-        let mut anomaly = if violation.is_time_bound() { anomaly.time_bound() } else { anomaly };
+        let mut anomaly = Anomaly {
+            node: node.cloned(),
+            fatal_line: line,
+            is_time_bound: violation.is_time_bound(),
+            ..Anomaly::new(name, format!("{symptom}, {clause}."), vec![symptom.index])
+                .lasting(self.healed_ns as f64 / 1e6, symptom.time_ns as f64 / 1e6)
+        };
         let circumstances = self.circumstances(symptom);
         if !circumstances.is_empty() {
-            anomaly.add_alternative(format!("Before that, {}.", circumstances.join("; ")));
+            anomaly.alternatives.push(format!("Before that, {}.", circumstances.join("; ")));
         }
         anomaly
     }

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_checkers::keyless_anomaly;
 use ordeal_core::assertions::Demand;
-use ordeal_core::{Check, CheckTime, Finding, HarnessEvent, Obligation, Phase, Rng, Verdict};
+use ordeal_core::{Anomaly, Check, CheckTime, Finding, HarnessEvent, Obligation, Phase, Rng, Verdict};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -47,7 +46,7 @@ fn stored(violation: Option<Violation>, folder: &Path) -> (Run, RunDir) {
         Some(Violation::Panic) => run.log = Some("thread 'main' panicked at src/main.rs:1:1:\n"),
         Some(Violation::Check) => {
             check.verdict = Verdict::Invalid;
-            check.anomalies.push(keyless_anomaly("orphan", "row 7".to_owned(), Vec::new(), Value::Null));
+            check.anomalies.push(Anomaly::new("orphan", "row 7".to_owned(), Vec::new()));
         }
         _ => {}
     }

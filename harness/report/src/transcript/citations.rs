@@ -3,9 +3,6 @@
 use std::collections::HashMap;
 
 use ordeal_core::Anomaly;
-use ordeal_core::rules::Marked;
-
-use crate::blamed::{blamed, is_proof};
 
 #[derive(Clone, Copy)]
 pub(super) struct Citation<'a> {
@@ -24,9 +21,9 @@ impl<'a> Citations<'a> {
         for anomaly in anomalies {
             let is_of_key = anomaly.key.as_ref().is_some_and(|own| Some(&*own.to_string()) == key);
             for &index in &anomaly.events {
-                let is_blamed = blamed(anomaly) == Some(index);
-                if is_blamed || is_proof(anomaly, Some(index)) {
-                    let wrong = is_blamed.then(|| anomaly.mark().unwrap_or_default());
+                if anomaly.is_shown_by(index) {
+                    let is_blamed = anomaly.blamed == Some(index);
+                    let wrong = is_blamed.then(|| anomaly.mark.as_deref().unwrap_or_default());
                     by_index.entry(index).or_default().push(Citation { wrong, is_of_key });
                 }
             }

@@ -1,4 +1,3 @@
-use ordeal_core::rules::Marked;
 use ordeal_core::{FaultReport, HarnessEvent, Key, NodeExit, Phase, RunEvent};
 use serde_json::{Value, json};
 

@@ -29,14 +29,8 @@ pub(super) async fn with_assertions(reader: Reader, check: impl Future<Output = 
                     finding.verdict = Verdict::Invalid;
                     finding.summary.clone_from(&message);
                 }
-                let name = "failed-assertion".to_owned();
-                finding.anomalies.push(Anomaly {
-                    name,
-                    message,
-                    key: None,
-                    events: Vec::new(),
-                    details: assertion.details,
-                });
+                let anomaly = Anomaly::new("failed-assertion", message, Vec::new());
+                finding.anomalies.push(anomaly.with_stored_details(assertion.details));
             }
             Report::NotUnderstood(why) if finding.verdict == Verdict::Valid => {
                 finding.verdict = Verdict::Unknown;

@@ -5,7 +5,6 @@ use std::process::ExitStatus;
 
 use nix::sys::signal::Signal;
 use ordeal_core::{Anomaly, Check, Finding, Verdict};
-use serde_json::Value;
 
 use super::not_run::{unstartable_script, why_not_run};
 use super::output::Output;
@@ -31,14 +30,7 @@ pub(super) fn of(check: &Check, role: Role, status: ExitStatus, stopped: bool, o
     };
     let mut finding = Finding { anomalies: output.anomalies, ..Finding::new(name, verdict, summary) };
     if verdict == Verdict::Invalid && finding.anomalies.is_empty() {
-        let (name, message) = (name.to_owned(), finding.summary.clone());
-        finding.anomalies.push(Anomaly {
-            name,
-            message,
-            key: None,
-            events: Vec::new(),
-            details: Value::Null,
-        });
+        finding.anomalies.push(Anomaly::new(name, finding.summary.clone(), Vec::new()));
     }
     if role == Role::Load { finding.with("status", status.to_string()) } else { finding }
 }

@@ -180,5 +180,8 @@ fn anomaly(line: &str, role: Role) -> Option<Anomaly> {
     let events = fields.remove("events").and_then(|events| serde_json::from_value(events).ok());
     let details = if fields.is_empty() { Value::Null } else { Value::Object(fields) };
     let message = message.unwrap_or_else(|| line.chars().take(QUOTE_CHARS_MAX).collect());
-    Some(Anomaly { name, message, key, events: events.unwrap_or_default(), details })
+    Some(
+        Anomaly { key, ..Anomaly::new(name, message, events.unwrap_or_default()) }
+            .with_stored_details(details),
+    )
 }

@@ -20,7 +20,7 @@ struct ObservedSymptom<'a> {
 
 impl ObservedSymptom<'_> {
     fn is_on_node_of(&self, other: &Anomaly) -> bool {
-        self.anomaly.is_some_and(|anomaly| anomaly.details["node"] == other.details["node"])
+        self.anomaly.is_some_and(|anomaly| anomaly.node == other.node)
     }
 }
 

@@ -5,9 +5,8 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::Marked;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Alternatives, Anomaly, Event, HarnessEvent, HttpStatus, Operation};
+use ordeal_core::{Anomaly, Event, HarnessEvent, HttpStatus, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{anomaly, answered};
@@ -84,7 +83,7 @@ fn never_done(name: &str, first: &Operation<'_>, errors: usize) -> Anomaly {
     let message = format!("{} with an error, and no such request ever succeeded ({all}).", answered(first));
     let mut found = anomaly(name, first.key(), &[first], message)
         .marking(format!("no such `{}` ever succeeded", first.f()));
-    found.add_alternative("If the operation is not written yet, answer it with 501.".to_owned());
+    found.alternatives.push("If the operation is not written yet, answer it with 501.".to_owned());
     found
 }
 

@@ -32,7 +32,6 @@ impl Hindsight<Asking> for OfProgram {
 #[cfg(test)]
 mod tests {
     use ordeal_checkers::{Budget, Options};
-    use ordeal_core::rules::Marked;
     use ordeal_core::{Finding, Verdict};
     use serde_json::{Value, json};
 
@@ -72,7 +71,7 @@ mod tests {
             assert!(sentence.contains(part), "{sentence}");
         }
         // The mark has the sum only if its terms are few enough to be printed.
-        let mark = |finding: &Finding| finding.anomalies[0].mark().unwrap().to_owned();
+        let mark = |finding: &Finding| finding.anomalies[0].mark.as_deref().unwrap().to_owned();
         assert_eq!(mark(&finding), "as if the retried `tick` took effect twice");
         lines.drain(..74);
         lines[9] = Line::new(0, "look", Value::Null, json!(9));

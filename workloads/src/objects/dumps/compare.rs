@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, LEFT_OUT, Operation, names,
 };
@@ -182,9 +182,9 @@ fn divergence(dumps: &[Taken]) -> Option<Anomaly> {
     let anomaly = Anomaly {
         name: "divergence".to_owned(),
         message,
-        key: None,
         events: [&usual.events[..], &odd.events].concat(),
         details: json!({ "nodes": [odd.node, usual.node], "position": odd.dump.position }),
+        ..Anomaly::default()
     };
     let mark = format!("{odd_value} for {}, but {} has {usual_value}", quoted[0], usual.node);
     Some(anomaly.blaming(*odd.events.first()?).marking(mark))

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::{Disturbances, Repeat};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule, STANDSTILLS};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases};
 
 use super::drain::may_finish;

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, NOT_SENT, Operation,
-    Phases, RunEvent, TimeBound, Timeline,
+    Phases, RunEvent, Timeline,
 };
 
 use super::of_load::is_after_healing;

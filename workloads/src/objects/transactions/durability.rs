@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, LEFT_OUT, Op, Operation,
     Phases, RunEvent, Verdict,
@@ -241,7 +241,7 @@ impl Intake for Check {
                         ),
                         key: Some(key),
                         events: [write.events, *events].concat(),
-                        details: Value::Null,
+                        ..Anomaly::default()
                     };
                     anomalies.push(anomaly.blaming(events[0]).marking(mark));
                 }

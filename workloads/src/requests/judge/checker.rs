@@ -7,12 +7,11 @@ use ordeal_checkers::format::{count, listed};
 use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
 use ordeal_core::suite::NOTES;
 use ordeal_core::{
-    Alternatives, Anomaly, Checker, EXPLANATION, EarlyAnomaly, Event, FaultWindow, Finding, Intake, KNOWN_AS,
-    Key, LEFT_OUT, Operation, RunEvent, SCRIPT, SCRIPT_ARGUMENT, SCRIPT_VARIABLES, TABLE, TimeBound,
-    Timeline, Verdict,
+    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, LEFT_OUT, Operation, RunEvent,
+    TABLE, Timeline, Verdict,
 };
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
 use super::case::{Case, Fit};
@@ -297,26 +296,28 @@ impl<'t> Report<'_, 't> {
             ),
             key: Some(Key::Text(case.trial.key.clone())),
             events: case.trial.writes.iter().flat_map(|it| it.events).collect(),
-            details: json!({ "total": keys, EXPLANATION: lines }),
+            total: Some(keys as u64),
+            explanation: lines,
+            ..Anomaly::default()
         };
         let wrong_read =
             case.early.iter().chain(&case.late).find(|read| case.fit_with(spec, &[read]) == Fit::WrongState);
         anomaly.events.extend(wrong_read.into_iter().flat_map(|(read, _)| read.events));
         match (flaw, proof) {
             (Flaw::StaleRead, _) => {
-                anomaly.add_alternative(
-                    "If reads may lag, say by how much, as in `# @settle 200ms`.".to_owned(),
-                );
+                anomaly
+                    .alternatives
+                    .push("If reads may lag, say by how much, as in `# @settle 200ms`.".to_owned());
                 return if spec.file.settle_ms > 0 { anomaly.time_bound() } else { anomaly };
             }
             (_, Proof::Recurred { .. }) => {
-                anomaly.details[KNOWN_AS] = words::pair(spec.file, case.pair()).into();
+                anomaly.known_as = Some(words::pair(spec.file, case.pair()));
                 let script = Script::of(spec, violation, &self.address);
-                anomaly.details[SCRIPT] = script.text().into();
-                anomaly.details[SCRIPT_VARIABLES] = script.variables().into_keys().collect();
-                if self.checker.url.is_none() {
-                    anomaly.details[SCRIPT_ARGUMENT] = "URL-OF-YOUR-SERVICE".into();
-                }
+                anomaly.script = Some(ordeal_core::Script {
+                    text: script.text(),
+                    variables: script.variables().into_keys().collect(),
+                    argument: self.checker.url.is_none().then(|| "URL-OF-YOUR-SERVICE".to_owned()),
+                });
             }
             (_, Proof::Faults) => {}
         }

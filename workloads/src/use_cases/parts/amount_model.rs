@@ -124,7 +124,7 @@ mod tests {
             Amount { name: "level", initial: 0, change }.checker().check(&history).anomalies.remove(0);
         let cited =
             history.operations().unwrap().into_iter().filter(|op| anomaly.events.contains(&op.index()));
-        (anomaly.details["mark"].as_str().unwrap().to_owned(), cited.map(|op| op.input().clone()).collect())
+        (anomaly.mark.as_deref().unwrap().to_owned(), cited.map(|op| op.input().clone()).collect())
     }
 
     #[test]

@@ -16,10 +16,9 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{Marked, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::{
-    Alternatives, Anomaly, AvailabilityRequirement, Disruption, HttpStatus, Operation, Plan, Promise,
-    RequestKind, TimeBound, Workload,
+    Anomaly, AvailabilityRequirement, Disruption, HttpStatus, Operation, Plan, Promise, RequestKind, Workload,
 };
 
 use crate::checking::report::{anomaly, ended_ns};
@@ -162,9 +161,9 @@ impl Gap<'_> {
             .time_bound();
         let error = self.overdue.complete.and_then(|end| end.error.as_deref());
         if error.is_some_and(|error| HttpStatus::of_error(error).is_none()) {
-            found.add_alternative(
-                "If the system answers, but later than clients wait, raise `--op-timeout`.".into(),
-            );
+            found
+                .alternatives
+                .push("If the system answers, but later than clients wait, raise `--op-timeout`.".into());
         }
         found
     }

@@ -7,7 +7,7 @@ use ordeal_checkers::format::{count, listed};
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{
     Anomaly, COPIES_QUIET_MS, Checker, CopyComparison, CopyDifference, EarlyAnomaly, Event, Finding, Intake,
-    Operation, RunEvent, TimeBound,
+    Operation, RunEvent,
 };
 
 use crate::checking::report::{Report, anomaly_of};

@@ -13,7 +13,6 @@ use ordeal_engine::pool::simulation::{SimulatedBackend, SimulatedJob, Simulation
 use ordeal_engine::pool::stage::Directive;
 use ordeal_engine::{Engine, Events, Options, RunCommand};
 use ordeal_judge::{RECOVERY, STUCK};
-use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{SearchRequest, Searched, search};
@@ -93,13 +92,8 @@ fn undecided(checker: &str) -> Finding {
 }
 
 fn violation(checker: &str, name: &str) -> Finding {
-    let anomaly = Anomaly {
-        name: name.to_owned(),
-        message: "It went wrong.".to_owned(),
-        key: None,
-        events: Vec::new(),
-        details: Value::Null,
-    };
+    let anomaly =
+        Anomaly { name: name.to_owned(), message: "It went wrong.".to_owned(), ..Anomaly::default() };
     Finding { anomalies: vec![anomaly], ..Finding::new(checker, Verdict::Invalid, "it went wrong") }
 }
 

@@ -1,7 +1,7 @@
 //! Puts a violation into words.
 
 use ordeal_core::suite::{Examination, InconclusiveReason, Reconnection, Repetition, Sequence};
-use ordeal_core::{Anomaly, KNOWN_AS};
+use ordeal_core::{Anomaly, SuiteTrial};
 use serde_json::json;
 
 use super::decision::Violation;
@@ -48,17 +48,16 @@ impl SuiteHistory {
                 "{claim}.\n{reasons}{proof}{also}{alone} The suite's output is in {}.",
                 quoted.output
             ),
-            key: None,
             events: Vec::from_iter(self.repetitions.get(&trial.number).map(|(_, index)| *index)),
-            details: json!({
-                "repetition": trial.number,
-                "faults": trial.faults,
-                "output": quoted.output,
-                "difference": shown_by.difference,
-                "also_with": also_with,
-                (Sequence::FIELD): sequence,
-                KNOWN_AS: format!("`{}`", known_as(trial, sequence)),
+            known_as: Some(format!("`{}`", known_as(trial, sequence))),
+            trial: Some(SuiteTrial {
+                repetition: trial.number,
+                output: quoted.output.clone(),
+                sequence: sequence.cloned().map(Box::new),
+                difference: shown_by.difference.clone(),
             }),
+            details: json!({ "faults": trial.faults, "also_with": also_with }),
+            ..Anomaly::default()
         }
     }
 

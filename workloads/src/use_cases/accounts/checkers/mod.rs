@@ -8,7 +8,6 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use effects::effects_checker;
-use ordeal_core::rules::Marked;
 use ordeal_core::{Anomaly, EventKind, Key, Operation};
 pub(super) use order::ORDER;
 pub(super) use partition_moves::moves_checker;

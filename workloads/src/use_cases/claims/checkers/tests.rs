@@ -1,6 +1,6 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::rules::{CheckerRules, Marked};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Anomaly, Checker, Event, Verdict};
 use serde_json::{Value, json};
 
@@ -393,8 +393,8 @@ fn a_wrong_decision_cites_a_refused_verdict_and_no_later_one() {
         .reads("approved")
         .confirm("policyholder", "approve", "ok", "approved");
     let found = explained(&DECISIONS, &script);
-    assert_eq!(found.mark(), Some("the verdict of `approval` was refused"));
-    assert_eq!((&found.events[..], found.blamed()), (&[0, 1, 2, 3, 4, 5][..], Some(4)));
+    assert_eq!(found.mark.as_deref(), Some("the verdict of `approval` was refused"));
+    assert_eq!((&found.events[..], found.blamed), (&[0, 1, 2, 3, 4, 5][..], Some(4)));
 }
 
 #[test]
@@ -404,9 +404,9 @@ fn a_refused_verdict_that_is_listed_is_cited() {
         let refused = Script::default().confirm(department, "approve", "fail", "");
         explained(&DECISIONS, &refused.ok("read", "c1", Value::Null, claim.clone()))
     };
-    assert_eq!(after("finance").mark(), Some("the verdict of `finance` was refused"));
+    assert_eq!(after("finance").mark.as_deref(), Some("the verdict of `finance` was refused"));
     assert_eq!(after("finance").events, [0, 1, 2, 3]);
-    assert_eq!(after("approval").mark(), Some("finance had not sent approve"));
+    assert_eq!(after("approval").mark.as_deref(), Some("finance had not sent approve"));
     assert_eq!(after("approval").events, [2, 3]);
 }
 
@@ -420,10 +420,10 @@ fn a_wrong_premium_names_the_adjustment_that_explains_it() {
             .final_reads()
     };
     let refused = explained(&PREMIUMS, &asked().costs("p1", 9, 5, 10_753).costs("p2", 9, 5, 10_053));
-    assert_eq!(refused.mark(), Some("premium: a3 is applied, though refused"));
+    assert_eq!(refused.mark.as_deref(), Some("premium: a3 is applied, though refused"));
     assert!(refused.events.contains(&4));
     let partial = explained(&PREMIUMS, &asked().costs("p1", 9, 5, 10_003).costs("p2", 9, 7, 10_053));
-    assert_eq!(partial.mark(), Some("the premium lacks a2, unlike p2"));
+    assert_eq!(partial.mark.as_deref(), Some("the premium lacks a2, unlike p2"));
 }
 
 const UNTESTED: &str = "not tested";

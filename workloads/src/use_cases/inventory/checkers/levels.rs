@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, EXPLANATION, Finding, History, Key, Operation};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
 
 use super::siblings::{SIBLING_KEPT, SIBLING_REPLACED, StockTakes, TRUE_SIBLING};
@@ -276,7 +276,7 @@ impl<'g, 'h> Sku<'g, 'h> {
             let found = anomaly("wrong-level", Some(self.key), &[&update.op], message);
             let mut found = found.marking(format!("level {level}, not {counted}"));
             let why = "A stock-take replaces all that its warehouse has seen, so its own answer must have its count.";
-            found.details[EXPLANATION] = [why].into();
+            found.explanation = vec![why.to_owned()];
             report.add(found);
         }
     }
@@ -350,7 +350,7 @@ impl<'g, 'h> Sku<'g, 'h> {
             let cited = Vec::from_iter(stock_take.iter().chain(&culprit).chain([op]));
             let mut found =
                 anomaly("wrong-level", Some(self.key), &cited, message).blaming(op.index()).marking(mark);
-            found.details[EXPLANATION] = [terms].into_iter().chain(how).collect();
+            found.explanation = [terms].into_iter().chain(how).collect();
             report.add(found);
         }
         least != most

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{Marked, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::{Anomaly, Key, Operation};
 
 use super::updates::{Update, Updates};

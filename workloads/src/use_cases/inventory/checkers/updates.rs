@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::Marked;
 use ordeal_core::{EventKind, Key, Operation};
 use serde::Deserialize;
 

@@ -1,4 +1,4 @@
-use ordeal_core::rules::{CheckerRules, Marked};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Anomaly, Checker, Verdict};
 use serde_json::{Value, json};
 
@@ -349,7 +349,7 @@ fn a_wrong_state_is_shown_with_the_expected_one() {
     let input = json!({"kind": "vibration", "value": 11.0});
     let reading = Line::new(0, "reading", input, json!({"state": "alert"})).on("m1");
     let found = super::linearizable().check(&history(&[reading], Vec::new())).anomalies;
-    assert_eq!(found[0].mark(), Some("the state was running, so shutdown was due"));
+    assert_eq!(found[0].mark.as_deref(), Some("the state was running, so shutdown was due"));
 }
 
 #[test]
@@ -371,11 +371,11 @@ fn transitions_that_differ_only_in_their_terms_are_told_apart() {
     later["term"] = json!(2);
     let script = || with_log().page("poll-log", "n2", 20, (0, 4), 3, vec![later.clone()]);
     assert_eq!(
-        script().explained(&TRANSITION_LOG, "log-fork").mark(),
+        script().explained(&TRANSITION_LOG, "log-fork").mark.as_deref(),
         Some("index 3: r1 with term 1, not 2")
     );
     let contradicted = script().explained(&TRANSITION_LOG, "contradicted-answer");
-    assert_eq!(contradicted.mark(), Some("r1: term 1, not 2 as in the log"));
+    assert_eq!(contradicted.mark.as_deref(), Some("r1: term 1, not 2 as in the log"));
 }
 
 #[test]

@@ -3,7 +3,6 @@
 //! A `level` must be within them. An order is confirmed only if there may be enough, and rejected only if there may not.
 
 use ordeal_core::Operation;
-use ordeal_core::rules::Marked;
 
 use super::observed::{Sent, Sku};
 use crate::checking::report::{Report, anomaly_of, answered};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, LEFT_OUT, Operation, Timeline};
 use serde_json::Value;
 

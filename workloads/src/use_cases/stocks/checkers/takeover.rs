@@ -14,8 +14,8 @@ use ordeal_checkers::format::count;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{
-    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, LEFT_OUT, Operation, TimeBound,
-    Timeline, judge_operations,
+    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, LEFT_OUT, Operation, Timeline,
+    judge_operations,
 };
 
 use super::acts::{Act, act};

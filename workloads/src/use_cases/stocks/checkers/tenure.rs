@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, TimeBound, Timeline};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Timeline};
 
 use super::acts::{Act, act};
 use crate::checking::report::{Report, anomaly, answered, ended_ns, node};

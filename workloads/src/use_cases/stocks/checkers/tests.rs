@@ -2,7 +2,7 @@
 
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register, Staleness};
-use ordeal_core::rules::{Marked, RuleOutcome, rule_results};
+use ordeal_core::rules::{RuleOutcome, rule_results};
 use ordeal_core::{LEFT_OUT, Verdict};
 use serde_json::{Value, json};
 
@@ -251,7 +251,7 @@ fn the_time_of_a_takeover_is_tested_only_by_a_long_fault_and_a_promised_lease() 
 fn a_price_under_another_token_cites_its_update() {
     let lines = [update("n4", 10, 7, 1, "info"), feed("n4", json!([[9, 1]]))];
     let found = audit_checker(1).check(&history(&lines, Vec::new())).anomalies;
-    assert_eq!(found[0].mark(), Some("price 1 of token 9 was sent with token 7"));
+    assert_eq!(found[0].mark.as_deref(), Some("price 1 of token 9 was sent with token 7"));
     assert!(found[0].events.contains(&0));
 }
 

@@ -13,7 +13,7 @@ use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
 use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Checker, Finding, History, Operation, TimeBound};
+use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::Value;
 
 use super::super::answers::{Routing, Visited, in_order};

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Checker, Finding, History, Operation, TimeBound};
+use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 
 use super::super::answers::{Load, Routing};
 use super::super::limits::WITHOUT_SHARDS;

@@ -1,6 +1,6 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
-use ordeal_core::rules::{CheckerRules, Marked};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, Verdict};
 use serde_json::{Value, json};
 
@@ -262,9 +262,9 @@ fn a_refused_submission_that_is_confirmed_is_cited() {
         refused.message.ends_with("`submit` on n1 at 0.015 s with these details was refused."),
         "{refused:?}"
     );
-    assert_eq!((&refused.events[..], refused.blamed()), (&[0, 1, 2, 3][..], Some(0)));
+    assert_eq!((&refused.events[..], refused.blamed), (&[0, 1, 2, 3][..], Some(0)));
     let never_sent = after(6);
-    assert_eq!(never_sent.mark(), Some("nobody had submitted these details"));
+    assert_eq!(never_sent.mark.as_deref(), Some("nobody had submitted these details"));
     assert_eq!(never_sent.events, [0, 1, 2, 3], "the other submission is part of the proof");
 }
 
@@ -272,7 +272,7 @@ fn a_refused_submission_that_is_confirmed_is_cited() {
 fn a_refused_submission_that_is_executed_is_cited() {
     let lines = [submit(10, 5, "").ended("fail"), ledger(&[("t1", 10, 10)])];
     let finding = EXECUTIONS.check(&with_final_reads(&lines, Vec::new()));
-    assert_eq!(finding.anomalies[0].mark(), Some("t1 was refused"));
+    assert_eq!(finding.anomalies[0].mark.as_deref(), Some("t1 was refused"));
     assert!(finding.anomalies[0].events.contains(&0));
 }
 
@@ -286,9 +286,9 @@ fn a_final_copy_is_described_by_what_differs() {
     let both =
         "confirmed as 10 pieces at 5 with p1, but in the end n1 has it confirmed as 10 pieces at 6 with p1.";
     assert!(other.message.ends_with(both), "{other:?}");
-    assert_eq!(other.mark(), Some("t1: price 6, not 5"));
-    assert_eq!(ending(copy("pending", 0, 5, false)).mark(), Some("t1: pending, not confirmed"));
-    assert_eq!(ending(Value::Null).mark(), Some("lacks t1"));
+    assert_eq!(other.mark.as_deref(), Some("t1: price 6, not 5"));
+    assert_eq!(ending(copy("pending", 0, 5, false)).mark.as_deref(), Some("t1: pending, not confirmed"));
+    assert_eq!(ending(Value::Null).mark.as_deref(), Some("lacks t1"));
 }
 
 const UNTESTED: &str = "not tested";

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{CheckerRules, Evidence, Marked, Rule};
-use ordeal_core::{Effect, EventKind, Finding, History, Injection, Operation, TimeBound, Timeline, Verdict};
+use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::{Effect, EventKind, Finding, History, Injection, Operation, Timeline, Verdict};
 
 use super::super::answers::WaitingList;
 use super::accepted::without_waiting;
