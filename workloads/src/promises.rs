@@ -1,6 +1,6 @@
 //! What the promises of several workloads share.
 
-use ordeal_core::{Checker, Finding, LEFT_OUT, Plan, Promise, Properties, Reads, Verdict, Workload};
+use ordeal_core::{Checker, Finding, Plan, Promise, Properties, Reads, Remark, Verdict, Workload};
 
 use crate::checking::fixed_finding::Fixed;
 
@@ -98,13 +98,13 @@ pub(crate) const SCOPE: &str = "scope";
 pub(crate) fn scope(omitted: &str) -> Box<dyn Checker> {
     let summary = format!("only the business rules were checked (pattern=false), not {omitted}");
     let finding = Finding::new(SCOPE, Verdict::Valid, summary);
-    Box::new(Fixed(finding.with(LEFT_OUT, [format!("{omitted} (pattern=false)")])))
+    Box::new(Fixed(finding.with_remarks(Remark::LeftOut, [format!("{omitted} (pattern=false)")])))
 }
 
 /// The finding that names the claims of a pattern that no run tests.
 pub(crate) fn untested(claims: &str) -> Box<dyn Checker> {
     let finding = Finding::new(SCOPE, Verdict::Valid, format!("the contract was checked, not {claims}"));
-    Box::new(Fixed(finding.with(LEFT_OUT, [claims])))
+    Box::new(Fixed(finding.with_remarks(Remark::LeftOut, [claims])))
 }
 
 /// Validates that the text is a whole number above 0.

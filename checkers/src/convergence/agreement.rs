@@ -10,10 +10,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
-use ordeal_core::suite::NOTES;
-use ordeal_core::{Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
-use serde_json::{Value, json};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{
+    Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Remark, Verdict,
+};
+use serde_json::Value;
 
 use super::divergence::{Answer, Answers, Form, divergence};
 use super::spread::{IN_TIME, Spread};
@@ -185,7 +186,7 @@ impl Streaming for Convergence {
         let (finding, lag) = work.kept.spread.judge(finding, &work.who, self.agree_ms);
         let notes = Vec::from_iter(work.kept.trail.time_to_agree(&work.phases).into_iter().chain(lag));
         if finding.verdict == Verdict::Valid && !notes.is_empty() {
-            finding.with(NOTES, notes)
+            finding.with_remarks(Remark::Note, notes)
         } else {
             finding
         }
@@ -358,7 +359,7 @@ impl Convergence {
             .with("nodes_answering", answering.len())
             .with("objects_not_answered_by_all", missing.len());
         if divergent > REPORTED {
-            finding = finding.with(COUNTS, json!({ "divergence": divergent }));
+            finding = finding.with_counts([("divergence", divergent)]);
         }
         Finding { anomalies, ..finding }
     }

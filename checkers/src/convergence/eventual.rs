@@ -15,11 +15,10 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{COUNTS, Evidence, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::suite::NOTES;
-use ordeal_core::{Anomaly, Checker, Event, Finding, Intake, Key, Op, Operation, Verdict};
-use serde_json::{Value, json};
+use ordeal_core::{Anomaly, Checker, Event, Finding, Intake, Key, Op, Operation, Remark, Verdict};
+use serde_json::Value;
 
 use self::excuses::Excuses;
 pub use self::object::Shape;
@@ -255,10 +254,10 @@ impl Tally {
         if checker.clock_resolution_ms.is_some() {
             let note =
                 format!("{} lost to clocks that tied or were wrong", count(self.lost_to_clocks, "write"));
-            finding = finding.with("lost_to_clocks", self.lost_to_clocks).with(NOTES, [note]);
+            finding = finding.with("lost_to_clocks", self.lost_to_clocks).with_remarks(Remark::Note, [note]);
         }
         if !self.violations.is_empty() {
-            finding = finding.with(COUNTS, json!(self.violations));
+            finding = finding.with_counts(self.violations);
         }
         sort_by_number(&mut self.anomalies, |(problem, _)| *problem as u64);
         Finding { anomalies: self.anomalies.into_iter().map(|(_, anomaly)| anomaly).collect(), ..finding }

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
@@ -203,7 +203,7 @@ impl Streaming for EventualCounter {
             None => finding.tested(&CONVERGES, after_addition),
         };
         if let (Verdict::Invalid, Some(why)) = (verdict, undecided) {
-            finding = finding.with(INCOMPLETE, why);
+            finding.incomplete = Some(why);
         }
         reported.add_to(finding)
     }

@@ -4,7 +4,7 @@
 //! during a rest differ, the nodes had not agreed when the earlier one began. A write of unknown outcome may take effect
 //! at any time, so its key never rests again.
 
-use ordeal_core::rules::{Evidence, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Timeline, Verdict};
 

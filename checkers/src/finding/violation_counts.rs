@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::COUNTS;
 use ordeal_core::{Anomaly, Finding};
-use serde_json::json;
 
 /// The number of violations of one name that get an anomaly; the rest are only counted.
 const DESCRIBED_MAX: usize = 50;
@@ -39,7 +37,7 @@ impl Reported {
     /// The finding with these anomalies.
     pub(crate) fn add_to(self, mut finding: Finding) -> Finding {
         if self.total() > self.anomalies.len() {
-            finding = finding.with(COUNTS, json!(self.counts));
+            finding = finding.with_counts(self.counts);
         }
         Finding { anomalies: self.anomalies, ..finding }
     }
@@ -48,6 +46,7 @@ impl Reported {
 #[cfg(test)]
 mod tests {
     use ordeal_core::Verdict;
+    use serde_json::json;
 
     use super::*;
 
@@ -61,6 +60,6 @@ mod tests {
         let finding = reported.add_to(Finding::new("checker", Verdict::Invalid, ""));
         assert_eq!(finding.anomalies.len(), DESCRIBED_MAX + 1);
         assert_eq!(finding.anomalies[DESCRIBED_MAX].name, "rare");
-        assert_eq!(finding.measurements[COUNTS], json!({ "frequent": 70, "rare": 1 }));
+        assert_eq!(json!(finding.counts), json!({ "frequent": 70, "rare": 1 }));
     }
 }

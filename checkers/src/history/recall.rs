@@ -4,7 +4,6 @@ use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 
-use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, sorting};
 use serde_json::Value;
 
@@ -377,7 +376,9 @@ impl MalformedOps {
     pub(crate) fn qualify(&self, finding: Finding) -> Finding {
         match (self.finding(&finding.checker), finding.verdict) {
             (None, _) => finding,
-            (Some(unknown), ordeal_core::Verdict::Invalid) => finding.with(INCOMPLETE, unknown.summary),
+            (Some(unknown), ordeal_core::Verdict::Invalid) => {
+                Finding { incomplete: Some(unknown.summary), ..finding }
+            }
             (Some(unknown), _) => unknown,
         }
     }

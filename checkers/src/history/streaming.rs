@@ -2,7 +2,6 @@
 //!
 //! Such a checker implements [`Streaming`], and [`start`] makes its [`Intake`], from which [`Checker::check`] follows.
 
-use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Checker, EarlyAnomaly, Event, Finding, Intake, Operation, Phases, Verdict};
 
 use crate::history::recall::{MalformedOps, Witnesses};
@@ -87,7 +86,7 @@ impl<C: Streaming> Intake for Check<'_, C> {
             Some(unknown) => {
                 let finding = checker.conclude(work);
                 if finding.verdict == Verdict::Invalid {
-                    finding.with(INCOMPLETE, unknown.summary)
+                    Finding { incomplete: Some(unknown.summary), ..finding }
                 } else {
                     unknown
                 }

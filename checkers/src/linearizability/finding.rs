@@ -3,7 +3,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-use ordeal_core::rules::Evidence;
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, Verdict};
 use serde_json::{Value, json};

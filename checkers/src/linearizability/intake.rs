@@ -4,9 +4,7 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{
-    EarlyAnomaly, Event, EventKind, FORGOTTEN, Finding, Intake, Key, Model, Operation, Timed, Verdict,
-};
+use ordeal_core::{EarlyAnomaly, Event, EventKind, Finding, Intake, Key, Model, Operation, Timed, Verdict};
 use serde_json::Value;
 
 use super::chances::{Answers, Locks};
@@ -271,7 +269,7 @@ impl<M: Model> Intake for LinearizableIntake<'_, M> {
         taken.forgotten = parts.iter().flat_map(|part| &part.past).map(|past| past.calls).sum();
         let needs_all = || {
             let why = "the beginning of the history is needed again";
-            Finding::new(name(model.name()), Verdict::Unknown, why).with(FORGOTTEN, taken.forgotten)
+            Finding { forgotten: taken.forgotten, ..Finding::new(name(model.name()), Verdict::Unknown, why) }
         };
         if taken.forgotten > 0 && so_far != WindowVerdict::Legal {
             return needs_all();

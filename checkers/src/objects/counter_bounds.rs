@@ -10,7 +10,7 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -183,7 +183,7 @@ impl Streaming for CounterBounds {
             .with("reads_out_of_bounds", out);
         finding = with_counts(finding, "width_of_bounds", windows);
         if let (Verdict::Invalid, Some(why)) = (verdict, undecided) {
-            finding = finding.with(INCOMPLETE, why);
+            finding.incomplete = Some(why);
         }
         reported.add_to(finding)
     }

@@ -24,7 +24,7 @@ mod violations;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{EventKind, Finding, Key, Operation, Verdict, sorting};
 
 use self::effects::{OpEffects, key};
@@ -186,7 +186,7 @@ impl Streaming for Kafka {
             .with("messages_sent", sent)
             .with("messages_polled", polled);
         if verdict == Verdict::Invalid {
-            finding = finding.with(COUNTS, serde_json::json!(violations.found));
+            finding = finding.with_counts(violations.found);
         }
         Finding { anomalies: violations.anomalies, ..finding }
     }

@@ -20,7 +20,7 @@ pub(crate) mod holdings;
 #[cfg(test)]
 mod tests;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 

@@ -15,7 +15,7 @@ mod log;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
@@ -408,8 +408,7 @@ impl Total<'_> {
             finding = finding.with(wrong.measurement(), self.found.get(&wrong).copied().unwrap_or(0));
         }
         if self.found.values().any(|found| *found > REPORTED) {
-            let counts = BTreeMap::from_iter(self.found.iter().map(|(wrong, found)| (wrong.name(), *found)));
-            finding = finding.with(COUNTS, json!(counts));
+            finding = finding.with_counts(self.found.iter().map(|(wrong, found)| (wrong.name(), *found)));
         }
         finding = finding.tested(&AGREE, self.chances.agree).independent(&AGREE, &[GROWS, SAME_END]);
         if self.placed > 0 {

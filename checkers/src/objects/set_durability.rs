@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 

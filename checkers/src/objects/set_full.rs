@@ -29,7 +29,7 @@ mod promises;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::finding::about::About;

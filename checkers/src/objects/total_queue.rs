@@ -25,8 +25,8 @@ mod standstill;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS};
-use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Verdict};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Remark, Verdict};
 use serde_json::Value;
 
 use crate::finding::about::About;
@@ -283,7 +283,9 @@ impl Streaming for TotalQueue {
         }
         let finding = total.conclude(self);
         match progress.standstill() {
-            Some(phrase) if finding.verdict == Verdict::Invalid => finding.with(STANDSTILLS, vec![phrase]),
+            Some(phrase) if finding.verdict == Verdict::Invalid => {
+                finding.with_remarks(Remark::Standstill, vec![phrase])
+            }
             _ => finding,
         }
     }

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 

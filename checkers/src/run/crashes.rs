@@ -10,7 +10,7 @@ pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, LogExcerpt,
@@ -34,9 +34,6 @@ const STAYS_UP: Rule = Rule {
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);
-
-/// The measurement with the indices of the exits that a restart policy excuses.
-pub const EXCUSED_EXITS: &str = "exits_restarted";
 
 /// The harness records SIGKILL as the exit status 128 + 9.
 const SIGKILLED: &str = "137";
@@ -164,10 +161,8 @@ impl Intake for CrashReports {
                 "`restart` excuses {}; with `restart = \"never\"`, each is a violation",
                 count(restarts.len(), "exit")
             );
-            finding = finding
-                .not_tested(&STAYS_UP, &reason)
-                .with("restarts", restarts.len())
-                .with(EXCUSED_EXITS, Vec::from_iter(restarts.iter().map(|(_, event)| event.index)));
+            finding = finding.not_tested(&STAYS_UP, &reason).with("restarts", restarts.len());
+            finding.run.excused_exits = restarts.iter().map(|(_, event)| event.index).collect();
         }
         Finding { anomalies, ..finding }
     }

@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    Checker, Event, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Reach, Verdict,
-    finding_names,
+    Checker, Event, FaultCounts, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Reach,
+    Verdict, finding_names,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::finding::about::About;
 use crate::finding::format::{count, listed};
@@ -251,11 +251,11 @@ impl Intake for InjectionTallies<'_> {
         if let Some(fault) = self.tallies.values().find_map(|tally| tally.run_by.clone()) {
             self.tallies.remove(&fault);
         }
-        let finding = self.conclude();
-        match self.versions.values().any(|ran| ran.len() > 1) {
-            true => finding.with("versions", json!(self.versions)),
-            false => finding,
+        let mut finding = self.conclude();
+        if self.versions.values().any(|ran| ran.len() > 1) {
+            finding.run.versions = self.versions;
         }
+        finding
     }
 }
 
@@ -306,11 +306,12 @@ impl InjectionTallies<'_> {
         let place = if verdict == Verdict::Unknown { 0 } else { reasons.len() };
         reasons.splice(place..place, failed);
         let summary = reasons.join("; ");
-        let by_kind: BTreeMap<&str, Value> = tallies
-            .iter()
-            .map(|(kind, t)| (&**kind, json!({"tried": t.tried, "injected": t.injected, "proved": t.proved})))
-            .collect();
-        Finding::new(ABOUT.name, verdict, summary).with("by_kind", json!(by_kind))
+        let mut finding = Finding::new(ABOUT.name, verdict, summary);
+        let counts = tallies.iter().map(|(kind, &Tally { tried, injected, proved, .. })| {
+            (kind.clone(), FaultCounts { tried, injected, proved })
+        });
+        finding.run.faults = Some(counts.collect());
+        finding
     }
 }
 

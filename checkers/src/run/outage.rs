@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
     Timeline, Verdict, finding_names, sorting,

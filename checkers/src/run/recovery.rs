@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Checker, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline, Verdict, finding_names,
 };

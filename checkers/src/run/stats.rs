@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    CLIENT_ERROR, Checker, EarlyAnomaly, Event, EventKind, Finding, HttpStatus, Intake, Operation, Phase,
-    Phases, Verdict, finding_names,
+    CLIENT_ERROR, Checker, EarlyAnomaly, ErrorCount, Event, EventKind, Finding, HttpStatus, Intake,
+    Operation, Phase, Phases, Verdict, finding_names,
 };
 use serde_json::{Value, json};
 
@@ -174,20 +174,20 @@ impl OutcomeTallies {
         let operations = count(all.invoked() as usize, "operation");
         let figures = format!("{operations}: {} ok, {} fail, {} info", all.ok(), all.fail(), all.info());
         let silent = self.silent(&all, &by_function, &by_phase);
-        let by_function_errors: BTreeMap<&str, Value> =
-            self.errors.iter().map(|(f, errors)| (&**f, top(errors))).collect();
         let (verdict, summary) = match self.not_understood() {
             Some(why) => (Verdict::Unknown, why),
             None if silent.is_empty() => (Verdict::Valid, figures),
             None => (Verdict::Vacuous, format!("{} ({figures})", silent.join("; "))),
         };
-        Finding::new(ABOUT.name, verdict, summary)
+        let mut finding = Finding::new(ABOUT.name, verdict, summary);
+        finding.run.errors =
+            Some(self.errors.iter().map(|(f, errors)| (f.to_string(), top(errors))).collect());
+        finding
             .with("availability", availability)
             .with("by_function", values(&by_function))
             .with("by_phase", values(&by_phase))
             .with("by_phase_and_function", json!(by_both))
-            .with("errors", top(&self.all_errors()))
-            .with("errors_by_function", json!(by_function_errors))
+            .with("errors", json!(top(&self.all_errors())))
             .with("operations", all.value())
     }
 
@@ -264,8 +264,12 @@ fn commonest(errors: &BTreeMap<String, u64>) -> String {
 }
 
 /// The most frequent errors.
-fn top(errors: &BTreeMap<String, u64>) -> Value {
+fn top(errors: &BTreeMap<String, u64>) -> Vec<ErrorCount> {
     let mut errors: Vec<_> = errors.iter().collect();
     sort_by_number(&mut errors, |e| !*e.1);
-    errors.into_iter().take(ERRORS).map(|(error, count)| json!({"error": error, "count": count})).collect()
+    errors
+        .into_iter()
+        .take(ERRORS)
+        .map(|(error, &count)| ErrorCount { error: error.clone(), count })
+        .collect()
 }

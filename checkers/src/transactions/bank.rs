@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 
@@ -228,7 +228,7 @@ impl Streaming for Bank {
             finding = finding.tested(&COVERED, tally.at_risk_of_overdraft).independent(&COVERED, &[TOTAL]);
         }
         if counts.iter().any(|found| *found > REPORTED) {
-            finding = finding.with(COUNTS, Value::from_iter(KINDS.into_iter().zip(counts)));
+            finding = finding.with_counts(KINDS.into_iter().zip(counts));
         }
         finding.anomalies = tally.described.into_iter().flatten().collect();
         finding

@@ -9,7 +9,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::{sort_by, sort_by_numbers};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::json;

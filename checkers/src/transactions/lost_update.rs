@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict, sorting};
 use serde_json::Value;

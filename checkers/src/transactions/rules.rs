@@ -1,7 +1,7 @@
 //! The rules of the isolation checkers, and those that each level demands.
 
 use ordeal_core::Finding;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 
 use super::chances::Chances;
 use super::level::{Level, StrongestLevel, Time, Visibility};

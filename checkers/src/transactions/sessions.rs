@@ -26,7 +26,7 @@ mod chances;
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, Operation, Verdict};
 
 use super::graph::{Edge, Graph, Kind};

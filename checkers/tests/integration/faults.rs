@@ -46,7 +46,7 @@ fn an_action_that_never_worked_is_named_although_another_did() {
         "kill": { "tried": 1, "injected": 1, "proved": 1 },
         "mark": { "tried": 1, "injected": 1, "proved": 1 },
     });
-    assert_eq!(finding.measurements["by_kind"], counted);
+    assert_eq!(json!(finding.run.faults), counted);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn actions_that_were_skipped_or_have_the_name_of_a_fault_are_kinds_too() {
     let finding = judged(&[kill(), during]);
     assert_eq!(finding.verdict, Verdict::Vacuous);
     assert_eq!(finding.summary, "mark was not injected: the load ended");
-    let kinds = Vec::from_iter(finding.measurements["by_kind"].as_object().unwrap().keys());
+    let kinds = Vec::from_iter(finding.run.faults.as_ref().unwrap().keys());
     assert_eq!(kinds, ["action(kill)", "kill", "mark"]);
     assert!(judged(&[kill()]).summary.ends_with("action (never injected)"));
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::{Budget, Options, SetFull, SetPromises, SetReads, judge_named};
-use ordeal_core::{Checker, Event, EventKind, FORGOTTEN, Finding, History, Intake, Operation, Rng, Verdict};
+use ordeal_core::{Checker, Event, EventKind, Finding, History, Intake, Operation, Rng, Verdict};
 use ordeal_simulator::{Events, Object, Parameters, simulate};
 
 /// What became of many histories.
@@ -84,14 +84,13 @@ fn conclude(
 ) {
     all.operations().unwrap().iter().filter(|op| op.complete.is_none()).for_each(|op| intake.take(op));
     let (followed, whole) = (intake.finish(), checker.check(all));
-    let (is_invalid, needs_all) =
-        (whole.verdict == Verdict::Invalid, followed.measurements.contains_key(FORGOTTEN));
+    let (is_invalid, needs_all) = (whole.verdict == Verdict::Invalid, followed.forgotten > 0);
     match needs_all {
         true => assert!(followed.verdict == Verdict::Unknown && (is_invalid || has_given_up), "{whole:?}"),
         false => assert_eq!((followed.verdict, &followed.summary), (whole.verdict, &whole.summary)),
     }
     if followed.verdict == Verdict::Valid {
-        assert_eq!(followed.measurements["evidence"], whole.measurements["evidence"]);
+        assert_eq!(followed.chances, whole.chances);
     }
     if checker.name() == "set-full" {
         assert_eq!(followed, whole);

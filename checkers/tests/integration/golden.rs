@@ -11,8 +11,8 @@ use ordeal_checkers::{
     LockExclusivity, LongHolds, MODELS, Options, Outage, RULES, Recovery, Register, Shape, judge_named,
     panics_in_log,
 };
-use ordeal_core::rules::{CheckerRules, RuleOutcome, STANDSTILLS, rule_results};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Verdict};
+use ordeal_core::rules::{CheckerRules, RuleOutcome, rule_results};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Judgement, Remark, Verdict};
 
 use crate::rules::assert_has_rules;
 
@@ -532,9 +532,9 @@ fn a_failed_write_that_is_read_is_cited() {
 #[test]
 fn a_queue_that_has_stopped_is_told_from_one_that_lost_values() {
     let stopped = finding("total-queue", "invalid/delivery-stops");
-    assert_eq!(stopped.measurements[STANDSTILLS][0], "nothing was delivered in the last 12 s");
+    assert_eq!(stopped.remarks[&Remark::Standstill][0], "nothing was delivered in the last 12 s");
     assert!(
-        !finding("total-queue", "invalid/lost-long-before-the-end").measurements.contains_key(STANDSTILLS)
+        !finding("total-queue", "invalid/lost-long-before-the-end").remarks.contains_key(&Remark::Standstill)
     );
 }
 

@@ -54,8 +54,8 @@ pub trait Intake {
     /// `running`: those that have begun, but not ended. Returns what [`finish`](Intake::finish) would report if the history
     /// ended here, with these as open operations; `None` if it cannot tell.
     ///
-    /// The check may now forget what is decided. If it would need that for its finding, the finding is `Unknown` and has
-    /// the measurement [`FORGOTTEN`].
+    /// The check may now forget what is decided. If it would need that for its finding, the finding is `Unknown` and sets
+    /// [`Finding::forgotten`].
     fn catch_up(&mut self, running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
         let _ = running;
         None
@@ -64,9 +64,6 @@ pub trait Intake {
     /// Ends the check. If anything could not be read, the finding is `Unknown`.
     fn finish(self: Box<Self>) -> Finding;
 }
-
-/// The measurement of a finding for which the history must be checked again, from its beginning.
-pub const FORGOTTEN: &str = "operations_forgotten";
 
 /// An anomaly in the beginning of a history.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -27,6 +27,7 @@ mod disk;
 mod effects;
 mod fault_words;
 mod final_write;
+mod finding;
 pub mod finding_names;
 mod generator;
 mod harness;
@@ -85,7 +86,7 @@ pub use arguments::Words;
 pub use arming::{Arming, Latch};
 pub use availability::{AvailabilityRequirement, Disruption, RequestKind};
 pub use caveat::{Caveat, CaveatKind};
-pub use checker::{Checker, EarlyAnomaly, FORGOTTEN, Intake, Limits, check_operations, judge_operations};
+pub use checker::{Checker, EarlyAnomaly, Intake, Limits, check_operations, judge_operations};
 pub use client::Client;
 pub use cluster::Cluster;
 pub use consumers::{Consumer, ConsumerTrial};
@@ -98,6 +99,7 @@ pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use effects::{Effect, Effects};
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
+pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, Remark, RunFacts};
 pub use generator::{Ask, EachThread, Focus, Generator, Limit, Mix, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
@@ -118,7 +120,7 @@ pub use nodes::{
     ActionPart, ClusterSpec, DATA_MOUNT, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec,
 };
 pub use numbers::thousands;
-pub use obligations::{LEFT_OUT, Obligation};
+pub use obligations::Obligation;
 pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
 pub use operator_status::{OperatorState, OperatorStatus};
 pub use pace::Condition;
@@ -151,7 +153,7 @@ pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
 pub use upsets::upset_nodes;
-pub use verdict::{Finding, Judgement, TABLE, Totals, VERDICT_VERSION, Verdict, VerdictFile};
+pub use verdict::{Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
 pub use workload::{EndState, LaterProbes, PROBE_EVENT, ProbeHost, Probes, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.

@@ -6,9 +6,6 @@ use serde_json::json;
 
 use crate::{Event, EventKind, Process};
 
-/// The measurement in which a finding lists what its run has left out on purpose, as phrases with the reason.
-pub const LEFT_OUT: &str = "left_out";
-
 /// The function of the event with the list.
 const F: &str = "obligations";
 

@@ -3,23 +3,13 @@
 //! A rule stands beside its checker, which counts its chances to fail: the observations that could have broken it. A
 //! rule is held only if it had such a chance, and if no violation of its checker may hide one of its own.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 
 use super::numbers::thousands;
 use crate::{Finding, Verdict};
 
-/// The measurement with a number or a reason for each rule, by the name of its first anomaly.
-const EVIDENCE: &str = "evidence";
-/// The measurement with the anomalies that cannot hide a violation of a rule, by the name of its first anomaly.
-const INDEPENDENT: &str = "independent";
-/// The measurement with the number of violations of each anomaly, if the finding does not list them all.
-pub const COUNTS: &str = "violations_by_anomaly";
-/// The measurement with the reason why an invalid finding could not judge everything.
-pub const INCOMPLETE: &str = "incomplete";
-/// The measurement that lists how work has stopped, such as "nothing was delivered in the last 70 s". It may explain
-/// the violations, so reports print it before them.
-pub const STANDSTILLS: &str = "standstills";
 /// Why a rule without a violation of its own is not held beside the violation of another.
 pub const MAY_BE_HIDDEN: &str = "another violation may hide it; fix that first";
 
@@ -52,7 +42,7 @@ pub struct CheckerRules {
     pub checker: &'static str,
     /// What it always checks. A checker that only describes the run has no rules at all.
     pub always: &'static [Rule],
-    /// What it only checks under some promises or options. These are listed if they are broken or have [`Evidence`].
+    /// What it only checks under some promises or options. These are listed if they are broken or have [`Chances`].
     pub optional: &'static [Rule],
     /// Those of both lists for which a workload has this checker. A verdict in which no main rule had a chance to fail
     /// is vacuous.
@@ -103,52 +93,46 @@ impl CheckerRules {
     }
 }
 
-/// Records how much a check could have failed.
-pub trait Evidence {
+/// How much a check could have failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Chances {
+    /// This many observations could have broken the rule.
+    Counted(u64),
+    /// The rule was not tested, for this reason.
+    NotTested(String),
+}
+
+impl Finding {
     /// This many observations could have broken the rule. With none, it was not tested.
     #[must_use]
-    fn tested(self, rule: &Rule, count: usize) -> Self;
+    pub fn tested(mut self, rule: &Rule, count: usize) -> Self {
+        rule.insert(&mut self.chances, Chances::Counted(count as u64));
+        self
+    }
 
     /// The rule was not tested. `reason` says why, and what would test it: "no lease is promised; set `lease-ms`".
     #[must_use]
-    fn not_tested(self, rule: &Rule, reason: &str) -> Self;
+    pub fn not_tested(mut self, rule: &Rule, reason: &str) -> Self {
+        rule.insert(&mut self.chances, Chances::NotTested(reason.to_owned()));
+        self
+    }
 
     /// The checker would have reported each violation of `rule` also beside violations of these `others`, and under
     /// the rule's own name. Without this, a rule is not held beside any violation of its checker.
     #[must_use]
-    fn independent(self, rule: &Rule, others: &[Rule]) -> Self;
-
-    /// The same for violations with these names.
-    #[must_use]
-    fn independent_of(self, rule: &Rule, anomalies: &[&str]) -> Self;
-}
-
-impl Evidence for Finding {
-    fn tested(self, rule: &Rule, count: usize) -> Self {
-        with_entry(self, EVIDENCE, rule, count.into())
-    }
-
-    fn not_tested(self, rule: &Rule, reason: &str) -> Self {
-        with_entry(self, EVIDENCE, rule, reason.into())
-    }
-
-    fn independent(self, rule: &Rule, others: &[Rule]) -> Self {
+    pub fn independent(self, rule: &Rule, others: &[Rule]) -> Self {
         self.independent_of(rule, &Vec::from_iter(others.iter().flat_map(|other| other.anomalies).copied()))
     }
 
-    fn independent_of(self, rule: &Rule, anomalies: &[&str]) -> Self {
-        if self.verdict != Verdict::Invalid {
-            return self;
+    /// Like [`Finding::independent()`], for violations with these names.
+    #[must_use]
+    pub fn independent_of(mut self, rule: &Rule, anomalies: &[&str]) -> Self {
+        if self.verdict == Verdict::Invalid {
+            rule.insert(&mut self.independent, anomalies.iter().map(|&name| name.to_owned()).collect());
         }
-        with_entry(self, INDEPENDENT, rule, anomalies.into())
+        self
     }
-}
-
-fn with_entry(mut finding: Finding, measurement: &str, rule: &Rule, value: Value) -> Finding {
-    if let Some(name) = rule.anomalies.first() {
-        finding.measurements.entry(measurement.to_owned()).or_default()[name] = value;
-    }
-    finding
 }
 
 /// What a run or a campaign says about a rule.
@@ -193,50 +177,47 @@ impl Rule {
         if let Some(broken) = broken(finding, self.anomalies, self.cause) {
             return broken;
         }
-        if let Some(reason) = finding.measurements.get(INCOMPLETE).and_then(Value::as_str) {
+        if let Some(reason) = &finding.incomplete {
             return not_tested(reason);
         }
-        let reason = self.recorded(finding).and_then(Value::as_str);
-        match (finding.verdict, reason, self.chances(finding)) {
-            (Verdict::Vacuous | Verdict::Unknown, ..) => not_tested(&finding.summary),
-            (_, Some(reason), _) => not_tested(reason),
-            (_, _, Some(0)) => not_tested(&format!("there were no {}", self.noun(0))),
-            (Verdict::Invalid, ..) if !self.is_independent_of_violations(finding) => {
-                not_tested(MAY_BE_HIDDEN)
-            }
-            (_, _, Some(count)) => {
+        match (finding.verdict, self.entry(&finding.chances)) {
+            (Verdict::Vacuous | Verdict::Unknown, _) => not_tested(&finding.summary),
+            (_, Some(Chances::NotTested(reason))) => not_tested(reason),
+            (_, Some(Chances::Counted(0))) => not_tested(&format!("there were no {}", self.noun(0))),
+            (Verdict::Invalid, _) if !self.is_independent_of_violations(finding) => not_tested(MAY_BE_HIDDEN),
+            (_, Some(&Chances::Counted(count))) => {
                 RuleOutcome::Held { evidence: format!("{} {}", thousands(count), self.noun(count)) }
             }
-            (_, _, None) => not_tested("this verdict does not say whether it had a chance to fail"),
+            (_, None) => not_tested("this verdict does not say whether it had a chance to fail"),
         }
     }
 
     /// How many observations could have broken it; `None` if the finding does not count them.
     pub fn chances(&self, finding: &Finding) -> Option<u64> {
-        self.recorded(finding)?.as_u64()
+        match self.entry(&finding.chances)? {
+            Chances::Counted(count) => Some(*count),
+            Chances::NotTested(_) => None,
+        }
     }
 
     /// Whether the finding has a count of its chances, or says why it was not tested.
     pub fn is_recorded(&self, finding: &Finding) -> bool {
-        self.recorded(finding).is_some()
+        self.entry(&finding.chances).is_some()
     }
 
-    fn recorded<'f>(&self, finding: &'f Finding) -> Option<&'f Value> {
-        self.entry(finding, EVIDENCE)
+    fn insert<T>(&self, by_anomaly: &mut BTreeMap<String, T>, value: T) {
+        by_anomaly.extend(self.anomalies.first().map(|&name| (name.to_owned(), value)));
     }
 
-    fn entry<'f>(&self, finding: &'f Finding, measurement: &str) -> Option<&'f Value> {
-        let by_anomaly = finding.measurements.get(measurement)?;
-        self.anomalies.iter().find_map(|name| by_anomaly.get(name))
+    fn entry<'f, T>(&self, by_anomaly: &'f BTreeMap<String, T>) -> Option<&'f T> {
+        self.anomalies.iter().find_map(|&name| by_anomaly.get(name))
     }
 
     fn is_independent_of_violations(&self, finding: &Finding) -> bool {
-        let Some(Value::Array(names)) = self.entry(finding, INDEPENDENT) else { return false };
+        let Some(names) = self.entry(&finding.independent) else { return false };
         let listed = finding.anomalies.iter().map(|anomaly| &anomaly.name);
-        let counted =
-            finding.measurements.get(COUNTS).and_then(Value::as_object).into_iter().flat_map(Map::keys);
-        !finding.anomalies.is_empty()
-            && listed.chain(counted).all(|found| names.iter().any(|name| name == found))
+        let counted = finding.counts.iter().flat_map(BTreeMap::keys);
+        !finding.anomalies.is_empty() && listed.chain(counted).all(|found| names.contains(found))
     }
 
     fn noun(&self, count: u64) -> String {
@@ -256,7 +237,7 @@ fn broken(finding: &Finding, names: &[&str], cause: &str) -> Option<RuleOutcome>
 }
 
 fn violations(finding: &Finding, name: &str) -> u64 {
-    let counted = finding.measurements.get(COUNTS).and_then(|counts| counts[name].as_u64());
+    let counted = finding.counts.as_ref().and_then(|counts| Some(*counts.get(name)? as u64));
     let listed = finding.anomalies.iter().filter(|anomaly| anomaly.name == name);
     counted.unwrap_or_else(|| listed.map(|anomaly| anomaly.total.unwrap_or(1)).sum())
 }
@@ -322,7 +303,7 @@ mod tests {
         assert!(is_held(&beside(&["lost"]).independent(&FRESH, &[KEPT])));
         assert!(!is_held(&beside(&["lost", "duplicate"]).independent(&FRESH, &[KEPT])));
         assert!(is_held(&beside(&["lost", "duplicate"]).independent(&FRESH, &[KEPT, ONCE])));
-        let unlisted = beside(&["lost"]).with(COUNTS, serde_json::json!({"lost": 1, "duplicate": 1}));
+        let unlisted = beside(&["lost"]).with_counts([("lost", 1), ("duplicate", 1)]);
         assert!(!is_held(&unlisted.independent(&FRESH, &[KEPT])));
     }
 }

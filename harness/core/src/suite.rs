@@ -15,12 +15,6 @@ use crate::{Event, EventKind, Plan, Process};
 
 /// The command of a service that only holds tests. Its node starts no program, and the tests take this word's place.
 pub const IDLE: &str = "ordeal-idle";
-/// The measurement that lists the failures that do not count.
-pub const NOT_COUNTED: &str = "failures_not_counted";
-/// The measurement in which a valid finding lists the reasons why its run has tested little.
-pub const CAVEATS: &str = "caveats";
-/// The measurement that lists what is worth knowing, but no violation.
-pub const NOTES: &str = "notes";
 /// The folder of a run that has the output and the other files of its suite. A file's name can follow directly.
 pub const SUITE_FOLDER: &str = "suite/";
 /// The folder of a run that has the runs of its other stacks, and the file in it that describes them.

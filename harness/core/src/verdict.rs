@@ -1,14 +1,8 @@
 //! Verdicts: the possible results of a checker, and how the results of several checkers are merged.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::Anomaly;
-
-/// The measurement of a finding with a table for the report: a list of rows, the first with the headings.
-pub const TABLE: &str = "table";
+use crate::{Finding, Remark};
 
 /// The format version of `verdict.json`.
 pub const VERDICT_VERSION: u32 = 1;
@@ -46,45 +40,6 @@ impl Verdict {
             Verdict::Unknown => "unknown",
             Verdict::Invalid => "invalid",
         }
-    }
-}
-
-/// The result of one checker.
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Finding {
-    /// The checker's name.
-    pub checker: String,
-    /// Its verdict.
-    pub verdict: Verdict,
-    /// One line: what was checked, or why it could not be.
-    pub summary: String,
-    /// The violations, most severe first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[cfg_attr(feature = "schema", schemars(with = "Vec<crate::stored::verdict::StoredAnomaly>"))]
-    pub anomalies: Vec<Anomaly>,
-    /// Measurements by name; the name includes the unit, e.g. `latency_ms_p99`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub measurements: BTreeMap<String, Value>,
-}
-
-impl Finding {
-    /// A finding without anomalies.
-    pub fn new(checker: impl Into<String>, verdict: Verdict, summary: impl Into<String>) -> Self {
-        Finding {
-            checker: checker.into(),
-            verdict,
-            summary: summary.into(),
-            anomalies: Vec::new(),
-            measurements: BTreeMap::new(),
-        }
-    }
-
-    /// Adds a measurement.
-    #[must_use]
-    pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
-        self.measurements.insert(name.to_owned(), value.into());
-        self
     }
 }
 
@@ -131,6 +86,7 @@ pub struct Judgement {
     /// The most severe verdict of all findings.
     pub verdict: Verdict,
     /// One per checker.
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<crate::stored::verdict::StoredFinding>"))]
     pub findings: Vec<Finding>,
 }
 
@@ -139,6 +95,11 @@ impl Judgement {
     pub fn of(findings: Vec<Finding>) -> Self {
         let verdict = findings.iter().map(|f| f.verdict).max().unwrap_or(Verdict::Vacuous);
         Judgement { verdict, findings }
+    }
+
+    /// The remarks of one kind in all findings.
+    pub fn remarks(&self, kind: Remark) -> Vec<String> {
+        self.findings.iter().filter_map(|finding| finding.remarks.get(&kind)).flatten().cloned().collect()
     }
 }
 

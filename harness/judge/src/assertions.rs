@@ -5,16 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{count, listed, quoted};
 use ordeal_core::assertions::{Assertion, Demand};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome, RuleResult, rule_results};
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement, RunEvent, Verdict, words};
-use ordeal_report::phrases;
+use ordeal_core::rules::{CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Remark, RunEvent, Verdict, words};
 
 use crate::words::code;
 
 const NAME: &str = "assertions";
-/// The measurements that list the assertions which need a result in some run: those that had it, and the others.
-const COVERED: &str = "covered";
-const UNCOVERED: &str = "uncovered";
 /// The most anomalies, the longest name of one, and the most characters of the details in its message.
 const ANOMALIES_MAX: usize = 100;
 const NAME_CHARS: usize = 60;
@@ -72,7 +68,9 @@ pub(crate) fn finding(history: &History) -> Option<Finding> {
     };
     let verdict = if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid };
     let summary = summary(&anomalies, all.len(), &with(false));
-    let finding = Finding::new(NAME, verdict, summary).with(COVERED, with(true)).with(UNCOVERED, with(false));
+    let finding = Finding::new(NAME, verdict, summary)
+        .with_remarks(Remark::Covered, with(true))
+        .with_remarks(Remark::Uncovered, with(false));
     (!all.is_empty()).then_some(Finding { anomalies, ..finding.tested(&HOLD, fallible.len()) })
 }
 
@@ -108,6 +106,6 @@ fn anomaly(Assertion { demand, message, by, place, details, .. }: &Assertion, ev
 
 /// The assertions of a run that need a result in some run, such as `sometimes`, each with whether it had it here.
 pub fn assertion_coverage(judgement: &Judgement) -> impl Iterator<Item = (String, bool)> {
-    let named = |list, is_covered| phrases(judgement, list).into_iter().map(move |name| (name, is_covered));
-    named(COVERED, true).chain(named(UNCOVERED, false))
+    let named = |list, is_covered| judgement.remarks(list).into_iter().map(move |name| (name, is_covered));
+    named(Remark::Covered, true).chain(named(Remark::Uncovered, false))
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
     Phases, Promise, Settings, Timeline, Verdict,

@@ -13,8 +13,6 @@ use ordeal_core::{CLIENT_EXITED, Effect, Event, EventKind, Finding, Intake, Oper
 use crate::node_logs::starts;
 
 pub(crate) const NAME: &str = "client-exits";
-/// The measurement with their number. A finding without it reports nothing.
-pub(crate) const EXITS: &str = "exits";
 /// How long a cluster may still drop connections after its first success, while it elects a leader, for example.
 const AFTERMATH_NS: u64 = 3_000_000_000;
 /// Clients may notice the exit of a node this much earlier than the harness.
@@ -100,7 +98,9 @@ impl Intake for ClientExits {
         };
         let unexplained = Vec::from_iter(self.exits.iter().filter(|exit| !is_explained(exit)));
         let verdict = if unexplained.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-        Finding::new(NAME, verdict, summary(self.exits.len(), &unexplained)).with(EXITS, self.exits.len())
+        let mut finding = Finding::new(NAME, verdict, summary(self.exits.len(), &unexplained));
+        finding.run.client_exits = Some(self.exits.len());
+        finding
     }
 }
 

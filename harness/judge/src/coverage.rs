@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::series::{Instants, Ranked};
-use ordeal_core::rules::STANDSTILLS;
 use ordeal_core::{
-    Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, RunEvent, Timeline,
-    Topology, Verdict, Workload, finding_names, outage_ms_min,
+    Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, Remark, RunEvent,
+    Timeline, Topology, Verdict, Workload, finding_names, outage_ms_min,
 };
-use ordeal_report::{CAVEATS, STAGES, UNTRIED, UNTRIED_LONG_FAULTS};
 
 use crate::checking::streaming;
 use crate::node_logs::starts;
@@ -113,7 +111,7 @@ impl Intake for Observed<'_> {
         }
         if let Some(lasted_ns) = self.standstill_ns() {
             let phrase = format!("no write succeeded in the last {} s", lasted_ns / 1_000_000_000);
-            finding = finding.with(STANDSTILLS, [phrase]);
+            finding = finding.with_remarks(Remark::Standstill, [phrase]);
         }
         // A scenario tries one thing only.
         if !self.plan.has_scenarios() {
@@ -123,13 +121,13 @@ impl Intake for Observed<'_> {
             };
             let stages = Stages::of(&self.plan, &self.events);
             let lacking = untried::long_faults(&self.events, self.plan.all_nodes(), stages.as_ref(), &writes);
-            finding = finding.with(UNTRIED_LONG_FAULTS, lacking);
+            finding = finding.with_remarks(Remark::UntriedLongFault, lacking);
             if let Some(stages) = stages {
-                finding = finding.with(STAGES, stages.completed);
+                finding = finding.with_remarks(Remark::Stage, stages.completed);
             }
         }
         finding.summary = parts.join("; ");
-        finding.with("restarts", restarts).with(CAVEATS, caveats)
+        finding.with("restarts", restarts).with_remarks(Remark::Caveat, caveats)
     }
 }
 
@@ -196,10 +194,10 @@ fn changes_of_primary(events: &[Event]) -> Option<usize> {
 /// Adds the groups of faults that a run did not try to the finding about its coverage, unless it has them.
 pub fn note_untried(judgement: &mut Judgement, groups: &[&str]) {
     let lacks_them = |finding: &&mut Finding| {
-        finding.checker == finding_names::COVERAGE && !finding.measurements.contains_key(UNTRIED)
+        finding.checker == finding_names::COVERAGE && !finding.remarks.contains_key(&Remark::UntriedGroup)
     };
     for finding in judgement.findings.iter_mut().filter(lacks_them) {
-        finding.measurements.insert(UNTRIED.to_owned(), groups.into());
+        finding.remarks.insert(Remark::UntriedGroup, groups.iter().map(|&group| group.to_owned()).collect());
         if !groups.is_empty() {
             finding.summary += &format!("; faults not tried: {}", groups.join(", "));
         }
@@ -252,13 +250,13 @@ mod tests {
             "2 changes of primary seen; 1 restart; 10 writes acknowledged during faults, 30 after them; gaps of over 1 s \
              between writes took 41 % of the load"
         );
-        assert_eq!(tested.measurements[CAVEATS], json!([]));
+        assert_eq!(tested.remarks[&Remark::Caveat], [""; 0]);
     }
 
     #[test]
     fn a_run_that_tested_little_has_caveats() {
         let caveats = ["the primary never changed", "writes succeeded in only 9 % of the load's time"];
-        assert_eq!(finding(&[0], &["n1"]).measurements[CAVEATS], json!(caveats));
+        assert_eq!(finding(&[0], &["n1"]).remarks[&Remark::Caveat], caveats);
         assert!(!finding(&[0], &[]).summary.contains("primary"));
     }
 }

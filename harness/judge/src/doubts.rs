@@ -9,7 +9,6 @@ pub(crate) mod tests;
 mod words;
 
 use ordeal_core::Verdict::{Invalid, Unknown, Vacuous, Valid};
-use ordeal_core::rules::INCOMPLETE;
 use ordeal_core::{Anomaly, Finding, History, Verdict};
 use ordeal_workloads::ORPHAN_LOCK;
 
@@ -179,7 +178,7 @@ impl Doubt {
                 match effect {
                     // The rules of the withdrawn ones must not count as held.
                     _ if !finding.anomalies.is_empty() => {
-                        finding.measurements.insert(INCOMPLETE.to_owned(), self.to_string().into());
+                        finding.incomplete = Some(self.to_string());
                     }
                     Effect::Dropped => return false,
                     Effect::Becomes(verdict) => {

@@ -1,8 +1,6 @@
 //! The finding about the healed system: how long its replicas took to catch up, and whether it accepts writes.
 
-use ordeal_core::rules::STANDSTILLS;
-use ordeal_core::suite::NOTES;
-use ordeal_core::{Finding, History, RunEvent, Verdict, finding_names};
+use ordeal_core::{Finding, History, Remark, RunEvent, Verdict, finding_names};
 
 use crate::findings::{Findings, Subject};
 use crate::words::seconds;
@@ -33,13 +31,15 @@ pub(crate) fn finding(history: &History, others: &Findings) -> Option<(Subject, 
             "the final reads waited {} for replicas to catch up; if repairs take longer, raise `settle-ms` in the manifest",
             seconds(ms)
         );
-        finding = finding.with(NOTES, [note]);
+        finding = finding.with_remarks(Remark::Note, [note]);
     }
     if let Some(ms) = refused_ms
         && !others.iter().any(|(_, it)| says_since_when_writes_fail(it))
     {
-        finding = finding
-            .with(STANDSTILLS, [format!("in the end, the system accepted no write within {}", seconds(ms))]);
+        finding = finding.with_remarks(
+            Remark::Standstill,
+            [format!("in the end, the system accepted no write within {}", seconds(ms))],
+        );
     }
     (!parts.is_empty()).then_some((if was_slow { Subject::Cause } else { Subject::Other }, finding))
 }
@@ -74,5 +74,5 @@ fn describe(event: RunEvent) -> Option<String> {
 }
 
 fn says_since_when_writes_fail(finding: &Finding) -> bool {
-    finding.checker == finding_names::COVERAGE && finding.measurements.contains_key(STANDSTILLS)
+    finding.checker == finding_names::COVERAGE && finding.remarks.contains_key(&Remark::Standstill)
 }

@@ -8,7 +8,7 @@ mod absences;
 pub(crate) mod tests;
 
 use ordeal_checkers::at_time;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Plan,

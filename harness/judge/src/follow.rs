@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use ordeal_checkers::Crashes;
-use ordeal_core::{Checker, EarlyAnomaly, FORGOTTEN, Operation, Verdict};
+use ordeal_core::{Checker, EarlyAnomaly, Operation, Verdict};
 use ordeal_formats::{Follower, Item};
 use ordeal_runner::{Checked, RunConfig};
 
@@ -70,7 +70,7 @@ fn follow(config: &RunConfig, is_complete: &AtomicBool, with_others: bool) -> Op
     let mut follower = Run { config, checkers: &checkers, streamed, is_complete, others };
     let summary = ordeal_formats::follow(File::open(dir.history()).ok()?, &mut follower).ok()?;
     let file: HistoryJudged = follower.streamed.finish(summary);
-    let is_whole = !file.findings.iter().any(|finding| finding.measurements.contains_key(FORGOTTEN));
+    let is_whole = !file.findings.iter().any(|finding| finding.forgotten > 0);
     // The files with the messages of Maelstrom's nodes did not exist when the checkers were chosen.
     let is_whole = is_whole && maelstrom::checker(dir, plan, &**workload).is_none();
     is_whole.then(|| conclude(dir, plan.clone(), &checkers, file))

@@ -1,6 +1,6 @@
 //! Judges whether a group that had one primary before the faults has at most one after them.
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Event, Finding, RunEvent, Timeline, Verdict};
 use serde_json::json;
 

@@ -3,9 +3,9 @@
 use std::io::Read;
 
 use ordeal_core::rules::{CheckerRules, Rule};
-use ordeal_core::{Finding, History, Plan, Verdict};
+use ordeal_core::{CommandTimes, Finding, History, Plan, Verdict};
 use ordeal_os::{beneath, secrets};
-use ordeal_report::{COMMAND_TIMES, CommandTimes, LOAD_LOG, LogLine, faults_at};
+use ordeal_report::{LOAD_LOG, LogLine, faults_at};
 use ordeal_runner::{RunDir, load_lengths};
 use ordeal_test_decisions::{excerpt, names_a_test};
 
@@ -44,8 +44,7 @@ pub(crate) fn explain(dir: &RunDir, history: &History, findings: &mut [Finding])
         failures_ns.extend(failures(&log).into_iter().map(time_of));
     }
     describe(finding, &log, failures_ns.first().map(|at_ns| faults_at(history, *at_ns)));
-    let times = CommandTimes { began_ns, ended_ns, failures_ns };
-    finding.measurements.insert(COMMAND_TIMES.to_owned(), serde_json::json!(times));
+    finding.run.load_times = Some(CommandTimes { began_ns, ended_ns, failures_ns });
 
     let count = lines(&log).count();
     let shown = lines(&log).enumerate().filter(|(nth, _)| *nth <= LINES_MAX || nth + LINES_MAX >= count);
@@ -73,7 +72,7 @@ fn describe(finding: &mut Finding, log: &[u8], when: Option<String>) {
         }
         None => "without any output".to_owned(),
     };
-    let status = finding.measurements.get("status").and_then(|it| it.as_str()).unwrap_or("status unknown");
+    let status = finding.run.load_status.as_deref().unwrap_or("status unknown");
     let when = when.map_or_else(String::new, |when| format!(", reported {when}"));
     reasons.insert(0, format!("the command failed ({status}) {how}{when}."));
     anomaly.message = reasons.join("\n");

@@ -12,11 +12,10 @@ pub(crate) mod unmet;
 
 use ordeal_checkers::format::listed;
 use ordeal_core::{
-    Checker, Event, Finding, History, Intake, LEFT_OUT, Obligation, Operation, Plan, Verdict, Workload,
+    Checker, Event, Finding, History, Intake, Obligation, Operation, Plan, Remark, Verdict, Workload,
     finding_names,
 };
 use ordeal_runner::RunDir;
-use serde_json::{Value, json};
 
 pub use self::faults::skipped_faults;
 use self::files::Indexes;
@@ -25,12 +24,12 @@ use self::tally::Tally;
 use self::unmet::Unmet;
 use crate::checking::streaming;
 use crate::doubts::Doubt;
-use crate::doubts::detect::{self, Stage};
+use crate::doubts::detect::{
+    Stage, {self},
+};
 use crate::findings::{Findings, Subject};
 use crate::{assertions, crash_test};
 
-/// Its measurement that lists the obligations which are not met.
-const UNMET: &str = "unmet";
 /// The most reasons in its summary.
 const REASONS_MAX: usize = 3;
 
@@ -98,8 +97,9 @@ impl Intake for Evidence {
         let (mut obligations, unmet): (Vec<Obligation>, Vec<Unmet>) = all.into_iter().unzip();
         obligations.dedup();
         let verdict = if unmet.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-        let finding = Finding::new(finding_names::OBLIGATIONS, verdict, summary(&unmet, &tally.met));
-        finding.with(UNMET, json!(obligations)).with(LEFT_OUT, tally.left_out)
+        let mut finding = Finding::new(finding_names::OBLIGATIONS, verdict, summary(&unmet, &tally.met));
+        finding.run.unmet = Some(obligations);
+        finding.with_remarks(Remark::LeftOut, tally.left_out)
     }
 }
 
@@ -119,8 +119,8 @@ pub(crate) fn conclude(findings: &mut Findings) {
         return;
     };
     for (subject, finding) in findings.iter_mut() {
-        if let Some(Value::Array(left_out)) = finding.measurements.remove(LEFT_OUT) {
-            left_out.into_iter().for_each(|item| append(&mut own, LEFT_OUT, item));
+        for phrase in finding.remarks.remove(&Remark::LeftOut).unwrap_or_default() {
+            append(own.remarks.get_mut(&Remark::LeftOut), phrase);
         }
         let obligation = match subject {
             _ if matches!(finding.verdict, Verdict::Valid | Verdict::Invalid) => continue,
@@ -129,7 +129,7 @@ pub(crate) fn conclude(findings: &mut Findings) {
             Subject::Logs => Obligation::Logs,
             _ => continue,
         };
-        append(&mut own, UNMET, json!(obligation));
+        append(own.run.unmet.as_mut(), obligation);
         if finding.verdict > own.verdict {
             own.verdict = finding.verdict;
             own.summary = format!("not all are met: see `{}`", finding.checker);
@@ -138,8 +138,8 @@ pub(crate) fn conclude(findings: &mut Findings) {
     findings.push((Subject::Obligations, own));
 }
 
-fn append(finding: &mut Finding, measurement: &str, item: Value) {
-    if let Some(Value::Array(list)) = finding.measurements.get_mut(measurement)
+fn append<T: PartialEq>(list: Option<&mut Vec<T>>, item: T) {
+    if let Some(list) = list
         && !list.contains(&item)
     {
         list.push(item);

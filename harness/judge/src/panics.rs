@@ -5,19 +5,19 @@ use std::io;
 
 use ordeal_campaign::Impact;
 use ordeal_checkers::format::{count, cut, listed, quoted};
-use ordeal_checkers::{EXCUSED_EXITS, LogCause, crash_with_cause};
+use ordeal_checkers::{LogCause, crash_with_cause};
 use ordeal_core::rules::{CheckerRules, Rule};
-use ordeal_core::suite::NOTES;
 use ordeal_core::{
-    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Settings,
-    Timeline, Topology, Verdict, finding_names, names,
+    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Remark,
+    Settings, Timeline, Topology, Verdict, finding_names, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
-use serde_json::{Value, json};
 
 use crate::exceptions::{self};
 use crate::findings::{Findings, Subject};
-use crate::node_logs::{self, LOG_BYTES, Life};
+use crate::node_logs::{
+    LOG_BYTES, Life, {self},
+};
 
 /// The most crashes of a run for which the logs are read.
 const CAUSES_MAX: usize = 100;
@@ -140,10 +140,13 @@ pub(crate) fn note_causes(dir: &RunDir, history: &History, findings: &mut Findin
             *crash = crash_with_cause(&history.events, &exit, event, &cause);
             crash.fatal_line = cause.line(&exit).map(str::to_owned);
         }
-        let Some(Value::Array(excused)) = finding.measurements.remove(EXCUSED_EXITS) else { continue };
-        let exits = excused.iter().filter_map(Value::as_u64).take(CAUSES_MAX).filter_map(exit_at);
+        let excused = std::mem::take(&mut finding.run.excused_exits);
+        if excused.is_empty() {
+            continue;
+        }
+        let exits = excused.iter().copied().take(CAUSES_MAX).filter_map(exit_at);
         let note = restarts_in_words(history, excused.len(), exits.map(|(_, exit, cause)| (exit, cause)));
-        finding.measurements.insert(NOTES.to_owned(), json!([note]));
+        finding.remarks.insert(Remark::Note, vec![note]);
     }
 }
 

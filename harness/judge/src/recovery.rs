@@ -13,7 +13,7 @@ mod words;
 
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::listed;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, Timeline, Topology,
@@ -27,10 +27,6 @@ use crate::checking::streaming;
 
 /// The finding.
 pub const RECOVERY: &str = finding_names::RECOVERY;
-/// Its measurement that is set if a member was stuck for the first time.
-pub const STUCK: &str = "stuck";
-/// The one with the number of nodes that clients have addressed, and that have never served them.
-pub(crate) const NEVER_SERVED: &str = "nodes_never_serving";
 
 const RECOVERS: Rule = Rule {
     sentence: "After healing, every node serves requests again",
@@ -126,9 +122,10 @@ impl Intake for Observed<'_> {
                 return finding;
             }
             let remedy = "see the logs, or promise `answers=primary` if only a primary answers";
-            let summary = format!("{}; {remedy}", listed(&unserved, 3, "; "));
-            return Finding { verdict: Verdict::Unknown, summary, ..finding }
-                .with(NEVER_SERVED, unserved.len());
+            finding.summary = format!("{}; {remedy}", listed(&unserved, 3, "; "));
+            finding.verdict = Verdict::Unknown;
+            finding.run.never_served = Some(unserved.len());
+            return finding;
         };
         let times = LogTimes::read(dir);
         let healed = Healed { dir, plan, topology, events, timeline, times, healed_ns, symptoms };
@@ -142,9 +139,7 @@ impl Intake for Observed<'_> {
             Err(reason) => {
                 finding.verdict = Verdict::Unknown;
                 finding.summary += &format!("; {}", healed.remedy(&reason));
-                if healed.has_stuck_member() {
-                    finding = finding.with(STUCK, true);
-                }
+                finding.run.is_stuck = healed.has_stuck_member();
             }
         }
         finding.with("nodes_unusable", Vec::from_iter(symptoms.iter().filter_map(|it| it.node.clone())))

@@ -1,8 +1,8 @@
 //! Notes in each finding how its rules have fared.
 
 use ordeal_core::rules::{CheckerRules, rule_results};
-use ordeal_core::{Finding, History, Judgement, Plan, finding_names};
-use ordeal_report::{MAIN_RULES, RULE_RESULTS, SESSION, note_exchanges};
+use ordeal_core::{Finding, History, Judgement, Plan, Remark, finding_names};
+use ordeal_report::{SESSION, note_exchanges};
 use ordeal_workloads::{find_pattern, has_pattern, requests};
 
 use crate::doubts::detect;
@@ -58,7 +58,7 @@ pub(crate) fn rules_in(plan: &Plan, checker: &str) -> Option<&'static CheckerRul
 pub fn note_rules_of_run(judgement: &mut Judgement, history: &History, plan: &Plan) {
     note_requests(judgement, history, Some(&plan.workload));
     let is_users = |name: &str| name != Plan::LOAD && plan.checks.iter().any(|check| check.name == name);
-    for finding in judgement.findings.iter_mut().filter(|it| !it.measurements.contains_key(RULE_RESULTS)) {
+    for finding in judgement.findings.iter_mut().filter(|it| it.rule_results.is_none()) {
         if is_users(&finding.checker) {
             note(finding, None);
         } else if availability::is_own(finding) {
@@ -99,10 +99,11 @@ fn note(finding: &mut Finding, rules: Option<&CheckerRules>) {
         Some(rules) if rules.checker == assertions::RULES.checker => assertions::results(finding),
         _ => rule_results(finding, rules),
     };
-    finding.measurements.insert(RULE_RESULTS.to_owned(), serde_json::json!(results));
-    let main =
-        Vec::from_iter(rules.into_iter().flat_map(|it| it.applied_main(finding)).map(|it| it.sentence));
+    finding.rule_results = Some(results);
+    let main = Vec::from_iter(
+        rules.into_iter().flat_map(|it| it.applied_main(finding)).map(|it| it.sentence.to_owned()),
+    );
     if !main.is_empty() {
-        finding.measurements.insert(MAIN_RULES.to_owned(), main.into());
+        finding.remarks.insert(Remark::MainRule, main);
     }
 }

@@ -3,7 +3,6 @@
 
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
-use ordeal_core::rules::Evidence;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::suite::{self, is_suite};
 use ordeal_core::{
@@ -28,9 +27,6 @@ use crate::{
     assertions, availability, crash_test, end_state, failover, leaders, load_output, logs, maelstrom,
     obligations, panics, recovery, session, speed, stalls, wrong_failures,
 };
-
-/// The measurement of [`crate::COMPLETE`] that names the anomaly at which the load ended.
-pub const STOPPED_AT: &str = ordeal_report::STOPPED_AT;
 
 /// A checked run.
 pub struct RunJudged {
@@ -137,7 +133,7 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
                 Doubt::Unfinished(Unfinished::Stopped(anomaly)) | Doubt::Unconfirmed { anomaly },
                 Some((Subject::End, added)),
             ) => {
-                added.measurements.insert(STOPPED_AT.to_owned(), anomaly.as_str().into());
+                added.run.stopped_at = Some(anomaly.clone());
             }
             _ => {}
         }
@@ -153,8 +149,7 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
 }
 
 fn is_silent(finding: &Finding) -> bool {
-    let has_no_exits =
-        finding.checker == client_exits::NAME && !finding.measurements.contains_key(client_exits::EXITS);
+    let has_no_exits = finding.checker == client_exits::NAME && finding.run.client_exits.is_none();
     UnknownOperations::is_silent(finding) || has_no_exits && finding.verdict == Verdict::Valid
 }
 

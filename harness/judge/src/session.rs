@@ -1,12 +1,12 @@
 //! The finding about a cluster that a person or a test has driven: what told whether the system worked.
 
 use ordeal_core::{Finding, History, Judgement, RunEvent, TestEvent, TestOutcome, Verdict};
-use ordeal_report::{SESSION, SESSION_COMMAND, SESSION_TEST, Test, faults_at};
+use ordeal_report::{SESSION, Test, faults_at};
 
 /// Whether a session is undecided for another reason than that it used only drivers of its own, or that its test failed.
 pub fn is_undecided(judgement: &Judgement) -> bool {
     let is_open = |finding: &Finding| match finding.verdict {
-        Verdict::Unknown => !finding.measurements.contains_key(SESSION_TEST),
+        Verdict::Unknown => finding.run.session_test.is_none(),
         Verdict::Vacuous => finding.checker != SESSION,
         Verdict::Valid | Verdict::Invalid => false,
     };
@@ -32,13 +32,14 @@ pub(crate) fn finding(history: &History, has_operations: bool) -> Option<Finding
     };
     let failure = failed.and_then(|test| failure(test, history));
     if let Some(command) = command {
-        let summary = of_command(&command, exit_code, failure.as_deref());
-        return Some(Finding::new(SESSION, verdict, summary).with(SESSION_COMMAND, command));
+        let mut finding = Finding::new(SESSION, verdict, of_command(&command, exit_code, failure.as_deref()));
+        finding.run.session_command = Some(command);
+        return Some(finding);
     }
     let test = test.map(|test| TestEvent { output: None, ..test.event.clone() });
     let summary = failure.unwrap_or_else(|| without_failure(test.as_ref(), has_operations));
     let mut finding = Finding::new(SESSION, verdict, summary);
-    finding.measurements.extend(test.map(|test| (SESSION_TEST.to_owned(), serde_json::json!(test))));
+    finding.run.session_test = test;
     Some(finding)
 }
 

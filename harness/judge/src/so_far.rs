@@ -10,7 +10,6 @@ use tokio::time::{Instant, sleep};
 
 use crate::certain::is_irrevocable;
 use crate::early::findings_so_far;
-use crate::recovery::NEVER_SERVED;
 use crate::rules::rules_in;
 
 /// The least time between two readings of the history. They take at most a tenth of the time.
@@ -39,9 +38,7 @@ pub async fn show_findings_so_far(config: RunConfig) {
         // An error is reported when the whole history is checked at the end.
         let findings =
             threads::blocking(move || findings_so_far(&read).unwrap_or_default()).await.unwrap_or_default();
-        for unserved in
-            findings.iter().filter(|it| ends_warm_up && it.measurements.contains_key(NEVER_SERVED))
-        {
+        for unserved in findings.iter().filter(|it| ends_warm_up && it.run.never_served.is_some()) {
             progress.warn(unserved.summary.clone());
         }
         if let Some(rule) = findings.iter().find_map(|finding| broken_rule(&config.plan, finding)) {

@@ -2,13 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Anomaly, Finding, Judgement, Verdict};
-use ordeal_report::phrases;
+use ordeal_core::{Anomaly, Finding, Judgement, Remark, Verdict};
 
 /// The finding about the speed.
 pub(crate) const SPEED: &str = "speed";
-/// Its measurement that names the anomalies about time that were seen.
-const SUSPECTED: &str = "suspected";
 
 /// `withdrawn`: the violations that the speed has put in doubt.
 pub(crate) fn finding(factor: u32, withdrawn: Vec<Anomaly>) -> Finding {
@@ -18,10 +15,10 @@ pub(crate) fn finding(factor: u32, withdrawn: Vec<Anomaly>) -> Finding {
     );
     Finding::new(SPEED, Verdict::Valid, summary)
         .with("factor", factor)
-        .with(SUSPECTED, Vec::from_iter(suspected))
+        .with_remarks(Remark::Suspected, Vec::from_iter(suspected))
 }
 
 /// The anomalies about time that a faster run has seen. Only a run at normal speed can confirm them.
 pub fn suspected(judgement: &Judgement) -> Vec<String> {
-    phrases(judgement, SUSPECTED)
+    judgement.remarks(Remark::Suspected)
 }

@@ -10,10 +10,10 @@ use ordeal_core::assertions::Demand;
 use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{
     Anomaly, Caveat, Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit, Phase,
-    Plan, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
+    Plan, Remark, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
-use ordeal_report::{RULE_RESULTS, RuleList, UNTRIED, phrases, rule_results_of};
+use ordeal_report::{RuleList, rule_results_of};
 use ordeal_runner::RunDir;
 use serde_json::{Value, json};
 
@@ -261,7 +261,8 @@ fn a_load_that_succeeds_holds_its_rule() {
 #[test]
 fn a_stored_verdict_keeps_the_results_of_its_rules() {
     let saved = json!([{ "rule": "An old rule", "status": "held", "evidence": "2 operations" }]);
-    let finding = Finding::new("linearizable(register)", Verdict::Valid, "").with(RULE_RESULTS, saved);
+    let mut finding = Finding::new("linearizable(register)", Verdict::Valid, "");
+    finding.rule_results = serde_json::from_value(saved).unwrap();
     let stored = Judgement::of(vec![finding]);
     let mut shown = stored.clone();
     note_rules_of_run(&mut shown, &History::default(), &Plan::nothing("register", "x"));
@@ -336,7 +337,7 @@ fn a_failure_is_questioned_only_if_it_was_sent_and_excuses_no_arbitrary_loss() {
 
 #[test]
 fn a_fault_that_was_requested_is_not_suggested() {
-    let untried = phrases(&Run::new().fault(3).end(5, 0, None).judgement(), UNTRIED);
+    let untried = Run::new().fault(3).end(5, 0, None).judgement().remarks(Remark::UntriedGroup);
     assert_eq!(untried, ordeal_nemesis::groups_without(&["partition".to_owned()]));
     assert!(untried.len() < ordeal_nemesis::groups_without(&[]).len());
 }

@@ -147,9 +147,10 @@ impl Brief<'_> {
 
 #[cfg(test)]
 mod tests {
+    use ordeal_core::Remark;
     use std::path::Path;
 
-    use ordeal_core::{Judgement, LEFT_OUT, Plan, finding_names};
+    use ordeal_core::{Judgement, Plan, finding_names};
     use serde_json::{Value, json};
 
     use super::*;
@@ -178,11 +179,11 @@ mod tests {
             json!({ "kill": { "injected": 3, "proved": 2 }, "pause": { "injected": 1, "proved": 0 } });
         let text = shown(vec![
             valid("bank"),
-            valid("faults").with("by_kind", kinds),
+            serde_json::from_value(json!(valid("faults").with("by_kind", kinds))).unwrap(),
             valid("coverage")
-                .with(sentence::UNTRIED, ["clock", "disk"])
-                .with(crate::CAVEATS, ["no failover"]),
-            valid("obligations").with(LEFT_OUT, ["partition (one node)"]),
+                .with_remarks(Remark::UntriedGroup, ["clock", "disk"])
+                .with_remarks(Remark::Caveat, ["no failover"]),
+            valid("obligations").with_remarks(Remark::LeftOut, ["partition (one node)"]),
         ]);
         let rows = "
   faults      2 kills (of 3 tried)

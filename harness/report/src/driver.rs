@@ -5,17 +5,12 @@ use std::path::Path;
 
 use ordeal_core::suite::{OUTPUT, SUITE_FOLDER, is_suite, plan_file};
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, TestEvent, TestOutcome, Verdict};
-use serde::Deserialize;
 
 use crate::escape::shell_word;
 use crate::{Judged, format, pairs};
 
 /// The finding about a run that followed no plan.
 pub const SESSION: &str = "session";
-/// Its measurement with the command that drove it.
-pub const SESSION_COMMAND: &str = "command";
-/// Its measurement with the [`TestEvent`] of the test that drove it.
-pub const SESSION_TEST: &str = "test";
 /// The output of `--load` in the run directory.
 pub const LOAD_LOG: &str = "checks/load.log";
 /// The longest command in a title.
@@ -26,7 +21,7 @@ fn session(judgement: &Judgement) -> Option<&Finding> {
 }
 
 fn test(judgement: &Judgement) -> Option<TestEvent> {
-    TestEvent::deserialize(session(judgement)?.measurements.get(SESSION_TEST)?).ok()
+    session(judgement)?.run.session_test.clone()
 }
 
 /// The finding about the failed test that drove the run, unless a violation matters more.
@@ -68,9 +63,9 @@ pub(crate) fn name(judged: &Judged<'_>) -> Option<String> {
         return Some(test.name);
     }
     let command = match session(judged.judgement) {
-        Some(session) => match session.measurements.get(SESSION_COMMAND) {
+        Some(session) => match &session.run.session_command {
             _ if !is_without_clients(judged) => return None,
-            Some(command) => format::unquoted(command),
+            Some(command) => command.clone(),
             None => "ordeal up".to_owned(),
         },
         None => match &judged.plan?.load_command()?.command[..] {

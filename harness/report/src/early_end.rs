@@ -9,8 +9,6 @@ use crate::Judged;
 
 /// The finding about a run that did not reach its end.
 pub const COMPLETE: &str = "complete";
-/// The measurement of [`COMPLETE`] that names the anomaly at which the load ended.
-pub const STOPPED_AT: &str = "stopped_at";
 
 /// Why a run has ended early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +23,7 @@ pub(crate) enum EarlyEnd {
 
 /// Whether this finding says that something other than a violation has ended the run.
 pub(crate) fn is_interruption(finding: &Finding) -> bool {
-    is_early_end(finding) && !finding.measurements.contains_key(STOPPED_AT)
+    is_early_end(finding) && finding.run.stopped_at.is_none()
 }
 
 fn is_early_end(finding: &Finding) -> bool {
@@ -72,7 +70,7 @@ impl EarlyEnd {
 #[cfg(test)]
 mod tests {
     use ordeal_core::rules::RuleOutcome;
-    use ordeal_core::{History, LEFT_OUT};
+    use ordeal_core::{History, Remark};
 
     use super::*;
     use crate::brief::brief;
@@ -90,7 +88,9 @@ mod tests {
     }
 
     fn stopped() -> Finding {
-        untested(Finding::new(COMPLETE, Verdict::Unknown, "it did not wait"), &[]).with(STOPPED_AT, "lost")
+        let mut finding = untested(Finding::new(COMPLETE, Verdict::Unknown, "it did not wait"), &[]);
+        finding.run.stopped_at = Some("lost".to_owned());
+        finding
     }
 
     fn balance() -> Finding {
@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn an_early_end_explains_neither_what_was_left_out_nor_an_exit() {
-        let retries = Finding::new("scope", Verdict::Valid, "").with(LEFT_OUT, ["retries (no keys)"]);
+        let retries =
+            Finding::new("scope", Verdict::Valid, "").with_remarks(Remark::LeftOut, ["retries (no keys)"]);
         let retries = untested(retries, &[("A retry is executed once", "retries (no keys); promise them")]);
         let exits = Finding::new(finding_names::CRASHES, Verdict::Unknown, "");
         let exits = untested(exits, &[("No node crashes", "n1 exited on a full disk")]);

@@ -4,24 +4,9 @@ use std::collections::BTreeMap;
 
 use ordeal_core::suite::{CallResult, Examination, Purpose, Repetition, SuiteEvent};
 use ordeal_core::{Event, Finding, History, Phase, RunEvent, TestEvent, TestOutcome, Timeline, Verdict};
-use serde::{Deserialize, Serialize};
 
 use crate::during::{Faults, Span};
 use crate::{Judged, driver};
-
-/// The measurement of the load's finding with its [`CommandTimes`].
-pub const COMMAND_TIMES: &str = "times";
-
-/// When the command of `--load` ran.
-#[derive(Serialize, Deserialize)]
-pub struct CommandTimes {
-    /// Its start.
-    pub began_ns: u64,
-    /// Its exit.
-    pub ended_ns: u64,
-    /// When it reported failures.
-    pub failures_ns: Vec<u64>,
-}
 
 /// A test that drove the cluster.
 pub struct Test {
@@ -119,7 +104,7 @@ pub(crate) fn of(judged: &Judged<'_>, timeline: &Timeline) -> Vec<Execution> {
         ..Execution::default()
     };
     let of_load = |finding: &Finding| {
-        let times = CommandTimes::deserialize(finding.measurements.get(COMMAND_TIMES)?).ok()?;
+        let times = finding.run.load_times.as_ref()?;
         let outcome = match finding.verdict {
             Verdict::Valid => Outcome::Passed,
             Verdict::Invalid => Outcome::Failed,

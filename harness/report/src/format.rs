@@ -9,8 +9,8 @@ use std::path::Path;
 use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, DiskModel, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan, Process, Role,
-    Timeline, Topology, URL_TARGET, Wording,
+    Anomaly, DiskModel, ErrorCount, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan,
+    Process, Role, Timeline, Topology, URL_TARGET, Wording,
 };
 use serde_json::Value;
 
@@ -207,16 +207,10 @@ pub(crate) fn began(dir: &Path) -> Option<String> {
 /// How often each fault was injected, and how often it was verified to have taken effect: from the finding of the
 /// checker `faults`, else from the history.
 pub(crate) fn faults(judged: &Judged<'_>) -> BTreeMap<String, (u64, u64)> {
+    if let Some(counted) = judged.judgement.findings.iter().find_map(|it| it.run.faults.as_ref()) {
+        return counted.iter().map(|(kind, counts)| (kind.clone(), (counts.tried, counts.proved))).collect();
+    }
     let mut counts: BTreeMap<String, (u64, u64)> = BTreeMap::new();
-    let counted = judged.judgement.findings.iter().find_map(|f| f.measurements.get("by_kind")?.as_object());
-    for (kind, count) in counted.into_iter().flatten() {
-        if let (Some(injected), Some(proved)) = (count["injected"].as_u64(), count["proved"].as_u64()) {
-            counts.insert(kind.clone(), (count["tried"].as_u64().unwrap_or(injected), proved));
-        }
-    }
-    if counted.is_some() {
-        return counts;
-    }
     for event in &judged.history.events {
         if let Some(HarnessEvent::Injected(report)) = HarnessEvent::of(event) {
             let count = counts.entry(report.fault).or_default();
@@ -289,30 +283,29 @@ fn fault_noun(kind: &str) -> String {
 
 /// The versions that each node ran, with their start times; `None` if no version changed.
 pub(crate) fn versions(judged: &Judged<'_>) -> Option<String> {
-    let mut findings = judged.judgement.findings.iter();
-    let nodes = findings.find_map(|f| f.measurements.get("versions")?.as_object())?;
-    let ran = |(node, ran): (&String, &Value)| {
-        let version = |(place, of): (usize, &Value)| {
-            let (name, from_ns) = (of[0].as_str().unwrap_or_default(), of[1].as_u64().unwrap_or_default());
-            if place == 0 { name.to_owned() } else { format!("{name} from {} s", seconds(from_ns)) }
-        };
-        let ran: Vec<String> = ran.as_array().into_iter().flatten().enumerate().map(version).collect();
-        format!("{node} {}", ran.join(", "))
-    };
-    Some(nodes.iter().map(ran).collect::<Vec<_>>().join("; "))
+    let nodes = judged.judgement.findings.iter().map(|it| &it.run.versions).find(|it| !it.is_empty())?;
+    Some(
+        Vec::from_iter(nodes.iter().map(|(node, ran)| format!("{node} {}", versions_of_node(ran))))
+            .join("; "),
+    )
+}
+
+fn versions_of_node(ran: &[(String, u64)]) -> String {
+    let first = ran.first().map(|(name, _)| name.clone());
+    let later = ran.iter().skip(1).map(|(name, from_ns)| format!("{name} from {} s", seconds(*from_ns)));
+    Vec::from_iter(first.into_iter().chain(later)).join(", ")
 }
 
 /// The most frequent error of each function, from the finding of the checker `stats`: the function, the error and its
 /// count, the highest count first.
 pub(crate) fn commonest_errors(judged: &Judged<'_>) -> Vec<(String, String, u64)> {
     const CHARS: usize = 120;
-    let mut findings = judged.judgement.findings.iter();
-    let counted = findings.find_map(|f| f.measurements.get("errors_by_function")?.as_object());
-    let first = |(f, errors): (&String, &Value)| {
-        let (error, count) = (errors[0]["error"].as_str()?, errors[0]["count"].as_u64()?);
-        Some((f.clone(), error.lines().next()?.chars().take(CHARS).collect(), count))
-    };
-    let mut errors: Vec<_> = counted.into_iter().flatten().filter_map(first).collect();
+    let counted = judged.judgement.findings.iter().find_map(|it| it.run.errors.as_ref());
+    let mut errors: Vec<(String, String, u64)> =
+        Vec::from_iter(counted.into_iter().flatten().filter_map(|(f, errors)| {
+            let ErrorCount { error, count } = errors.first()?;
+            Some((f.clone(), error.lines().next()?.chars().take(CHARS).collect(), *count))
+        }));
     sort_by_key(&mut errors, |error| std::cmp::Reverse(error.2));
     errors
 }

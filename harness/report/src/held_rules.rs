@@ -1,11 +1,10 @@
 //! The rules that held, in a short verdict: the main ones, a line for the others, and one for forms and limits.
 
 use ordeal_core::rules::{RuleOutcome, RuleResult};
-use ordeal_core::{Judgement, finding_names};
+use ordeal_core::{Judgement, Remark, finding_names};
 
 use crate::format::count;
-use crate::rule_list::{ListedRule, MAIN_RULES, RuleList, of_finding};
-use crate::sentence::phrases;
+use crate::rule_list::{ListedRule, RuleList, of_finding};
 
 /// The most held rules that stand before the folded ones.
 const LISTED_MAX: usize = 4;
@@ -22,7 +21,7 @@ pub(crate) fn fold(list: &mut RuleList, judgement: &Judgement) -> bool {
     let of_forms = Vec::from_iter(of_forms.flat_map(of_finding).map(|result| result.rule));
     let held = list.rules.extract_if(.., |rule| is_held(rule));
     let (forms, mut listed): (Vec<_>, Vec<_>) = held.partition(|rule| of_forms.contains(&rule.result.rule));
-    let main = phrases(judgement, MAIN_RULES);
+    let main = judgement.remarks(Remark::MainRule);
     ordeal_core::sorting::sort_by_key(&mut listed, |rule| !main.contains(&rule.result.rule));
     let others = listed.split_off(listed.len().min(LISTED_MAX));
     listed.extend(in_one_line(others, |all| format!("{} held", count(all, "other rule"))));
@@ -45,16 +44,19 @@ fn in_one_line(mut rules: Vec<ListedRule>, sentence: fn(u64) -> String) -> Optio
 #[cfg(test)]
 mod tests {
     use ordeal_core::{Finding, Verdict};
-    use serde_json::json;
 
     use super::*;
     use crate::Judged;
-    use crate::rule_list::RULE_RESULTS;
 
     fn held(checker: &str, rules: usize) -> Finding {
-        let result =
-            |nth| json!({ "rule": format!("{checker} {nth}"), "status": "held", "evidence": "1 read" });
-        Finding::new(checker, Verdict::Valid, "").with(RULE_RESULTS, Vec::from_iter((0..rules).map(result)))
+        let result = |nth| RuleResult {
+            rule: format!("{checker} {nth}"),
+            outcome: RuleOutcome::Held { evidence: "1 read".to_owned() },
+        };
+        Finding {
+            rule_results: Some((0..rules).map(result).collect()),
+            ..Finding::new(checker, Verdict::Valid, "")
+        }
     }
 
     fn folded(findings: Vec<Finding>) -> Vec<String> {
@@ -66,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_long_list_leads_with_the_main_rules_and_a_short_one_stays() {
-        let long = folded(vec![held("probes", 3), held("own", 7).with(MAIN_RULES, ["own 6"])]);
+        let long = folded(vec![held("probes", 3), held("own", 7).with_remarks(Remark::MainRule, ["own 6"])]);
         let expected =
             ["own 6", "own 0", "own 1", "own 2", "3 other rules held", "3 rules on forms and limits held"];
         assert_eq!(long, expected);

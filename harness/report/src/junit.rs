@@ -156,7 +156,7 @@ fn xml(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::{History, Judgement, LEFT_OUT};
+    use ordeal_core::{History, Judgement, Remark};
 
     use super::*;
     use crate::testing::{invalid, named, untested};
@@ -176,7 +176,8 @@ mod tests {
         let retried = ("A retry is executed once", "retries (no keys); promise them");
         let judgement = Judgement::of(vec![
             untested(valid("effects"), &[atomic, retried]),
-            untested(valid("bank"), &[atomic]).with(LEFT_OUT, ["retries (no keys)", "partition (one node)"]),
+            untested(valid("bank"), &[atomic])
+                .with_remarks(Remark::LeftOut, ["retries (no keys)", "partition (one node)"]),
             valid("held"),
         ]);
         let xml = junit(&Judged::of_file(&History::default(), &judgement));

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{EventKind, Finding, History, Process, TABLE, Timeline, Verdict, names};
-use serde_json::Value;
+use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names};
 
 use crate::picture::Scene;
 use crate::{
@@ -120,14 +119,12 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
 
 /// The table of a finding, if it has one.
 fn table(finding: &Finding) -> Markup {
-    let rows = finding.measurements.get(TABLE).and_then(Value::as_array).into_iter().flatten();
-    let rows = Vec::from_iter(rows.filter_map(Value::as_array));
     html! {
-        @if let Some((headings, rows)) = rows.split_first() {
+        @if let Some((headings, rows)) = finding.table.split_first() {
             div.wide.rows {
                 table {
-                    tr { @for cell in *headings { th { (format::unquoted(cell)) } } }
-                    @for row in rows { tr { @for cell in *row { td { (format::with_code(&format::unquoted(cell))) } } } }
+                    tr { @for cell in headings { th { (format::unquoted(cell)) } } }
+                    @for row in rows { tr { @for cell in row { td { (format::with_code(&format::unquoted(cell))) } } } }
                 }
             }
         }
@@ -204,12 +201,13 @@ fn events(history: &History) -> Markup {
 }
 
 fn measurements(findings: &[Finding]) -> Markup {
+    let stored = findings.iter().map(|finding| (&finding.checker, finding.stored_measurements()));
     html! {
         h2 { "Measurements" }
-        @for finding in findings.iter().filter(|finding| !finding.measurements.is_empty()) {
+        @for (checker, measurements) in stored.filter(|(_, measurements)| !measurements.is_empty()) {
             details {
-                summary { (finding.checker) }
-                pre { (serde_json::to_string_pretty(&finding.measurements).unwrap_or_default()) }
+                summary { (checker) }
+                pre { (serde_json::to_string_pretty(&measurements).unwrap_or_default()) }
             }
         }
     }

@@ -1,9 +1,9 @@
 //! What stands below the list of rules: the limits of the verdict.
 
-use ordeal_core::suite::{NOTES, WORKLOAD};
-use ordeal_core::{Anomaly, POWER_LOSS_STAGE, StageSpan, URL_TARGET, Verdict};
+use ordeal_core::suite::WORKLOAD;
+use ordeal_core::{Anomaly, POWER_LOSS_STAGE, Remark, StageSpan, URL_TARGET, Verdict};
 
-use crate::sentence::{UNTRIED, UNTRIED_LONG_FAULTS, caveats, left_out, not_counted, phrases, stages};
+use crate::sentence::{caveats, left_out, not_counted, stages};
 use crate::{Judged, format, rule_list};
 
 /// What a run has left out, unless a rule says so, and for a valid run also the faults that it lacked.
@@ -12,7 +12,7 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
     let mut lacking = Vec::new();
     if judgement.verdict == Verdict::Valid && judged.plan.is_some() {
         let faults = format::faults(judged);
-        let groups = phrases(judgement, UNTRIED);
+        let groups = judgement.remarks(Remark::UntriedGroup);
         if faults.is_empty() {
             let is_running = judged.plan.is_some_and(|plan| plan.target == URL_TARGET);
             lacking
@@ -20,12 +20,10 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
         } else if !groups.is_empty() {
             lacking.push(format!("other faults, such as `--faults {}`", groups.join(",")));
         }
-        let has_reason =
-            |kind: &str| left_out(judgement).iter().any(|it| it.starts_with(&format!("{kind} (")));
-        let missed = faults.iter().filter(|(kind, (_, proved))| *proved == 0 && !has_reason(kind));
+        let missed = faults.iter().filter(|(kind, (_, proved))| *proved == 0 && !judgement.leaves_out(kind));
         lacking
             .extend(missed.map(|(kind, _)| format!("{kind} (it never took effect; `--verbose` says why)")));
-        lacking.extend(phrases(judgement, UNTRIED_LONG_FAULTS));
+        lacking.extend(judgement.remarks(Remark::UntriedLongFault));
     }
     let rules = rule_list::results(judgement);
     lacking.extend(left_out(judgement).into_iter().filter(|phrase| !rule_list::states(rules.iter(), phrase)));
@@ -34,7 +32,7 @@ pub fn not_tested(judged: &Judged<'_>) -> Vec<String> {
 
 /// The notes of the checkers, and how to leave out a power loss that Ordeal has chosen, if violations begin with it.
 pub(crate) fn notes(judged: &Judged<'_>) -> Vec<String> {
-    let mut notes = phrases(judged.judgement, NOTES);
+    let mut notes = judged.judgement.remarks(Remark::Note);
     if begin_with_power_loss(judged) {
         notes.push(
             "a power loss discards what was not synced; if the system is only meant to survive kills, add \

@@ -2,18 +2,13 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{RuleOutcome, RuleResult, STANDSTILLS, rule_results};
-use ordeal_core::{Anomaly, Finding, Judgement, Verdict, finding_names};
+use ordeal_core::rules::{RuleOutcome, RuleResult, rule_results};
+use ordeal_core::{Anomaly, Finding, Judgement, Remark, Verdict, finding_names};
 use serde::{Deserialize, Serialize};
 
 use crate::early_end::EarlyEnd;
 use crate::example::{Example, Examples};
 use crate::{Judged, sentence};
-
-/// The measurement in which the judge notes the [`RuleResult`]s of a finding.
-pub const RULE_RESULTS: &str = "rules";
-/// The measurement with the sentences of those among them for which the workload exists.
-pub const MAIN_RULES: &str = "main_rules";
 
 /// The rules of a run or a campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -72,7 +67,7 @@ impl RuleList {
             examples: anomalies.iter().map(|anomaly| examples.example(anomaly)).collect(),
         };
         RuleList {
-            standstills: sentence::phrases(judged.judgement, STANDSTILLS),
+            standstills: judged.judgement.remarks(Remark::Standstill),
             rules: rules.iter().map(listed).collect(),
         }
     }
@@ -158,10 +153,13 @@ pub(crate) fn anomalies_of<'j>(judgement: &'j Judgement, rule: &str) -> Vec<&'j 
 
 /// The results of a finding. If no judge has noted any, it is one rule.
 pub(crate) fn of_finding(finding: &Finding) -> Vec<RuleResult> {
-    let noted = finding.measurements.get(RULE_RESULTS).and_then(|results| Vec::deserialize(results).ok());
     let only_describes =
         finding.verdict != Verdict::Invalid && finding_names::ALL.contains(&&*finding.checker);
-    noted.unwrap_or_else(|| if only_describes { Vec::new() } else { rule_results(finding, None) })
+    match &finding.rule_results {
+        Some(noted) => noted.clone(),
+        None if only_describes => Vec::new(),
+        None => rule_results(finding, None),
+    }
 }
 
 /// The result of each rule, without examples: the broken ones, then those that held, then the others.
@@ -228,7 +226,7 @@ mod tests {
             RuleOutcome::Broken { anomalies: vec!["lost".to_owned()], count: 1, cause: String::new() };
         let finding = |outcome: &RuleOutcome| {
             let result = RuleResult { rule: "Nothing is lost".to_owned(), outcome: outcome.clone() };
-            Finding::new("any", Verdict::Valid, "").with(RULE_RESULTS, serde_json::json!([result]))
+            Finding { rule_results: Some(vec![result]), ..Finding::new("any", Verdict::Valid, "") }
         };
         let by_severity = [held, hidden, broken];
         for order in (0..27_usize).map(|nth| [nth % 3, nth / 3 % 3, nth / 9]) {

@@ -224,14 +224,13 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS, rule_results};
-    use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan};
+    use ordeal_core::rules::{CheckerRules, Rule, rule_results};
+    use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan, Remark};
     use serde_json::{Value, json};
 
     use super::*;
     use crate::Judged;
     use crate::example::NO_FAULT;
-    use crate::rule_list::RULE_RESULTS;
     use crate::testing::{anomaly, history, untested};
 
     #[test]
@@ -276,8 +275,7 @@ mod tests {
             history.events.push(ordeal_core::Event { index, ..event });
         }
         for finding in &mut findings {
-            let results = json!(rule_results(finding, Some(&RULES)));
-            finding.measurements.insert(RULE_RESULTS.to_owned(), results);
+            finding.rule_results = Some(rule_results(finding, Some(&RULES)));
         }
         let judgement = Judgement::of(findings);
         let plan = Plan::nothing("register", "memory");
@@ -344,7 +342,8 @@ mod tests {
 
     #[test]
     fn a_standstill_comes_before_the_violations() {
-        let finding = invalid(vec![stale(0)]).with(STANDSTILLS, ["no write succeeded in the last 75 s"]);
+        let finding =
+            invalid(vec![stale(0)]).with_remarks(Remark::Standstill, ["no write succeeded in the last 75 s"]);
         assert!(text(vec![finding], Length::Short).starts_with("  ! No write succeeded in the last 75 s\n"));
     }
 

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::suite::{NOT_COUNTED, NOTES, WORKLOAD};
-use ordeal_core::{Anomaly, Finding, History, Judgement, LEFT_OUT, Operation, Plan, Verdict};
+use ordeal_core::suite::WORKLOAD;
+use ordeal_core::{Anomaly, Finding, History, Judgement, Operation, Plan, Remark, Verdict};
 
 use crate::during::{Faults, Span, span};
 use crate::early_end::is_interruption;
@@ -71,25 +71,14 @@ pub(crate) fn after_headline(judgement: &Judgement) -> Vec<&str> {
     anomaly.map(Anomaly::after_sentence).unwrap_or_default()
 }
 
-/// The measurement in which a valid finding lists the reasons why its run has tested little.
-pub const CAVEATS: &str = ordeal_core::suite::CAVEATS;
-/// The measurement that says how much of a suite's faults was tried, and how long the rest would take.
-pub(crate) const PROGRESS: &str = "progress";
-/// The measurement with the groups of faults that a run did not try.
-pub const UNTRIED: &str = "untried";
-/// The measurement with the stages that a run has completed.
-pub const STAGES: &str = "stages";
-/// The measurement with the stages and the failovers that a run has lacked, each as a phrase with the reason.
-pub const UNTRIED_LONG_FAULTS: &str = "untried_long_faults";
-
 /// The stages that a run has completed.
 pub(crate) fn stages(judgement: &Judgement) -> Option<String> {
-    Some(phrases(judgement, STAGES).join(", ")).filter(|names| !names.is_empty())
+    Some(judgement.remarks(Remark::Stage).join(", ")).filter(|names| !names.is_empty())
 }
 
 /// What a run has left out on purpose, each as a phrase with the reason. It does not change the verdict.
 pub fn left_out(judgement: &Judgement) -> Vec<String> {
-    phrases(judgement, LEFT_OUT)
+    judgement.remarks(Remark::LeftOut)
 }
 
 /// The sentences that stand beside the verdict: the headline, or why a valid run has tested little; then what it left out.
@@ -101,14 +90,14 @@ pub(crate) fn lead(judgement: &Judgement) -> Vec<String> {
         .into_iter()
         .chain(left_out)
         .chain(not_counted)
-        .chain(phrases(judgement, NOTES).into_iter().map(|phrase| format!("Note: {phrase}.")))
+        .chain(judgement.remarks(Remark::Note).into_iter().map(|phrase| format!("Note: {phrase}.")))
         .collect()
 }
 
 /// The first failures of a suite that do not count, each with the reason, and the number of the others.
 pub(crate) fn not_counted(judgement: &Judgement) -> Vec<String> {
     const SHOWN: usize = 3;
-    let mut failures = phrases(judgement, NOT_COUNTED);
+    let mut failures = judgement.remarks(Remark::NotCounted);
     let more = failures.split_off(failures.len().min(SHOWN)).len();
     failures.extend((more > 0).then(|| format!("{more} more, which verdict.json lists")));
     failures
@@ -116,15 +105,8 @@ pub(crate) fn not_counted(judgement: &Judgement) -> Vec<String> {
 
 /// Why a valid run has tested little.
 pub(crate) fn caveats(judgement: &Judgement) -> Option<String> {
-    let caveats = phrases(judgement, CAVEATS);
+    let caveats = judgement.remarks(Remark::Caveat);
     (!caveats.is_empty()).then(|| format!("This run has tested little: {}.", caveats.join(", and ")))
-}
-
-/// The texts that findings list in this measurement.
-pub fn phrases(judgement: &Judgement, measurement: &str) -> Vec<String> {
-    let lists =
-        judgement.findings.iter().filter_map(|finding| finding.measurements.get(measurement)?.as_array());
-    lists.flatten().filter_map(|phrase| Some(phrase.as_str()?.to_owned())).collect()
 }
 
 /// The name of an anomaly as a title: `lost-element` is a lost element.

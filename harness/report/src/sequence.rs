@@ -156,7 +156,8 @@ mod tests {
         ];
         let sequence =
             json!({ "route": "POST /", "service": "api", "status": 503, "job": [], "calls": calls });
-        let picture = drawn(&anomaly("", &[], json!({ "sequence": sequence }))).into_string();
+        let details = json!({ "repetition": 1, "output": "", "sequence": sequence });
+        let picture = drawn(&anomaly("", &[], details)).into_string();
         let parts = [
             "&lt;db&gt;",
             "POST /",

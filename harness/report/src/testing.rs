@@ -4,8 +4,6 @@ use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Anomaly, Finding, History, Verdict};
 use serde_json::{Value, json};
 
-use crate::rule_list::RULE_RESULTS;
-
 /// A history of events on node n1: time, client, type and function.
 pub(crate) fn history(events: &[(u64, u64, &str, &str)]) -> History {
     let line = |(index, (time, client, kind, f)): (usize, &(u64, u64, &str, &str))| {
@@ -38,5 +36,5 @@ pub(crate) fn untested(finding: Finding, rules: &[(&str, &str)]) -> Finding {
         rule: (*rule).to_owned(),
         outcome: RuleOutcome::NotTested { reason: (*reason).to_owned() },
     };
-    finding.with(RULE_RESULTS, json!(Vec::from_iter(rules.iter().map(result))))
+    Finding { rule_results: Some(rules.iter().map(result).collect()), ..finding }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use ordeal_core::{Anomaly, Event, Finding, History, Judgement, NodeNames, Topology};
+use ordeal_core::{Anomaly, Event, Finding, History, Judgement, NodeNames, Remark, Topology};
 
 use crate::escape::{line, without_commands};
 use crate::keys::shows;
@@ -100,7 +100,7 @@ pub(crate) fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style)
         let room = style.width.map_or(usize::MAX, |width| width.saturating_sub(word.len() + 2 + seed.len()));
         write!(out, "  {}{seed}", pairs::cut(&run, room))?;
     }
-    for progress in sentence::phrases(judged.judgement, sentence::PROGRESS) {
+    for progress in judged.judgement.remarks(Remark::Progress) {
         write!(out, "  {}", line(&progress))?;
     }
     writeln!(out)
@@ -153,7 +153,7 @@ fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::f
     if let Some(versions) = format::versions(judged) {
         writeln!(out, "  versions: {}", line(&versions))?;
     }
-    for lacking in sentence::phrases(judged.judgement, sentence::UNTRIED_LONG_FAULTS) {
+    for lacking in judged.judgement.remarks(Remark::UntriedLongFault) {
         write_wrapped(out, "  ", &line(&format!("not tested: {lacking}")), style)?;
     }
     errors(judged).iter().try_for_each(|error| write_wrapped(out, "  ", &line(error), style))?;
@@ -220,7 +220,7 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
         writeln!(out, "      {}:", curl::TITLE)?;
     }
     for (_, command) in commands {
-        writeln!(out, "{:EVENT_INDENT$}{}", "", line(&command))?;
+        writeln!(out, "{:EVENT_INDENT$}{}", "", line(command))?;
     }
     writeln!(out)
 }

@@ -5,10 +5,10 @@ use std::fmt::Display;
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{COUNTS, Evidence, INCOMPLETE, Rule};
-use ordeal_core::{Anomaly, Finding, Key, LEFT_OUT, Operation, Verdict};
+use ordeal_core::rules::Rule;
+use ordeal_core::{Anomaly, Finding, Key, Operation, Remark, Verdict};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// The most anomalies reported per name; further ones are only counted.
 const REPORTED_MAX: usize = 20;
@@ -89,8 +89,8 @@ impl Report {
         let mut finding = Finding::new(checker, verdict, summary).with("violations", violations);
         finding.anomalies = self.anomalies;
         if violations > 0 {
-            finding = finding.with(COUNTS, json!(self.found));
-            finding.measurements.extend(self.undecided.map(|why| (INCOMPLETE.to_owned(), why.into())));
+            finding = finding.with_counts(self.found);
+            finding.incomplete = self.undecided;
         }
         finding
     }
@@ -98,9 +98,7 @@ impl Report {
 
 /// Records that a rule was not tested. `--quiet` and JUnit list only the phrase, which ends with the reason in parentheses.
 pub(crate) fn left_out(mut finding: Finding, rule: &Rule, phrase: &str, remedy: Option<&str>) -> Finding {
-    if let Value::Array(phrases) = finding.measurements.entry(LEFT_OUT.to_owned()).or_insert(json!([])) {
-        phrases.push(phrase.into());
-    }
+    finding.remarks.entry(Remark::LeftOut).or_default().push(phrase.to_owned());
     match remedy {
         Some(remedy) => finding.not_tested(rule, &format!("{phrase}; {remedy}")),
         None => finding.not_tested(rule, phrase),

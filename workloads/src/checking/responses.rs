@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::{count, cut, quoted};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation};
 use serde_json::Value;
 

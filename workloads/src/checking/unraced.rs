@@ -5,7 +5,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_core::{
-    Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, LEFT_OUT, Operation, Plan, Verdict, Workload,
+    Checker, EarlyAnomaly, EventKind, Finding, Intake, Key, Operation, Plan, Remark, Verdict, Workload,
 };
 
 use crate::checking::attempts::REQUEST_ID;
@@ -131,7 +131,10 @@ impl Intake for Observed<'_> {
             let more = names.split_off(NAMED_MAX).len();
             names.push(format!("{more} more"));
         }
-        finding.with(LEFT_OUT, [format!("races of {} (run longer, or with more clients)", names.join(", "))])
+        finding.with_remarks(
+            Remark::LeftOut,
+            [format!("races of {} (run longer, or with more clients)", names.join(", "))],
+        )
     }
 }
 
@@ -158,8 +161,8 @@ mod tests {
             let finding = checker.check(&history(&[write(10, "pay", "r1"), other], Vec::new()));
             let expected = format!("races of {unraced} (run longer, or with more clients)");
             assert_eq!(
-                (finding.verdict, &finding.measurements[LEFT_OUT]),
-                (Verdict::Valid, &json!([expected]))
+                (finding.verdict, &finding.remarks[&Remark::LeftOut]),
+                (Verdict::Valid, &vec![expected.to_owned()])
             );
         }
     }
@@ -178,6 +181,6 @@ mod tests {
         ];
         let finding = checker.check(&history(&lines, Vec::new()));
         let expected = "races of `open` with `pay` (run longer, or with more clients)";
-        assert_eq!(finding.measurements[LEFT_OUT], json!([expected]));
+        assert_eq!(finding.remarks[&Remark::LeftOut], [expected]);
     }
 }

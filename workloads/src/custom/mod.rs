@@ -18,7 +18,7 @@ mod tests;
 
 use ordeal_checkers::{Convergence, Options, Stats};
 use ordeal_core::{
-    Ask, Checker, EndState, Finding, Generator, LEFT_OUT, Next, Op, Plan, Properties, Rng, Verdict, Workload,
+    Ask, Checker, EndState, Finding, Generator, Next, Op, Plan, Properties, Remark, Rng, Verdict, Workload,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -172,7 +172,9 @@ impl Custom {
         if self.model.is_some() || self.saved.is_some() {
             let unused =
                 Finding::new(NO_MODEL, Verdict::Valid, "it would demand linearizability, so it was not used");
-            checkers.push(Box::new(Fixed(unused.with(LEFT_OUT, ["the `model` (reads=eventual)"]))));
+            checkers.push(Box::new(Fixed(
+                unused.with_remarks(Remark::LeftOut, ["the `model` (reads=eventual)"]),
+            )));
         }
         checkers
     }
@@ -254,9 +256,10 @@ impl Workload for Custom {
             (None, None) => {
                 let none =
                     Finding::new(NO_MODEL, Verdict::Valid, "the manifest has none, so no result was checked");
-                Box::new(Fixed(
-                    none.with(LEFT_OUT, ["the results of the operations (add a `model` to the manifest)"]),
-                ))
+                Box::new(Fixed(none.with_remarks(
+                    Remark::LeftOut,
+                    ["the results of the operations (add a `model` to the manifest)"],
+                )))
             }
         };
         let mut checkers = vec![model];

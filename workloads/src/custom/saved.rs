@@ -2,7 +2,7 @@
 //! operations, and only counts for those.
 
 use ordeal_core::{
-    Checker, EarlyAnomaly, Event, Finding, History, Intake, LEFT_OUT, Limits, Operation, Rng, Verdict,
+    Checker, EarlyAnomaly, Event, Finding, History, Intake, Limits, Operation, Remark, Rng, Verdict,
 };
 use serde::Deserialize;
 use serde_json::json;
@@ -47,8 +47,8 @@ fn compare(saved: Finding, digest: &str) -> Finding {
                 "the history has changed since the model checked it; add `--model PROGRAM` to `ordeal check`";
             Finding::new(&*saved.checker, Verdict::Unknown, why).with(SAVED, json!(saved))
         }
-        None => saved.with(
-            LEFT_OUT,
+        None => saved.with_remarks(
+            Remark::LeftOut,
             ["whether the model's saved finding is about this history (`--model` checks it)"],
         ),
     }

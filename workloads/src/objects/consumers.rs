@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
-    Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, LEFT_OUT, Op,
-    Operation, RunEvent, Timeline,
+    Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, Op,
+    Operation, Remark, RunEvent, Timeline,
 };
 
 use crate::checking::operation_copy::Kept;
@@ -113,7 +113,8 @@ impl Intake for Observed {
         let mut finding = report.finding(NAME, checked, false);
         if !standbys.is_empty() {
             let standbys = count(standbys.len(), "standby node");
-            finding = finding.with(LEFT_OUT, [format!("that all consumers work at once ({standbys})")]);
+            finding = finding
+                .with_remarks(Remark::LeftOut, [format!("that all consumers work at once ({standbys})")]);
         }
         if silent.is_empty() {
             return finding.tested(&COMES_BACK, self.last.len());
@@ -193,10 +194,7 @@ mod tests {
     #[test]
     fn a_standby_is_named_but_not_accused() {
         let standby = finding(Some(ConsumerTrial { has_taken: true, ..alone() }));
-        assert_eq!(
-            standby.measurements[LEFT_OUT],
-            json!(["that all consumers work at once (1 standby node)"])
-        );
+        assert_eq!(standby.remarks[&Remark::LeftOut], ["that all consumers work at once (1 standby node)"]);
         assert_eq!(standby.summary, "2 consumers, n1 as a standby");
         assert_eq!(outcomes(&standby, &RULES), ["2 consumers after a fault"]);
         let doubtful = [

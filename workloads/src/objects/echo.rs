@@ -4,7 +4,7 @@
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, Finding, Generator, Intake, Op, Operation, Plan, Sequence, Verdict, Workload,
 };
@@ -118,7 +118,7 @@ impl Intake for EchoTally {
         };
         let mut finding = Finding::new(CHECKER, verdict, summary).with("answers_wrong", self.wrong);
         finding.anomalies = self.reported;
-        finding.with(COUNTS, json!({ "wrong-echo": self.wrong })).tested(&SAME_VALUE, self.answered)
+        finding.with_counts([("wrong-echo", self.wrong)]).tested(&SAME_VALUE, self.answered)
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::Router;
-use ordeal_core::{Ask, Event, EventKind, Key, LEFT_OUT, Next, Op, Outcome, Plan, Workload};
+use ordeal_core::{Ask, Event, EventKind, Key, Next, Op, Outcome, Plan, Remark, Workload};
 use serde_json::{Value, json};
 
 use super::{CLIENTS, DRAWS, ask, build, ok, plan};
@@ -122,8 +122,8 @@ fn exactly_the_cores_say_that_they_leave_out_the_pattern() {
     assert_none(true, |workload, plan| {
         let scopes = workload.checkers(plan).into_iter().filter(|checker| checker.name() == "scope");
         let says_so = scopes
-            .filter_map(|scope| scope.check(&history(&[], Vec::new())).measurements.remove(LEFT_OUT))
-            .any(|left_out| left_out.to_string().contains("(pattern=false)"));
+            .filter_map(|scope| scope.check(&history(&[], Vec::new())).remarks.remove(&Remark::LeftOut))
+            .any(|left_out| left_out.concat().contains("(pattern=false)"));
         (says_so != core_of(plan).is_some()).then(|| "the finding `scope` is missing or wrong".to_owned())
     });
 }

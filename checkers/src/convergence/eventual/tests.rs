@@ -1,5 +1,6 @@
 use ordeal_core::rules::{CheckerRules, RuleOutcome};
-use ordeal_core::{EventKind, FaultReport, HarnessEvent, History, Phase, Process, Rng};
+use ordeal_core::{EventKind, FaultReport, HarnessEvent, History, Phase, Process, Remark, Rng};
+use serde_json::json;
 
 use super::*;
 use crate::testing::{assert_has_rules, intervals};
@@ -409,6 +410,6 @@ fn without_that_promise_a_long_lag_gets_a_note() {
     let stale = ["2 read null"; 150].join("; ");
     let history = format!("1 write 1; {stale}; final; 1 read 1; 2 read 1");
     let finding = check(&Convergence::new(["read"]).eventually(), &history);
-    let note = finding.measurements[NOTES][0].as_str().unwrap();
+    let note = &finding.remarks[&Remark::Note][0];
     assert!(note.starts_with("a change did not spread for 1.5 s"), "{note}");
 }

@@ -1,6 +1,5 @@
 //! Combines the results of all registers into one finding.
 
-use ordeal_core::rules::{Evidence, INCOMPLETE};
 use ordeal_core::{Anomaly, Finding, Key, Verdict};
 use serde_json::{Value, json};
 
@@ -304,7 +303,7 @@ impl Report {
 
     fn with_evidence(&self, mut finding: Finding, is_versioned: bool) -> Finding {
         if let (Verdict::Invalid, Some(why)) = (finding.verdict, self.undecided.first()) {
-            finding = finding.with(INCOMPLETE, why.as_str());
+            finding.incomplete = Some(why.clone());
         }
         if self.bounds.max_versions.is_some() {
             finding =

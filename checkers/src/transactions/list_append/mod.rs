@@ -23,7 +23,7 @@ mod snapshot;
 mod tests;
 mod weaker;
 
-use ordeal_core::rules::{CheckerRules, Evidence};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::cycles::titles;

@@ -28,7 +28,7 @@ mod textbook;
 
 use std::time::{Duration, Instant};
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::Level;

@@ -26,7 +26,7 @@ mod lists;
 mod tests;
 mod topological;
 
-use ordeal_core::rules::{CheckerRules, Evidence};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation, Verdict};
 
 use super::graph::{EVERY, Edge, Graph, Kind};

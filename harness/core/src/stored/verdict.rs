@@ -1,4 +1,5 @@
-//! The form of `verdict.json`, in which most fields of an anomaly stand among its `details`.
+//! The form of `verdict.json`, in which most fields of an anomaly stand among its `details`, and most fields of a
+//! finding among its `measurements`.
 //!
 //! The reader only takes what has the type of its field. The rest stays JSON, and is written again as it was. The file
 //! has a message as one string, so its parts are also found here.
@@ -7,7 +8,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{Anomaly, Key, VERDICT_VERSION, VerdictFile, newer};
+use crate::{
+    Anomaly, Finding, Judgement, Key, Remark, RunFacts, VERDICT_VERSION, Verdict, VerdictFile, newer,
+};
 
 /// The name under which a verdict stores the text of a [`Script`](crate::Script).
 pub const SCRIPT: &str = "script";
@@ -26,6 +29,25 @@ impl VerdictFile {
             _ => serde_json::from_value(value).map_err(|e| format!("not a verdict: {e}")),
         }
     }
+}
+
+/// The result of one checker.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Finding")]
+pub(crate) struct StoredFinding {
+    /// The checker's name.
+    checker: String,
+    /// Its verdict.
+    verdict: Verdict,
+    /// One line: what was checked, or why it could not be.
+    summary: String,
+    /// The violations, most severe first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    anomalies: Vec<StoredAnomaly>,
+    /// Measurements by name; the name includes the unit, e.g. `latency_ms_p99`.
+    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    measurements: Map<String, Value>,
 }
 
 /// One violation, with the operations that show it.
@@ -81,6 +103,49 @@ stored_fields!(Anomaly, read_details, write_details, {
     wordings: "requests",
 }, groups: [period, log, script, cycle, trial]);
 
+stored_fields!(Finding, read_measurements, write_measurements, {
+    counts: "violations_by_anomaly",
+    incomplete: "incomplete",
+    chances: "evidence",
+    independent: "independent",
+    rule_results: "rules",
+    table: "table",
+    forgotten: "operations_forgotten",
+}, groups: []);
+
+stored_fields!(RunFacts, read_facts, write_facts, {
+    faults: "by_kind",
+    versions: "versions",
+    errors: "errors_by_function",
+    excused_exits: "exits_restarted",
+    client_exits: "exits",
+    never_served: "nodes_never_serving",
+    is_stuck: "stuck",
+    stopped_at: "stopped_at",
+    unmet: "unmet",
+    undecided: "undecided",
+    session_command: "command",
+    session_test: "test",
+    load_status: "status",
+    load_times: "times",
+}, groups: []);
+
+const REMARKS: [(Remark, &str); 13] = [
+    (Remark::Note, "notes"),
+    (Remark::Caveat, "caveats"),
+    (Remark::LeftOut, "left_out"),
+    (Remark::NotCounted, "failures_not_counted"),
+    (Remark::Standstill, "standstills"),
+    (Remark::Progress, "progress"),
+    (Remark::Stage, "stages"),
+    (Remark::UntriedGroup, "untried"),
+    (Remark::UntriedLongFault, "untried_long_faults"),
+    (Remark::MainRule, "main_rules"),
+    (Remark::Covered, "covered"),
+    (Remark::Uncovered, "uncovered"),
+    (Remark::Suspected, "suspected"),
+];
+
 fn take<T: DeserializeOwned + Default + PartialEq>(
     object: &mut Map<String, Value>,
     name: &str,
@@ -120,6 +185,55 @@ pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Defaul
     from: D,
 ) -> Result<T, D::Error> {
     Ok(T::deserialize(Value::deserialize(from)?).unwrap_or_default())
+}
+
+impl From<StoredFinding> for Finding {
+    fn from(StoredFinding { checker, verdict, summary, anomalies, mut measurements }: StoredFinding) -> Self {
+        let mut finding = Finding::new(checker, verdict, summary);
+        finding.anomalies = anomalies.into_iter().map(Anomaly::from).collect();
+        read_measurements(&mut finding, &mut measurements);
+        read_facts(&mut finding.run, &mut measurements);
+        for (kind, name) in REMARKS {
+            let mut phrases = None;
+            take(&mut measurements, name, &mut phrases);
+            finding.remarks.extend(phrases.map(|phrases| (kind, phrases)));
+        }
+        finding.measurements = measurements.into_iter().collect();
+        // Earlier releases did not count the attempts.
+        for counts in finding.run.faults.iter_mut().flat_map(|faults| faults.values_mut()) {
+            counts.tried = counts.tried.max(counts.injected);
+        }
+        finding
+    }
+}
+
+impl From<Finding> for StoredFinding {
+    fn from(finding: Finding) -> Self {
+        let measurements = finding.stored_measurements();
+        let anomalies = finding.anomalies.into_iter().map(StoredAnomaly::from).collect();
+        let Finding { checker, verdict, summary, .. } = finding;
+        StoredFinding { checker, verdict, summary, anomalies, measurements }
+    }
+}
+
+impl Finding {
+    /// The `measurements` that a verdict stores.
+    pub fn stored_measurements(&self) -> Map<String, Value> {
+        let mut object = members(&self.measurements);
+        write_measurements(self, &mut object);
+        write_facts(&self.run, &mut object);
+        for (kind, name) in REMARKS {
+            put(&mut object, name, &self.remarks.get(&kind));
+        }
+        object
+    }
+}
+
+impl Judgement {
+    /// Whether a [`Remark::LeftOut`] is about this subject, such as a kind of fault.
+    pub fn leaves_out(&self, subject: &str) -> bool {
+        self.remarks(Remark::LeftOut).iter().any(|phrase| phrase.starts_with(&format!("{subject} (")))
+    }
 }
 
 impl From<StoredAnomaly> for Anomaly {
@@ -219,7 +333,7 @@ impl Anomaly {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Totals, Verdict};
+    use crate::Totals;
 
     #[test]
     fn full_stops_in_quotations_do_not_end_a_sentence() {
@@ -263,6 +377,17 @@ mod tests {
         for details in [Value::Null, json!({}), json!([1])] {
             assert_eq!(Anomaly::default().with_stored_details(details.clone()).stored_details(), details);
         }
+    }
+
+    #[test]
+    fn measurements_are_written_as_they_were_read() {
+        let stored = json!({ "checker": "reads", "verdict": "valid", "summary": "", "measurements": {
+            "notes": [], "caveats": ["short"], "evidence": { "lost": 3, "stale": "no reads" }, "rules": [], "keys": 2,
+        }});
+        let finding = Finding::deserialize(&stored).unwrap();
+        assert_eq!(Vec::from_iter(finding.measurements.keys()), ["keys"]);
+        assert_eq!(finding.remarks[&Remark::Caveat], ["short"]);
+        assert_eq!(json!(finding), stored);
     }
 
     #[test]

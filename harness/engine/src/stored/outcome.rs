@@ -54,9 +54,8 @@ impl RunOutcome {
 
     /// The kinds of fault that took effect.
     pub fn fault_kinds(&self) -> Vec<String> {
-        let counted =
-            self.judgement.findings.iter().find_map(|it| it.measurements.get("by_kind")?.as_object());
-        let proved = counted.into_iter().flatten().filter(|(_, counts)| counts["proved"].as_u64() > Some(0));
+        let counted = self.judgement.findings.iter().find_map(|it| it.run.faults.as_ref());
+        let proved = counted.into_iter().flatten().filter(|(_, counts)| counts.proved > 0);
         proved.map(|(kind, _)| kind.clone()).collect()
     }
 

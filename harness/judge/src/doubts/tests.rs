@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule, RuleOutcome};
+use ordeal_core::rules::{CheckerRules, Rule, RuleOutcome};
 use ordeal_core::{Event, HarnessEvent, Judgement, Phase, Plan, RunEvent};
 
 use super::*;

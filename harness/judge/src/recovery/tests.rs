@@ -289,7 +289,7 @@ fn a_member_that_is_stuck_while_the_others_serve_is_a_violation_the_second_time(
     let again = |run: Run| run.promise(Settings::STUCK_BEFORE, "true");
     for useless in [Run::new().unready("n3", 20), Run::new().failing("no leader")] {
         let stuck = useless.clone().and(no_growth("n3")).and(written.at(33 * S));
-        assert_eq!(stuck.clone().is(UNDECIDED).measurements[STUCK], true);
+        assert!(stuck.clone().is(UNDECIDED).run.is_stuck);
         again(stuck.clone()).is(NODE);
         for excused in [
             useless.clone().and(no_growth("n2")).and(written.at(33 * S)),
@@ -298,7 +298,7 @@ fn a_member_that_is_stuck_while_the_others_serve_is_a_violation_the_second_time(
             stuck.clone().promise("unclaimed", "new").fault(Effect::Stopped, &["n1"]),
             stuck.promise("damage", "handled").fault(Effect::DataDamaged, &["n3"]),
         ] {
-            assert!(!again(excused).is(UNDECIDED).measurements.contains_key(STUCK));
+            assert!(!again(excused).is(UNDECIDED).run.is_stuck);
         }
     }
 }

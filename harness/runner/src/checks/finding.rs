@@ -32,7 +32,10 @@ pub(super) fn of(check: &Check, role: Role, status: ExitStatus, stopped: bool, o
     if verdict == Verdict::Invalid && finding.anomalies.is_empty() {
         finding.anomalies.push(Anomaly::new(name, finding.summary.clone(), Vec::new()));
     }
-    if role == Role::Load { finding.with("status", status.to_string()) } else { finding }
+    if role == Role::Load {
+        finding.run.load_status = Some(status.to_string());
+    }
+    finding
 }
 
 fn of_load(status: ExitStatus, stopped: bool, output: &Output) -> (Verdict, String) {

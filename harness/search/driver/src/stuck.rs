@@ -2,7 +2,7 @@
 
 use ordeal_campaign::Threshold;
 use ordeal_core::{Finding, Judgement, Plan, Verdict};
-use ordeal_judge::{RECOVERY, STUCK};
+use ordeal_judge::RECOVERY;
 
 /// There are few repetitions, because each waits as long as a node may take to become ready.
 pub(crate) const THRESHOLD: Threshold = Threshold { failures: 1, attempts: 2 };
@@ -13,7 +13,7 @@ pub(crate) fn needs_repetition(plan: &Plan, judgement: &Judgement) -> bool {
     if plan.settings.stuck_before == Some(true) {
         return false;
     }
-    recovery(judgement).is_some_and(|finding| finding.measurements.contains_key(STUCK))
+    recovery(judgement).is_some_and(|finding| finding.run.is_stuck)
 }
 
 /// Whether a repetition has shown the violation.
@@ -31,7 +31,9 @@ mod tests {
 
     #[test]
     fn a_run_with_the_users_promise_is_not_repeated() {
-        let judgement = Judgement::of(vec![Finding::new(RECOVERY, Verdict::Unknown, "").with(STUCK, ["n1"])]);
+        let mut finding = Finding::new(RECOVERY, Verdict::Unknown, "");
+        finding.run.is_stuck = true;
+        let judgement = Judgement::of(vec![finding]);
         let mut plan = Plan::nothing("register", "memory");
         assert!(needs_repetition(&plan, &judgement));
         plan.settings.stuck_before = Some(true);

@@ -16,22 +16,18 @@ mod undecided;
 mod unusable;
 mod wording;
 
-use ordeal_core::suite::{NOT_COUNTED, NOTES};
-use ordeal_core::{Event, Finding, LEFT_OUT, Plan, Verdict};
+use ordeal_core::{Event, Finding, Plan, Remark, Verdict};
 use serde_json::json;
 
 use self::decision::Decision;
 use self::doubt::{Doubt, Scope};
 use self::history::SuiteHistory;
-use self::progress::PROGRESS;
 pub use self::progress::Progress;
 pub use self::rules::RULES;
 pub use self::tally::CallTally;
 
 /// The name of the finding.
 const NAME: &str = "suite";
-/// Its measurement with a failure that leaves the run undecided, whatever its violations.
-pub const UNDECIDED: &str = "undecided";
 /// Its measurement with the answers about which it asks the user.
 const UNUSUAL_ANSWERS: &str = "unusual_answers";
 
@@ -56,11 +52,11 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     }
     finding.anomalies.extend(decision.violations.iter().map(|(trial, found)| history.anomaly(trial, found)));
     if let Some(sentence) = Progress::of(&history.calls, events).sentence() {
-        finding = finding.with(PROGRESS, [sentence]);
+        finding = finding.with_remarks(Remark::Progress, [sentence]);
     }
     let left_out = history.left_out();
     if !left_out.is_empty() {
-        finding = finding.with(LEFT_OUT, left_out);
+        finding = finding.with_remarks(Remark::LeftOut, left_out);
     }
     let mut notes = history.notes(verdict);
     if let Some(doubt) = decision.first_doubt(Scope::Question) {
@@ -70,7 +66,7 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
         } else {
             format!("the run has tried {tried}")
         });
-        finding = finding.with(UNDECIDED, why);
+        finding.run.undecided = Some(why);
     }
     let unusual = decision.doubts.iter().filter_map(|doubt| match doubt {
         Doubt::UnusualAnswer(failed, answer) => {
@@ -85,12 +81,12 @@ pub fn finding(plan: &Plan, events: &[Event]) -> Finding {
     history
         .calls
         .add_to(finding)
-        .with(NOTES, notes)
+        .with_remarks(Remark::Note, notes)
         .with("account", json!(account))
         .with("repetitions", trials)
         .with("conclusive", conclusive)
         .with("faults_met", history.faults_met())
-        .with(NOT_COUNTED, history.failures_not_counted())
+        .with_remarks(Remark::NotCounted, history.failures_not_counted())
 }
 
 #[cfg(test)]

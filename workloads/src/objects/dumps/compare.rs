@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{
-    Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, LEFT_OUT, Operation, names,
-};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, Remark, names};
 use serde_json::{Value, json};
 
 use super::dump::{Dump, FUNCTION};
@@ -135,7 +133,7 @@ impl Intake for Dumps {
             0 => finding.not_tested(&EQUAL_COPIES, "no two members returned a copy at the same position"),
             _ => finding.tested(&EQUAL_COPIES, compared),
         };
-        if left_out.is_empty() { finding } else { finding.with(LEFT_OUT, left_out) }
+        if left_out.is_empty() { finding } else { finding.with_remarks(Remark::LeftOut, left_out) }
     }
 }
 

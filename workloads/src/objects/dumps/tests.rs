@@ -1,4 +1,4 @@
-use ordeal_core::{LEFT_OUT, Verdict, Workload};
+use ordeal_core::{Remark, Verdict, Workload};
 use serde_json::{Value, json};
 
 use super::*;
@@ -64,9 +64,9 @@ fn the_verdict_names_a_member_that_never_caught_up() {
         dump(1000, "n3", json!(7), json!({"a": 1})),
     ];
     let left_out = |lines: &[Line]| {
-        OWN_CLIENTS.check(&with_final_reads(lines, Vec::new())).measurements.remove(LEFT_OUT)
+        OWN_CLIENTS.check(&with_final_reads(lines, Vec::new())).remarks.remove(&Remark::LeftOut)
     };
-    assert!(left_out(&lines).unwrap().to_string().contains("the copy of n2"));
+    assert!(left_out(&lines).unwrap().concat().contains("the copy of n2"));
     lines.push(dump(1100, "n2", json!(8), json!({"a": 1})));
     assert_eq!(left_out(&lines), None);
 }

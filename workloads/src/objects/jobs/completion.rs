@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::{Disturbances, Repeat};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule, STANDSTILLS};
-use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases, Remark};
 
 use super::drain::may_finish;
 use super::standstill::standstill;
@@ -136,7 +136,7 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
         finding = finding.tested(&STAYS_FINISHED, queues.values().map(Queue::finished_before_a_take).sum());
     }
     match standstill(&phases, operations) {
-        Some(phrase) => finding.with(STANDSTILLS, [phrase]),
+        Some(phrase) => finding.with_remarks(Remark::Standstill, [phrase]),
         None => finding,
     }
 }

@@ -1,5 +1,4 @@
-use ordeal_core::rules::STANDSTILLS;
-use ordeal_core::{Event, Finding, History, Verdict};
+use ordeal_core::{Event, Finding, History, Remark, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -87,10 +86,10 @@ fn only_an_abandoned_job_tests_redelivery() {
 
 #[test]
 fn a_standstill_is_told_from_lost_jobs() {
-    let standstill = |operations: Value| finding(&operations).measurements.remove(STANDSTILLS);
+    let standstill = |operations: Value| finding(&operations).remarks.remove(&Remark::Standstill);
     let put = |job: u64| json!([10 * job, 10 * job + 1, "put", job, job]);
     let phrase = "nothing was delivered in the last 40 s, while 3 jobs waited";
-    assert_eq!(standstill(json!([put(2), put(3), put(4)])), Some(json!([phrase])));
+    assert_eq!(standstill(json!([put(2), put(3), put(4)])), Some(vec![phrase.to_owned()]));
     assert_eq!(standstill(json!([])), None);
     assert_eq!(standstill(json!([put(2)])), None, "the last job is lost");
     let later = json!([put(2), put(3), put(4), put(5), [60, 61, "take", null, 5], [62, 63, "ack", 5, true]]);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
 use crate::checking::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};

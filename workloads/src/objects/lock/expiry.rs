@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, NOT_SENT, Operation,
     Phases, RunEvent, Timeline,

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::{Phases, SetReads};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
 use serde_json::Value;
 

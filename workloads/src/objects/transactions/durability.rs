@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{COUNTS, CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, LEFT_OUT, Op, Operation,
-    Phases, RunEvent, Verdict,
+    Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
+    Remark, RunEvent, Verdict,
 };
 use serde_json::{Value, json};
 
@@ -205,7 +205,7 @@ impl Intake for Check {
         if !self.checker.is_promised {
             let why = "lost writes were not looked for: that needs `--promise durability=all`";
             return finding(Verdict::Valid, why)
-                .with(LEFT_OUT, ["lost writes (`--promise durability=all` looks for them)"]);
+                .with_remarks(Remark::LeftOut, ["lost writes (`--promise durability=all` looks for them)"]);
         }
         if !self.settled {
             let why = "the history has no wait for replicas to catch up";
@@ -264,7 +264,7 @@ impl Intake for Check {
             (lost, _) => Finding {
                 anomalies,
                 ..finding(Verdict::Invalid, &format!("{lost} of {keys} lack committed writes"))
-                    .with(COUNTS, json!(counts))
+                    .with_counts(counts)
             },
         };
         judged.tested(&DURABLE, self.committed.chances())

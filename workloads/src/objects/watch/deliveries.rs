@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Phase, Phases};
 
 use super::delivery::{Change, Delivery};

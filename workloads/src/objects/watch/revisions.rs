@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 
 use crate::checking::real_time::{Step, in_real_time};

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::rules::{CheckerRules, Evidence, INCOMPLETE, Rule};
-use ordeal_core::suite::NOTES;
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, LEFT_OUT, Operation, RunEvent,
-    TABLE, Timeline, Verdict,
+    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, Remark, RunEvent,
+    Timeline, Verdict,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -187,7 +186,7 @@ impl<'t> Report<'_, 't> {
         let mut notes = self.notes();
         if let (Verdict::Invalid, Some(doubt)) = (finding.verdict, doubt) {
             notes.push(doubt.clone());
-            finding = finding.with(INCOMPLETE, doubt);
+            finding.incomplete = Some(doubt);
         }
         self.with_pairs(self.with_chances(finding), notes)
     }
@@ -418,6 +417,8 @@ impl<'t> Report<'_, 't> {
         left_out.extend(
             self.spared("kill", "a kill").into_iter().chain(self.spared("lose-response", "a lost response")),
         );
-        finding.with(TABLE, pairs.table()).with(NOTES, notes).with(LEFT_OUT, left_out)
+        Finding { table: pairs.table(), ..finding }
+            .with_remarks(Remark::Note, notes)
+            .with_remarks(Remark::LeftOut, left_out)
     }
 }

@@ -73,7 +73,7 @@ impl Pairs {
             .then(|| format!("{} of {all} pairs raced: {}", names.len(), listed(&names, NAMED_MAX, ", ")))
     }
 
-    pub(super) fn table(&self) -> Vec<Value> {
+    pub(super) fn table(&self) -> Vec<Vec<Value>> {
         let cells = |row: &Row| {
             let result = match row.outcome {
                 Outcome::Held => "held",
@@ -83,9 +83,9 @@ impl Pairs {
                 Outcome::Unraced => "did not race",
                 Outcome::Known => "accepted by `--known`",
             };
-            json!([row.name, row.races, row.wrong_keys, result])
+            vec![json!(row.name), json!(row.races), json!(row.wrong_keys), json!(result)]
         };
-        let headings = json!(["pair of writes", "races", "wrong keys", "result"]);
+        let headings = ["pair of writes", "races", "wrong keys", "result"].map(Value::from).to_vec();
         [headings].into_iter().chain(self.0.iter().map(cells)).collect()
     }
 }

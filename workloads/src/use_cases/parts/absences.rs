@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HttpStatus, Key, Operation};
 
 use crate::checking::report::{Report, anomaly, which};

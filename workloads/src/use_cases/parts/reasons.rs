@@ -1,6 +1,6 @@
 //! Why a rule was not tested. Advice follows from what the history has recorded.
 
-use ordeal_core::rules::{CheckerRules, Evidence};
+use ordeal_core::rules::CheckerRules;
 use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, HttpStatus, Operation, Timeline};
 
 /// Why no operation of this function has succeeded. `remedy` is only given if a response shows that the system lacks

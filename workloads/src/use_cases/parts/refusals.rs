@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, HttpStatus, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, COPIES_QUIET_MS, Checker, CopyComparison, CopyDifference, EarlyAnomaly, Event, Finding, Intake,
     Operation, RunEvent,

@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_campaign::Order;
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict};
+use ordeal_core::{Anomaly, Finding, Judgement, Plan, Remark, Verdict};
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::simulation::{SimulatedBackend, SimulatedJob, Simulation};
 use ordeal_engine::pool::stage::Directive;
 use ordeal_engine::{Engine, Events, Options, RunCommand};
-use ordeal_judge::{RECOVERY, STUCK};
+use ordeal_judge::RECOVERY;
 use tempfile::TempDir;
 
 use crate::{SearchRequest, Searched, search};
@@ -72,12 +72,16 @@ impl SimulatedBackend for SimulatedSystem {
             Behaviour::Passes => vec![Finding::new("model", Verdict::Valid, "all is well")],
             Behaviour::LosesWrite => vec![violation("model", LOST_WRITE)],
             Behaviour::Stuck if run.order.is_some() => vec![violation(RECOVERY, UNUSABLE_NODE)],
-            Behaviour::Stuck => vec![undecided(RECOVERY).with(STUCK, true)],
+            Behaviour::Stuck => {
+                let mut finding = undecided(RECOVERY);
+                finding.run.is_stuck = true;
+                vec![finding]
+            }
             Behaviour::MissesDeadline if run.plan.speed() == 1 => vec![violation("model", "late")],
             Behaviour::MissesDeadline => {
                 vec![
                     undecided("model"),
-                    Finding::new("speed", Verdict::Valid, "").with("suspected", ["late"]),
+                    Finding::new("speed", Verdict::Valid, "").with_remarks(Remark::Suspected, ["late"]),
                 ]
             }
             Behaviour::DoesNotStart => return Ok(()),

@@ -17,7 +17,7 @@ mod unusable;
 mod waits;
 
 use ordeal_core::suite::{CallResult, Examination, Placement, Point, Purpose, Repetition, SuiteEvent};
-use ordeal_core::{Event, Finding, LEFT_OUT, Rng, Verdict};
+use ordeal_core::{Event, Finding, Remark, Rng, Verdict};
 use serde_json::json;
 
 use self::simulated::{Simulated, StackHistory, finish, recorded, recorded_on};
@@ -356,7 +356,7 @@ fn faults_that_meet_no_traffic_prove_nothing() {
 #[test]
 fn a_fault_that_cannot_be_built_is_listed_as_left_out() {
     let tested = run_with_kinds(vec!["kill".to_owned(), "wipe".to_owned()], Vec::new(), |_, _| PASSES);
-    let left_out = tested.finding.measurements[LEFT_OUT].to_string();
+    let left_out = tested.finding.remarks[&Remark::LeftOut].join("\n");
     assert!(left_out.contains("wipe(n2) (cannot be injected: it has no disk)"), "{left_out}");
     assert_eq!(tested.verdict, Verdict::Valid);
 }

@@ -5,9 +5,6 @@ use ordeal_core::suite::{CallClasses, SuiteEvent};
 
 use super::tally::CallTally;
 
-/// The measurement with [`Progress::sentence`].
-pub(super) const PROGRESS: &str = "progress";
-
 /// How far one stack or several have come.
 pub struct Progress<'a> {
     calls: &'a CallTally,

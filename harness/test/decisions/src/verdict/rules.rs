@@ -1,7 +1,7 @@
 //! The rules that a suite tests, and the evidence for them.
 
 use ordeal_core::Finding;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::suite::{CallFault, InjectedFault, Repetition, WORKLOAD};
 
 use super::account::Account;

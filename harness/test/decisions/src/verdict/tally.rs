@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::suite::{CAVEATS, CallResult, SuiteEvent};
-use ordeal_core::{Finding, Verdict};
+use ordeal_core::suite::{CallResult, SuiteEvent};
+use ordeal_core::{Finding, Remark, Verdict};
 
 /// A valid run that has tried fewer than one in so many calls says that it has tested little.
 const LITTLE_ONE_IN: u64 = 4;
@@ -101,7 +101,7 @@ impl CallTally {
         {
             caveats.push(format!("only {summary} were tried"));
         }
-        finding.with(CAVEATS, caveats).with(
+        finding.with_remarks(Remark::Caveat, caveats).with(
             "calls",
             serde_json::json!({
                 "all": self.calls,

@@ -5,6 +5,7 @@ use ordeal_core::suite::{
     Call, CallFault, CallResult, Difference, Examination, InconclusiveReason, InjectedFault, OnError,
     Placement, Point, Purpose, Quote, Reconnection, Repetition, SuiteEvent, UnusualAnswer,
 };
+use ordeal_core::Remark;
 
 use super::doubt::{Doubt, PartialWrite};
 use super::*;
@@ -91,7 +92,7 @@ fn a_valid_run_has_a_conclusive_repetition_and_lists_the_other_failures() {
     assert!(
         found.summary
             == "2 faults, in 2 repetitions of the tests; 1 repetition showed nothing about the stack"
-            && found.measurements[NOT_COUNTED].to_string().contains("`FAILED sum` with kill db"),
+            && found.remarks[&Remark::NotCounted].join("\n").contains("`FAILED sum` with kill db"),
         "{found:?}"
     );
 }
@@ -114,7 +115,7 @@ fn without_answers_it_says_which_faults_needed_no_reconnection_and_that_no_call_
     let traffic = SuiteEvent::Traffic { sees_answers: false, opaque_ports: vec![5432] };
     let found = judged(&[traffic, repetition(Purpose::Faults, 0, None)]);
     assert!(found.summary.contains("passed without reconnecting in 1"), "{found:?}");
-    assert!(found.measurements[LEFT_OUT].to_string().contains("single calls"), "{found:?}");
+    assert!(found.remarks[&Remark::LeftOut].join("\n").contains("single calls"), "{found:?}");
 }
 
 #[test]
@@ -125,9 +126,9 @@ fn a_reconnection_is_valid_with_its_limits() {
     }
     let found = judged(&[SuiteEvent::Traffic { sees_answers: false, opaque_ports: vec![5432] }, failed]);
     assert_eq!(found.verdict, Verdict::Valid);
-    assert!(found.measurements[NOT_COUNTED].to_string().contains("was not judged"), "{found:?}");
+    assert!(found.remarks[&Remark::NotCounted].join("\n").contains("was not judged"), "{found:?}");
     assert!(found.summary.ends_with("reconnected and went on in 1"), "{found:?}");
-    assert!(found.measurements[NOTES].to_string().contains("its own connections"), "{found:?}");
+    assert!(found.remarks[&Remark::Note].join("\n").contains("its own connections"), "{found:?}");
 }
 
 #[test]
@@ -218,7 +219,7 @@ fn a_run_that_ends_in_an_examination_is_undecided_but_leaves_no_question_to_its_
     let found = judged(&[trial(|_| {}), repetition(Purpose::Faults, 1, None)]);
     assert_eq!(found.verdict, Verdict::Unknown);
     assert!(found.summary.ends_with("the run ended while it examined a failure"), "{found:?}");
-    assert!(!found.measurements.contains_key(UNDECIDED));
+    assert!(found.run.undecided.is_none());
 }
 
 #[test]
@@ -275,7 +276,7 @@ fn the_readme_lists_each_doubt_with_its_scope() {
 fn a_websocket_leaves_out_only_itself_and_not_the_answers_at_its_port() {
     let traffic = SuiteEvent::Traffic { sees_answers: true, opaque_ports: vec![80] };
     let found = judged(&[traffic, repetition(Purpose::Faults, 0, None)]);
-    let left_out = found.measurements[LEFT_OUT].to_string();
+    let left_out = found.remarks[&Remark::LeftOut].join("\n");
     assert!(left_out.contains("at port 80 that is not plain HTTP"), "{left_out}");
     assert!(!left_out.contains("answers"), "{left_out}");
 }

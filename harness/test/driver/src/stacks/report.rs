@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use ordeal_core::Verdict;
 use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::suite::{NOTES, WORKLOAD};
+use ordeal_core::suite::WORKLOAD;
+use ordeal_core::{Remark, Verdict};
 use ordeal_engine::campaign::kept::KeptRun;
 use ordeal_engine::campaign::report::{Finding, PAGE, Report, Signature};
 use ordeal_engine::campaign::results::Results;
@@ -18,8 +18,7 @@ use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::run_backend::failures;
 use ordeal_engine::quote::argument;
-use ordeal_report::{ListedRule, Section, count, left_out, own_plan, phrases};
-use ordeal_test_decisions::verdict::UNDECIDED;
+use ordeal_report::{ListedRule, Section, count, left_out, own_plan};
 
 use super::record::StackRecord;
 use super::results::Stacks;
@@ -233,14 +232,14 @@ fn why_undecided(record: &StackRecord, role: StackRole) -> Option<&str> {
         if must_be_valid && matches!(finding.verdict, Verdict::Unknown | Verdict::Vacuous) {
             Some(finding.summary.as_str())
         } else {
-            finding.measurements.get(UNDECIDED)?.as_str()
+            finding.run.undecided.as_deref()
         }
     })
 }
 
 fn notes(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<String> {
     let outcomes = stacks.iter().filter_map(|(record, _)| record.outcome.as_ref());
-    outcomes.flat_map(|outcome| phrases(&outcome.judgement, NOTES)).collect()
+    outcomes.flat_map(|outcome| outcome.judgement.remarks(Remark::Note)).collect()
 }
 
 fn rules(stacks: &[(&StackRecord, StackRole)]) -> Vec<RuleResult> {

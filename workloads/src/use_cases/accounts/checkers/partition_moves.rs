@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,

@@ -335,7 +335,7 @@ fn the_finding_says_what_was_not_tested() {
     );
     let attempt = fault("join", &json!({}), 20, 30)[..1].to_vec();
     let tried = moves_checker(2).check(&with_final_reads(&[map(910, FIRST, 2, 1)], attempt));
-    assert!(!json!(tried.measurements).to_string().contains("--faults"), "{tried:?}");
+    assert!(!json!(tried.stored_measurements()).to_string().contains("--faults"), "{tried:?}");
 }
 
 const UNTESTED: &str = "not tested";

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};

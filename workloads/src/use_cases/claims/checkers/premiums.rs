@@ -9,7 +9,7 @@ mod subsets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Limits, Operation, judge_operations};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 
 use crate::checking::report::{Report, answered};

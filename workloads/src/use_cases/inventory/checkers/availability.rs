@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::checking::report::{Report, anomaly, ended_ns, left_out, node};

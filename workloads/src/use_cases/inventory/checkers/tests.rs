@@ -1,7 +1,7 @@
 //! Small hand-written histories: valid ones, and one for every anomaly.
 
 use ordeal_core::rules::{CheckerRules, RuleOutcome, rule_results};
-use ordeal_core::{Checker, Verdict};
+use ordeal_core::{Checker, Remark, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -300,7 +300,7 @@ fn conflicts_and_availability_are_not_tested_unless_they_had_an_occasion() {
     ];
     for (checker, rules) in [(CONFLICTS, conflicts::RULES), (AVAILABILITY, availability::RULES)] {
         let finding = checked(&checker, &with_final_reads(&lines, Vec::new()));
-        assert!(finding.measurements.contains_key(ordeal_core::LEFT_OUT), "{}", finding.checker);
+        assert!(finding.remarks.contains_key(&Remark::LeftOut), "{}", finding.checker);
         let outcome = rule_results(&finding, Some(&rules)).remove(0).outcome;
         assert!(
             matches!(&outcome, RuleOutcome::NotTested { reason } if reason.contains("--faults")),

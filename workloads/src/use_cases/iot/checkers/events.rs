@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Finding, History, Operation, Verdict};
 
 use super::agreed::Agreed;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, OperatorState, RunEvent};
 
 use crate::checking::report::{Report, anomaly, left_out};

@@ -3,7 +3,7 @@
 //! An order must have the best promotion that preceded it, or a better one that may have.
 
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde::Deserialize;

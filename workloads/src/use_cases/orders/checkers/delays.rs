@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 

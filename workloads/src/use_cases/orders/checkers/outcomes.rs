@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Responses to events are final, and agree with the bounds of event time in `marks.rs`.
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, sorting};
 use serde_json::json;
 

@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::{Map, json};
 

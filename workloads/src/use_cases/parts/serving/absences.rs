@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline,
     Topology, Workload, judge_operations, names,

@@ -1,7 +1,6 @@
 //! The availability that a standard object or own operations may promise: writes and reads are served without a
 //! minority. Operations that may wait for another client are left out.
 
-use ordeal_core::rules::Evidence;
 use ordeal_core::{
     AvailabilityRequirement, Checker, Disruption, Finding, Plan, Promise, Properties, Verdict, Workload,
 };

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Phase, Plan, Timeline,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;

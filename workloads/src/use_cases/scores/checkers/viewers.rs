@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 
 use super::{ObservedScore, responded, seen, which};

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
-use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, LEFT_OUT, Operation, Timeline};
+use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, Operation, Remark, Timeline};
 use serde_json::Value;
 
 use crate::checking::report::{Report, anomaly, answered, node, which};
@@ -103,7 +103,7 @@ fn check(history: &History, operations: &[Operation<'_>], price_nodes: usize) ->
         "prices on {} (status 421, so taken for coordinators; promise `coordinators` to say so)",
         undeclared.join(", ")
     );
-    total.conclude().with(LEFT_OUT, [left_out])
+    total.conclude().with_remarks(Remark::LeftOut, [left_out])
 }
 
 /// Parses a feed.

@@ -11,10 +11,10 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{
-    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, LEFT_OUT, Operation, Timeline,
+    Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Remark, Timeline,
     judge_operations,
 };
 
@@ -245,7 +245,7 @@ impl Takeover {
             finding = finding.with("takeover_ms_p50", *median).with("takeover_ms_max", *most);
         }
         if !untested.is_empty() && finding.anomalies.is_empty() {
-            finding = finding.with(LEFT_OUT, untested);
+            finding = finding.with_remarks(Remark::LeftOut, untested);
         }
         self.with_limit(finding, outages)
     }

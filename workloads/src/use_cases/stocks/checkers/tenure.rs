@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Timeline};
 
 use super::acts::{Act, act};

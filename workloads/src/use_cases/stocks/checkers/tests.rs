@@ -3,7 +3,7 @@
 use ordeal_checkers::models::RegisterNames;
 use ordeal_checkers::{Linearizable, Register, Staleness};
 use ordeal_core::rules::{RuleOutcome, rule_results};
-use ordeal_core::{LEFT_OUT, Verdict};
+use ordeal_core::{Remark, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
@@ -211,7 +211,8 @@ fn a_takeover_needs_a_holder_that_is_down_and_has_not_released_its_lease() {
         let lines = [vec![acquire("n4", 10, 7)], later].concat();
         let finding = TAKEOVER.check(&history(&lines, fault("pause", &json!({"nodes": [3]}), 100, 3_000)));
         assert_eq!(finding.measurements["takeovers"], takeovers);
-        let left_out = finding.measurements.get(LEFT_OUT).map(Value::to_string).unwrap_or_default();
+        let left_out =
+            finding.remarks.get(&Remark::LeftOut).map(|phrases| phrases.concat()).unwrap_or_default();
         assert_eq!(left_out.contains("takeover of a lease"), takeovers == 0);
     }
 }

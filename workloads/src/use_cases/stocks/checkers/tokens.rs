@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{EventKind, Finding, History, HttpStatus, Key, Operation, names};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::By;

@@ -1,7 +1,7 @@
 //! Every routing table covers all customers, and is at least as new as any epoch that a client had received before.
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 

@@ -1,6 +1,6 @@
 //! The rule for requests that were answered as pending. The whole contract and the business core check it differently.
 
-use ordeal_core::rules::{Evidence, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::{Effect, Finding, History};
 
 use crate::use_cases::parts::reasons::has_injected;

@@ -2,7 +2,7 @@
 //!
 //! The status `pending` in the response to a submission or a settlement only means that the request was accepted.
 
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::super::Details;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::accepted::{COMPLETED, with_accepted};

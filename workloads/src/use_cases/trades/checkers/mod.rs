@@ -18,7 +18,7 @@ pub(super) use decisions::DECISIONS;
 pub(super) use executions::EXECUTIONS;
 pub(super) use ledgers::ledgers_checker;
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{Evidence, Rule};
+use ordeal_core::rules::Rule;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Verdict};
 pub(super) use refusals::REFUSALS;
 pub(super) use rules::{CORE_RULES, RULES};

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{CheckerRules, Evidence, Rule};
+use ordeal_core::rules::{CheckerRules, Rule};
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Operation, Timeline, Verdict};
 
 use super::super::answers::WaitingList;

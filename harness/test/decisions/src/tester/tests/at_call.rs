@@ -1,5 +1,6 @@
 //! A simulated payment of two writes, of which the second fails.
 
+use ordeal_core::Remark;
 use ordeal_core::suite::{CallFault, OnError};
 
 use super::*;
@@ -92,7 +93,7 @@ fn a_failure_that_recurs_and_cannot_be_read_is_an_open_question() {
     assert_eq!((unreadable.results, unreadable.verdict), (vec![], Verdict::Unknown));
     assert_eq!(unreadable.finding.measurements["account"]["calls"]["open"], 1);
     assert!(unreadable.finding.summary.contains("no answer that Ordeal can read"));
-    assert!(unreadable.finding.measurements["notes"].to_string().contains("1 call: 1 not judged"));
+    assert!(unreadable.finding.remarks[&Remark::Note].join("\n").contains("1 call: 1 not judged"));
 
     let mut count = 0;
     let once = tried("encoded", |_| {

@@ -115,7 +115,7 @@ fn violations() -> Vec<Stored> {
         assert_eq!(Vec::from_iter(found.anomalies.iter().map(|it| &it.name)), [name], "{found:?}");
         assert_eq!(found.verdict, Verdict::Invalid);
         assert_ne!(found.measurements["account"]["trials"]["held"], 0, "{found:?}");
-        assert!(!found.measurements.contains_key(crate::verdict::UNDECIDED), "{found:?}");
+        assert!(found.run.undecided.is_none(), "{found:?}");
     }
     all.into_iter().map(|(_, stored)| stored).collect()
 }
@@ -222,5 +222,5 @@ fn an_unreadable_event_does_not_withdraw_a_violation_that_has_all_its_evidence()
     let at = stored.position(|event| event["f"] == "calls");
     let found = stored.finding_after(|events| remove(&mut events[at], "/value/trials"));
     assert_eq!(found.verdict, Verdict::Invalid);
-    assert!(found.measurements[crate::verdict::UNDECIDED].to_string().contains("event 10"), "{found:?}");
+    assert!(found.run.undecided.as_ref().unwrap().contains("event 10"), "{found:?}");
 }
