@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Remark, Verdict,
 };
@@ -32,7 +32,7 @@ pub(crate) const ABOUT: About = About { name: "convergence", about: "the final r
 const AGREE: Rule = Rule {
     sentence: "After healing, all nodes give the same answers",
     anomalies: &["divergence"],
-    cause: "a node misses a change for good, or nodes resolve a conflict differently",
+    causes: &[Cause::Plain("a node misses a change for good, or nodes resolve a conflict differently")],
     evidence: "written object(s) on several nodes",
 };
 pub(crate) const RULES: CheckerRules =

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
@@ -36,13 +36,13 @@ const IMPOSSIBLE_SUM: &str = "impossible-sum";
 const CONVERGES: Rule = Rule {
     sentence: "In the end, a counter is the sum of its additions",
     anomalies: &[NOT_CONVERGED],
-    cause: "a merge of two copies drops or repeats additions",
+    causes: &[Cause::Plain("a merge of two copies drops or repeats additions")],
     evidence: "final read(s) after an addition",
 };
 const POSSIBLE: Rule = Rule {
     sentence: "A counter stays within the range that its additions allow",
     anomalies: &[IMPOSSIBLE_SUM],
-    cause: "a retry or a merge counts an addition twice",
+    causes: &[Cause::Plain("a retry or a merge counts an addition twice")],
     evidence: "read(s) before the final reads",
 };
 pub(crate) const RULES: CheckerRules =

@@ -4,7 +4,7 @@
 //! during a rest differ, the nodes had not agreed when the earlier one began. A write of unknown outcome may take effect
 //! at any time, so its key never rests again.
 
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Cause, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Timeline, Verdict};
 
@@ -15,7 +15,7 @@ use crate::history::recall::{OpRecord, Witnesses};
 pub(super) const IN_TIME: Rule = Rule {
     sentence: "Without faults, nodes agree within `agree-ms` after a write",
     anomalies: &["late-agreement"],
-    cause: "a node drops changes until it reconnects, or repairs too rarely",
+    causes: &[Cause::Plain("a node drops changes until it reconnects, or repairs too rarely")],
     evidence: "write(s) read on several nodes",
 };
 

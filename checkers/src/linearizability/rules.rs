@@ -9,7 +9,7 @@ pub(super) const NAME: &str = "nonlinearizable";
 pub(super) const ONE_ORDER: Rule = Rule {
     sentence: "One real-time order of the operations explains all answers",
     anomalies: &[NAME],
-    cause: "",
+    causes: &[],
     evidence: "answer(s) after a change",
 };
 

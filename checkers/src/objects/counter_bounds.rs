@@ -10,7 +10,7 @@
 
 use std::borrow::Cow;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -33,13 +33,13 @@ const TOO_HIGH: &str = "read-too-high";
 const NOT_LOWER: Rule = Rule {
     sentence: "A counter is never lower than its additions allow",
     anomalies: &[TOO_LOW],
-    cause: "an addition is lost, or a node answers from an old copy",
+    causes: &[Cause::Plain("an addition is lost, or a node answers from an old copy")],
     evidence: "read(s) after an addition",
 };
 const NOT_HIGHER: Rule = Rule {
     sentence: "A counter is never higher than its additions allow",
     anomalies: &[TOO_HIGH],
-    cause: "a retried or failed addition is counted",
+    causes: &[Cause::Plain("a retried or failed addition is counted")],
     evidence: "read(s) after an addition",
 };
 pub(crate) const RULES: CheckerRules =

@@ -24,7 +24,7 @@ mod violations;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{EventKind, Finding, Key, Operation, Verdict, sorting};
 
 use self::effects::{OpEffects, key};
@@ -43,43 +43,46 @@ pub(crate) const ABOUT: About = About {
 const ONE_MESSAGE: Rule = Rule {
     sentence: "An offset always holds the same message",
     anomalies: &["inconsistent-offsets"],
-    cause: "a restart or a failover changes the log, or two nodes assign offsets",
+    causes: &[
+        Cause::AfterFault("a restart or a failover changes the log"),
+        Cause::Plain("two nodes assign offsets"),
+    ],
     evidence: "repeated answer(s) about an offset",
 };
 const ONE_OFFSET: Rule = Rule {
     sentence: "A message is stored only as often as it was sent",
     anomalies: &["duplicate"],
-    cause: "a retry appends the message again",
+    causes: &[Cause::Plain("a retry appends the message again")],
     evidence: "polled message(s) with an offset",
 };
 const DELIVERED: Rule = Rule {
     sentence: "Every committed message can be polled",
     anomalies: &["lost-write", "unseen"],
-    cause: "a send is acknowledged before it is synced and replicated",
+    causes: &[Cause::Plain("a send is acknowledged before it is synced and replicated")],
     evidence: "committed message(s) before a polled one",
 };
 const SENT: Rule = Rule {
     sentence: "A poll returns only messages that were sent",
     anomalies: &["unwritten-read"],
-    cause: "logs are mixed up, or damaged data is accepted",
+    causes: &[Cause::Plain("logs are mixed up, or damaged data is accepted")],
     evidence: "polled message(s)",
 };
 const COMMITTED: Rule = Rule {
     sentence: "A poll returns only committed messages",
     anomalies: &["G1a", "precommitted-read", "G1c"],
-    cause: "messages are visible before their transaction commits",
+    causes: &[Cause::Plain("messages are visible before their transaction commits")],
     evidence: "failed or transactional send(s)",
 };
 const IN_ORDER: Rule = Rule {
     sentence: "A consumer gets the messages in order, without gaps",
     anomalies: &["poll-skip", "int-poll-skip", "nonmonotonic-poll", "int-nonmonotonic-poll"],
-    cause: "a consumer's position is lost, or moves past missing messages",
+    causes: &[Cause::Plain("a consumer's position is lost, or moves past missing messages")],
     evidence: "message(s) polled after another",
 };
 const SEND_ORDER: Rule = Rule {
     sentence: "A producer's later message gets a later offset",
     anomalies: &["nonmonotonic-send"],
-    cause: "a retry is overtaken, or a new leader reuses offsets",
+    causes: &[Cause::Plain("a retry is overtaken, or a new leader reuses offsets")],
     evidence: "message(s) sent after another",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(

@@ -20,7 +20,7 @@ pub(crate) mod holdings;
 #[cfg(test)]
 mod tests;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Event, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
@@ -51,25 +51,25 @@ const TOKEN_REPEATED: &str = "token-repeated";
 const EXCLUSIVE: Rule = Rule {
     sentence: "A lock has one holder at a time",
     anomalies: &[TWO_HOLDERS],
-    cause: "checking and granting the lock is not atomic, or the holder is forgotten",
+    causes: &[Cause::Plain("checking and granting the lock is not atomic, or the holder is forgotten")],
     evidence: "attempt(s) on a lock that another client held",
 };
 const TOKENS: Rule = Rule {
     sentence: "Each holder gets a greater fencing token",
     anomalies: &[TOKEN_NOT_GROWING, TOKEN_REPEATED],
-    cause: "the counter of tokens is not durable, or not replicated",
+    causes: &[Cause::Plain("the counter of tokens is not durable, or not replicated")],
     evidence: "token(s) after the first of a lock",
 };
 const RENEWED: Rule = Rule {
     sentence: "Without faults, a lock is renewed until its holder releases it",
     anomalies: &[LAPSED],
-    cause: "the renewal comes too late, stops, or does not extend the lease",
+    causes: &[Cause::Plain("the renewal comes too late, stops, or does not extend the lease")],
     evidence: "attempt(s) on a renewed lock",
 };
 const LOSS_REPORTED: Rule = Rule {
     sentence: "A client that has lost its lock cannot release it",
     anomalies: &[UNREPORTED_LOSS],
-    cause: "a lost lock is silently taken again, or a release checks no owner",
+    causes: &[Cause::Plain("a lost lock is silently taken again, or a release checks no owner")],
     evidence: "release(s) of a lock that another client had got",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[EXCLUSIVE])

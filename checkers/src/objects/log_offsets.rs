@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
@@ -34,19 +34,22 @@ const DISORDERED: &str = "poll-disordered";
 const ONE_ENTRY: Rule = Rule {
     sentence: "An offset always holds the same entry",
     anomalies: &[REUSED],
-    cause: "a restart or a failover changes the log, or two nodes assign offsets",
+    causes: &[
+        Cause::AfterFault("a restart or a failover changes the log"),
+        Cause::Plain("two nodes assign offsets"),
+    ],
     evidence: "repeated answer(s) about an offset",
 };
 const COMPLETE: Rule = Rule {
     sentence: "A poll skips no acknowledged entry",
     anomalies: &[SKIPPED],
-    cause: "a later entry is served before an earlier one has arrived",
+    causes: &[Cause::Plain("a later entry is served before an earlier one has arrived")],
     evidence: "poll(s) past an acknowledged entry",
 };
 const ORDERED: Rule = Rule {
     sentence: "A poll returns increasing offsets, none below the requested one",
     anomalies: &[DISORDERED],
-    cause: "entries are returned unsorted, or from the wrong offset",
+    causes: &[Cause::Plain("entries are returned unsorted, or from the wrong offset")],
     evidence: "poll(s) with entries",
 };
 pub(crate) const RULES: CheckerRules =

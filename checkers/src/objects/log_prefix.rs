@@ -15,7 +15,7 @@ mod log;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Verdict};
 use serde_json::{Value, json};
 
@@ -35,25 +35,27 @@ pub(crate) const ABOUT: About =
 const AGREE: Rule = Rule {
     sentence: "All reads of a log have the same entry at each position",
     anomalies: &["log-fork"],
-    cause: "recovery reorders the log, two leaders append, or uncommitted entries are served",
+    causes: &[Cause::Plain(
+        "recovery reorders the log, two leaders append, or uncommitted entries are served",
+    )],
     evidence: "read(s) of entries that another read showed",
 };
 const PLACED: Rule = Rule {
     sentence: "Appends get distinct positions, in the order of the log",
     anomalies: &["entry-moved", "position-repeated"],
-    cause: "an append is acknowledged before a majority has it",
+    causes: &[Cause::Plain("an append is acknowledged before a majority has it")],
     evidence: "pair(s) of positioned entries in a read",
 };
 const GROWS: Rule = Rule {
     sentence: "A node's log never gets shorter",
     anomalies: &["log-shrunk"],
-    cause: "a node serves entries that it has not synced or committed",
+    causes: &[Cause::Plain("a node serves entries that it has not synced or committed")],
     evidence: "read(s) after a node had shown entries",
 };
 const SAME_END: Rule = Rule {
     sentence: "After healing, all nodes that answer have the same log",
     anomalies: &["unequal-end"],
-    cause: "a node never catches up on the entries that it missed",
+    causes: &[Cause::Plain("a node never catches up on the entries that it missed")],
     evidence: "log(s) compared between nodes",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[AGREE])

@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase, Verdict};
 use serde_json::Value;
 
@@ -41,25 +41,25 @@ pub(crate) const ABOUT_LAST: About = About {
 pub(crate) const LOST: Rule = Rule {
     sentence: "An element that was added is there in the end",
     anomalies: &["lost-element", MISSING_ELEMENT],
-    cause: "a write is acknowledged before it is synced and replicated, or a node skips it",
+    causes: &[Cause::Plain("a write is acknowledged before it is synced and replicated, or a node skips it")],
     evidence: "element(s) added before a final read",
 };
 pub(crate) const FAILED: Rule = Rule {
     sentence: "An addition that failed has no effect",
     anomalies: &["resurrected-element"],
-    cause: "a write that may still succeed is reported as a definite failure",
+    causes: &[Cause::Plain("a write that may still succeed is reported as a definite failure")],
     evidence: "failed addition(s) before a final read",
 };
 pub(crate) const UNEXPECTED: Rule = Rule {
     sentence: "A read shows only elements that were added",
     anomalies: &["unexpected-element"],
-    cause: "keys are mixed up, or damaged data is accepted",
+    causes: &[Cause::Plain("keys are mixed up, or damaged data is accepted")],
     evidence: "read(s)",
 };
 pub(crate) const DUPLICATE: Rule = Rule {
     sentence: "A read shows each element once",
     anomalies: &["duplicate-element"],
-    cause: "a retry or a replayed log adds the element again",
+    causes: &[Cause::Plain("a retry or a replayed log adds the element again")],
     evidence: "read(s) with elements",
 };
 /// This checker does not look at earlier reads.

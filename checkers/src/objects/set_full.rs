@@ -29,7 +29,7 @@ mod promises;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::finding::about::About;
@@ -51,7 +51,7 @@ pub(crate) const ABOUT: About =
 const STALE: Rule = Rule {
     sentence: "A read shows every element that was added before it began",
     anomalies: &["stale-element"],
-    cause: "a restart loses a write, or a node answers from an old copy",
+    causes: &[Cause::AfterFault("a restart loses a write"), Cause::Plain("a node answers from an old copy")],
     evidence: "element(s) added before a read",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[LOST, FAILED, UNEXPECTED, DUPLICATE])

@@ -25,7 +25,7 @@ mod standstill;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Remark, Verdict};
 use serde_json::Value;
 
@@ -48,25 +48,27 @@ const UNFINISHED: &str = "the history has no final reads, so missing values may 
 const LOST: Rule = Rule {
     sentence: "Every acknowledged value leaves the queue by a dequeue",
     anomalies: &["lost-value"],
-    cause: "a value is acknowledged before it is synced and replicated, or a consumer stops",
+    causes: &[Cause::Plain(
+        "a value is acknowledged before it is synced and replicated, or a consumer stops",
+    )],
     evidence: "value(s) due before the queue was seen empty",
 };
 const FAILED: Rule = Rule {
     sentence: "An enqueue that failed has no effect",
     anomalies: &["resurrected-value"],
-    cause: "a write that may still succeed is reported as a definite failure",
+    causes: &[Cause::Plain("a write that may still succeed is reported as a definite failure")],
     evidence: "failed enqueue(s) before the queue was seen empty",
 };
 const UNEXPECTED: Rule = Rule {
     sentence: "Only values that were enqueued are delivered",
     anomalies: &["unexpected-value"],
-    cause: "queues are mixed up, or damaged data is accepted",
+    causes: &[Cause::Plain("queues are mixed up, or damaged data is accepted")],
     evidence: "delivered value(s)",
 };
 const DUPLICATE: Rule = Rule {
     sentence: "No value is delivered more often than promised",
     anomalies: &["duplicate-value"],
-    cause: "a retry enqueues the value again, or a dequeue is not durable",
+    causes: &[Cause::Plain("a retry enqueues the value again, or a dequeue is not durable")],
     evidence: "delivered value(s)",
 };
 pub(crate) const RULES: CheckerRules =

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ pub(crate) const ABOUT: About = About { name: "unique-ids", about: "no identifie
 const UNIQUE: Rule = Rule {
     sentence: "No identifier is handed out twice",
     anomalies: &["duplicate-identifier"],
-    cause: "a restart resets the counter, or two nodes share a range",
+    causes: &[Cause::AfterFault("a restart resets the counter"), Cause::Plain("two nodes share a range")],
     evidence: "identifier(s) after the first",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[UNIQUE]).with_main(&[UNIQUE]);

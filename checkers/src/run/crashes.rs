@@ -10,7 +10,7 @@ pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, LogExcerpt,
@@ -30,7 +30,7 @@ pub(crate) const ABOUT: About = About {
 const STAYS_UP: Rule = Rule {
     sentence: "No node crashes",
     anomalies: &["crash"],
-    cause: "an error is not handled; see the node's log",
+    causes: &[Cause::Plain("an error is not handled; see the node's log")],
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);

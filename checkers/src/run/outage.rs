@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
     Timeline, Verdict, finding_names, sorting,
@@ -54,7 +54,7 @@ pub(crate) const ABOUT: About = About {
 const SHORT: Rule = Rule {
     sentence: "No outage lasts longer than --max-outage",
     anomalies: &["outage-too-long"],
-    cause: "a failure is detected late, or the election takes long",
+    causes: &[Cause::Plain("a failure is detected late, or the election takes long")],
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[]).with_optional(&[SHORT]);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Checker, Event, EventKind, Finding, HarnessEvent, Intake, Operation, Timeline, Verdict, finding_names,
 };
@@ -27,7 +27,7 @@ pub(crate) const ABOUT: About =
 const RECOVERS: Rule = Rule {
     sentence: "After healing, every node serves requests again",
     anomalies: &["unusable-node", "unusable-system"],
-    cause: "a node cannot start from its files, or never reconnects",
+    causes: &[Cause::Plain("a node cannot start from its files, or never reconnects")],
     evidence: "fault(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[RECOVERS]);

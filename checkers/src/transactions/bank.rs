@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::Value;
 
@@ -28,19 +28,19 @@ pub(crate) const ABOUT: About =
 const TOTAL: Rule = Rule {
     sentence: "The balances always add up to the same total",
     anomalies: &["wrong-total"],
-    cause: "a transfer is applied in part, or a read takes no snapshot",
+    causes: &[Cause::Plain("a transfer is applied in part, or a read takes no snapshot")],
     evidence: "read(s) during or after a transfer",
 };
 const COVERED: Rule = Rule {
     sentence: "No account is overdrawn",
     anomalies: &["negative-value"],
-    cause: "two transfers check the balance before either has changed it",
+    causes: &[Cause::Plain("two transfers check the balance before either has changed it")],
     evidence: "read(s) while transfers could overdraw an account",
 };
 const ACCOUNTS: Rule = Rule {
     sentence: "A read shows each opened account with a balance, and no other",
     anomalies: &["missing-account", "unexpected-account", "no-number"],
-    cause: "an account is not durable, or is read halfway through an update",
+    causes: &[Cause::Plain("an account is not durable, or is read halfway through an update")],
     evidence: "read(s)",
 };
 pub(crate) const RULES: CheckerRules =

@@ -9,7 +9,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::{sort_by, sort_by_numbers};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::json;
@@ -27,7 +27,7 @@ pub(crate) const ABOUT: About =
 const ONE_ORDER: Rule = Rule {
     sentence: "Reads of the same keys agree on which of two writes came first",
     anomalies: &[ABOUT.name],
-    cause: "copies apply the writes to different keys in different orders",
+    causes: &[Cause::Plain("copies apply the writes to different keys in different orders")],
     evidence: "read(s) of two written keys that others read too",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[ONE_ORDER]).with_main(&[ONE_ORDER]);

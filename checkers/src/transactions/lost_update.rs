@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict, sorting};
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub(crate) const ABOUT: About = About {
 const ONE_UPDATER: Rule = Rule {
     sentence: "Only one transaction updates each version of a key",
     anomalies: &[ABOUT.name],
-    cause: "a transaction commits without checking that its reads are still current",
+    causes: &[Cause::Plain("a transaction commits without checking that its reads are still current")],
     evidence: "update(s) of a key that others updated too",
 };
 pub(crate) const RULES: CheckerRules =

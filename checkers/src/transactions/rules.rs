@@ -1,7 +1,7 @@
 //! The rules of the isolation checkers, and those that each level demands.
 
 use ordeal_core::Finding;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::chances::Chances;
 use super::level::{Level, StrongestLevel, Time, Visibility};
@@ -9,67 +9,70 @@ use super::level::{Level, StrongestLevel, Time, Visibility};
 pub(super) const WRITTEN: Rule = Rule {
     sentence: "A read returns only what was written",
     anomalies: &["unwritten-read", "duplicate-elements"],
-    cause: "keys are mixed up, or a retry applies a write again",
+    causes: &[Cause::Plain("keys are mixed up, or a retry applies a write again")],
     evidence: "read(s)",
 };
 pub(super) const INTERNAL: Rule = Rule {
     sentence: "No transaction contradicts its own earlier steps",
     anomalies: &["internal"],
-    cause: "a read bypasses the transaction's own writes or its snapshot",
+    causes: &[Cause::Plain("a read bypasses the transaction's own writes or its snapshot")],
     evidence: "read(s) of a shared key after the transaction's own write",
 };
 pub(super) const COMMITTED: Rule = Rule {
     sentence: "A read returns only committed values",
     anomalies: &["G1a", "G1b"],
-    cause: "writes are visible early, or an unknown outcome is reported as failed",
+    causes: &[Cause::Plain("writes are visible early, or an unknown outcome is reported as failed")],
     evidence: "read(s) of a key with an aborted or intermediate write",
 };
 pub(super) const WRITE_ORDER: Rule = Rule {
     sentence: "Writes take effect in one order",
     anomalies: &["incompatible-order", "G0", "out-of-order-appends", "lost-append"],
-    cause: "a restart or a failover loses a write, or two nodes accept writes",
+    causes: &[
+        Cause::AfterFault("a restart or a failover loses a write"),
+        Cause::Plain("two nodes accept writes"),
+    ],
     evidence: "read(s) of a key that several transactions wrote",
 };
 const ACYCLIC: Rule = Rule {
     sentence: "No transaction depends on itself through others",
     anomalies: &["G1c", "cyclic-dependency"],
-    cause: "writes are visible before their transaction commits",
+    causes: &[Cause::Plain("writes are visible before their transaction commits")],
     evidence: "transaction(s) that read and wrote shared keys",
 };
 pub(super) const MONOTONIC: Rule = Rule {
     sentence: "A transaction's reads never go back to older values",
     anomalies: &["non-monotonic-read"],
-    cause: "a transaction reads from several replicas, and one of them lags",
+    causes: &[Cause::Plain("a transaction reads from several replicas, and one of them lags")],
     evidence: "transaction(s) with several reads of shared keys",
 };
 const ATOMIC: Rule = Rule {
     sentence: "A transaction sees all of another's writes, or none",
     anomalies: &["fractured-read"],
-    cause: "the writes of a transaction become visible one by one",
+    causes: &[Cause::Plain("the writes of a transaction become visible one by one")],
     evidence: "transaction(s) that read several keys written together",
 };
 const CAUSAL: Rule = Rule {
     sentence: "A transaction sees everything that it causally depends on",
     anomalies: &["causality-violation"],
-    cause: "a copy applies a write before those that it depends on",
+    causes: &[Cause::Plain("a copy applies a write before those that it depends on")],
     evidence: "read(s) after other steps on shared keys",
 };
 const SNAPSHOT: Rule = Rule {
     sentence: "Transactions read from one snapshot, and lose no update",
     anomalies: &["G-single", "G-nonadjacent"],
-    cause: "reads take no snapshot, or conflicting writes both commit",
+    causes: &[Cause::Plain("reads take no snapshot, or conflicting writes both commit")],
     evidence: "transaction(s) with a read and another step on shared keys",
 };
 const SERIAL: Rule = Rule {
     sentence: "Transactions take effect as if one at a time",
     anomalies: &["G2-item"],
-    cause: "a transaction commits without checking that its reads are still current",
+    causes: &[Cause::Plain("a transaction commits without checking that its reads are still current")],
     evidence: "transaction(s) with a read and another step on shared keys",
 };
 const SESSION_ORDER: Rule = Rule {
     sentence: "A transaction comes after its client's earlier ones",
     anomalies: &["G0-process", "G1c-process", "G-single-process", "G-nonadjacent-process", "G2-item-process"],
-    cause: "a client reads from a copy that lags behind what it has seen",
+    causes: &[Cause::Plain("a client reads from a copy that lags behind what it has seen")],
     evidence: "read(s) after the client's earlier steps on shared keys",
 };
 const REAL_TIME: Rule = Rule {
@@ -81,14 +84,14 @@ const REAL_TIME: Rule = Rule {
         "G-nonadjacent-realtime",
         "G2-item-realtime",
     ],
-    cause: "a node answers from a copy that lacks a committed write",
+    causes: &[Cause::Plain("a node answers from a copy that lacks a committed write")],
     evidence: "read(s) after an acknowledged write",
 };
 /// The search has refuted every order, but no single cycle shows which of the other rules is broken.
 const SOME_ORDER: Rule = Rule {
     sentence: "All reads fit an order that the isolation level allows",
     anomalies: &["nonserializable"],
-    cause: "nodes apply concurrent writes in different orders",
+    causes: &[Cause::Plain("nodes apply concurrent writes in different orders")],
     evidence: "read(s) after other steps on shared keys",
 };
 

@@ -26,7 +26,7 @@ mod chances;
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, Operation, Verdict};
 
 use super::graph::{Edge, Graph, Kind};
@@ -58,25 +58,25 @@ const WRITES_FOLLOW_READS: &str = "writes-follow-reads";
 pub(crate) const OWN_WRITES: Rule = Rule {
     sentence: "A client reads its own writes",
     anomalies: &[READ_YOUR_WRITES],
-    cause: "a client reads from a copy that lacks its write",
+    causes: &[Cause::Plain("a client reads from a copy that lacks its write")],
     evidence: "read(s) after the client's own write",
 };
 pub(crate) const NEVER_OLDER: Rule = Rule {
     sentence: "A client never reads an older value than before",
     anomalies: &[MONOTONIC_READS],
-    cause: "a client moves to a copy that lags behind its last one",
+    causes: &[Cause::Plain("a client moves to a copy that lags behind its last one")],
     evidence: "read(s) of a key that the client had seen written",
 };
 const WRITES_IN_ORDER: Rule = Rule {
     sentence: "A client's writes become visible in their order",
     anomalies: &[MONOTONIC_WRITES],
-    cause: "a copy applies a write before the client's earlier ones",
+    causes: &[Cause::Plain("a copy applies a write before the client's earlier ones")],
     evidence: "read(s) after seeing a later write of the key's writer",
 };
 const WRITES_AFTER_READS: Rule = Rule {
     sentence: "Whoever sees a write also sees what the writer had read before",
     anomalies: &[WRITES_FOLLOW_READS],
-    cause: "a copy applies a write before those that it depends on",
+    causes: &[Cause::Plain("a copy applies a write before those that it depends on")],
     evidence: "read(s) after seeing a write of the key's reader",
 };
 const GUARANTEES: &[Rule] = &[OWN_WRITES, NEVER_OLDER, WRITES_IN_ORDER, WRITES_AFTER_READS];

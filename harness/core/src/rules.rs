@@ -21,18 +21,30 @@ pub struct Rule {
     pub sentence: &'static str,
     /// The names of the anomalies that break it.
     pub anomalies: &'static [&'static str],
-    /// Their usual cause, as a clause in lower case: "a retry is executed again". ", or " separates several, and one
-    /// that follows a cause with a fault must make sense alone.
-    pub cause: &'static str,
+    /// Their usual causes, which reports join with ", or ". One that follows a cause with a fault must make sense alone.
+    pub causes: &'static [Cause],
     /// The observations that could break it; "(s)" marks the plural: "read(s) after a write".
     pub evidence: &'static str,
 }
 
-/// Those of a rule's usual causes that mention no fault.
-pub fn cause_without_faults(cause: &str) -> String {
-    const FAULTS: [&str; 6] = ["crash", "restart", "failover", "paused", "cut off", " fault"];
-    let needs_none = |one: &&str| !FAULTS.iter().any(|fault| one.contains(fault));
-    Vec::from_iter(cause.split(", or ").filter(needs_none)).join(", or ")
+/// A usual cause of a violation, as a clause in lower case: "a retry is executed again".
+#[derive(Clone, Copy, Debug)]
+pub enum Cause {
+    /// It needs no fault.
+    Plain(&'static str),
+    /// It needs a fault, such as a restart or a partition, so it cannot explain a violation that came before any.
+    AfterFault(&'static str),
+}
+
+/// The usual causes of a broken rule, in words. Only `all` is stored; the judge restores the rest from the [`Rule`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct UsualCause {
+    /// All of them; empty if none is known.
+    pub all: String,
+    /// Those that need no fault; `None` if the rule is not known.
+    #[serde(skip)]
+    pub without_faults: Option<String>,
 }
 
 /// The rules of one checker.
@@ -81,8 +93,9 @@ impl CheckerRules {
 
     /// The rules that apply to a finding.
     pub fn applied<'f>(&self, finding: &'f Finding) -> impl Iterator<Item = &'static Rule> + use<'f> {
-        let applies =
-            |rule: &&Rule| rule.is_recorded(finding) || broken(finding, rule.anomalies, "").is_some();
+        let applies = |rule: &&Rule| {
+            rule.is_recorded(finding) || broken(finding, rule.anomalies, UsualCause::default()).is_some()
+        };
         self.always.iter().chain(self.optional.iter().filter(applies))
     }
 
@@ -160,8 +173,8 @@ pub enum RuleOutcome {
         anomalies: Vec<String>,
         /// The number of violations, as far as they were counted.
         count: u64,
-        /// The usual cause; empty if none is known.
-        cause: String,
+        /// What usually breaks it.
+        cause: UsualCause,
     },
     /// There is no evidence either way.
     NotTested {
@@ -171,10 +184,23 @@ pub enum RuleOutcome {
 }
 
 impl Rule {
+    /// Its usual causes in words.
+    pub fn usual_cause(&self) -> UsualCause {
+        let (mut all, mut plain) = (Vec::new(), Vec::new());
+        for cause in self.causes {
+            let (Cause::Plain(clause) | Cause::AfterFault(clause)) = *cause;
+            all.push(clause);
+            if let Cause::Plain(_) = cause {
+                plain.push(clause);
+            }
+        }
+        UsualCause { all: all.join(", or "), without_faults: Some(plain.join(", or ")) }
+    }
+
     /// Its result in a finding of its checker.
     pub fn outcome(&self, finding: &Finding) -> RuleOutcome {
         let not_tested = |reason: &str| RuleOutcome::NotTested { reason: reason.to_owned() };
-        if let Some(broken) = broken(finding, self.anomalies, self.cause) {
+        if let Some(broken) = broken(finding, self.anomalies, self.usual_cause()) {
             return broken;
         }
         if let Some(reason) = &finding.incomplete {
@@ -226,14 +252,14 @@ impl Rule {
 }
 
 /// `None` unless the finding has violations with these names.
-fn broken(finding: &Finding, names: &[&str], cause: &str) -> Option<RuleOutcome> {
+fn broken(finding: &Finding, names: &[&str], cause: UsualCause) -> Option<RuleOutcome> {
     let is_found = |name: &&&str| finding.anomalies.iter().any(|anomaly| anomaly.name == **name);
     let found = Vec::from_iter(names.iter().filter(is_found).map(|name| (*name).to_owned()));
     if finding.verdict != Verdict::Invalid || found.is_empty() {
         return None;
     }
     let count = found.iter().map(|name| violations(finding, name)).sum();
-    Some(RuleOutcome::Broken { anomalies: found, count, cause: cause.to_owned() })
+    Some(RuleOutcome::Broken { anomalies: found, count, cause })
 }
 
 fn violations(finding: &Finding, name: &str) -> u64 {
@@ -248,11 +274,11 @@ pub fn rule_results(finding: &Finding, rules: Option<&CheckerRules>) -> Vec<Rule
     other_names.sort_unstable();
     other_names.dedup();
     let own_rule = |outcome| RuleResult { rule: format!("The check `{}` passes", finding.checker), outcome };
-    let nameless = || RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: String::new() };
+    let nameless = || RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: UsualCause::default() };
     let Some(rules) = rules else {
         return vec![own_rule(match finding.verdict {
             Verdict::Valid => RuleOutcome::Held { evidence: finding.summary.clone() },
-            Verdict::Invalid => broken(finding, &other_names, "").unwrap_or_else(nameless),
+            Verdict::Invalid => broken(finding, &other_names, UsualCause::default()).unwrap_or_else(nameless),
             Verdict::Vacuous | Verdict::Unknown => RuleOutcome::NotTested { reason: finding.summary.clone() },
         })];
     };
@@ -260,7 +286,7 @@ pub fn rule_results(finding: &Finding, rules: Option<&CheckerRules>) -> Vec<Rule
     let mut results = Vec::from_iter(rules.applied(finding).map(result));
     // No violation may be missing from the list, whatever its name.
     other_names.retain(|name| rules.all().all(|rule| !rule.anomalies.contains(name)));
-    results.extend(broken(finding, &other_names, "").map(own_rule));
+    results.extend(broken(finding, &other_names, UsualCause::default()).map(own_rule));
     if finding.verdict == Verdict::Invalid && finding.anomalies.is_empty() {
         results.push(own_rule(nameless()));
     }
@@ -273,7 +299,7 @@ mod tests {
     use crate::Anomaly;
 
     const fn rule(anomalies: &'static [&'static str]) -> Rule {
-        Rule { sentence: "", anomalies, cause: "", evidence: "read(s) after a write" }
+        Rule { sentence: "", anomalies, causes: &[], evidence: "read(s) after a write" }
     }
     const FRESH: Rule = rule(&["stale"]);
     const KEPT: Rule = rule(&["lost"]);

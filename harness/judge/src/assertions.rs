@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{count, listed, quoted};
 use ordeal_core::assertions::{Assertion, Demand};
-use ordeal_core::rules::{CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
+use ordeal_core::rules::{Cause, CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Remark, RunEvent, Verdict, words};
 
 use crate::words::code;
@@ -19,7 +19,7 @@ const DETAILS_CHARS: usize = 100;
 const HOLD: Rule = Rule {
     sentence: "The assertions in your programs hold",
     anomalies: &["failed-assertion-*"],
-    cause: "the code violates an invariant, or the assertion is too strict",
+    causes: &[Cause::Plain("the code violates an invariant, or the assertion is too strict")],
     evidence: "assertion(s) that could fail",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[HOLD]);
@@ -28,7 +28,7 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[HOLD]);
 pub(crate) fn results(finding: &Finding) -> Vec<RuleResult> {
     let outcome = match rule_results(finding, None).pop().map(|result| result.outcome) {
         Some(RuleOutcome::Broken { anomalies, count, .. }) => {
-            RuleOutcome::Broken { anomalies, count, cause: HOLD.cause.to_owned() }
+            RuleOutcome::Broken { anomalies, count, cause: HOLD.usual_cause() }
         }
         _ => HOLD.outcome(finding),
     };

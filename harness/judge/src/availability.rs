@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
     Phases, Promise, Settings, Timeline, Verdict,
@@ -26,7 +26,7 @@ pub const AVAILABILITY: Promise = Promise {
 const AVAILABLE: Rule = Rule {
     sentence: "The promised share of operations succeeds",
     anomalies: &["unavailable"],
-    cause: "a node waits for peers that it cannot reach before it answers",
+    causes: &[Cause::Plain("a node waits for peers that it cannot reach before it answers")],
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(AVAILABILITY.name, &[AVAILABLE]);

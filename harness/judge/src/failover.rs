@@ -8,7 +8,7 @@ mod absences;
 pub(crate) mod tests;
 
 use ordeal_checkers::at_time;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Plan,
@@ -29,7 +29,7 @@ const MS: u64 = 1_000_000;
 const FAILS_OVER: Rule = Rule {
     sentence: "Without one node, writes succeed again within `failover`",
     anomalies: &[LATE],
-    cause: "no node takes over, or a client or proxy keeps waiting for the lost node",
+    causes: &[Cause::Plain("no node takes over, or a client or proxy keeps waiting for the lost node")],
     evidence: "lost node(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FAILS_OVER]);

@@ -1,6 +1,6 @@
 //! Judges whether a group that had one primary before the faults has at most one after them.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Event, Finding, RunEvent, Timeline, Verdict};
 use serde_json::json;
 
@@ -12,7 +12,7 @@ pub(crate) const SEVERAL: &str = "several-primaries";
 const ONE_LEADS: Rule = Rule {
     sentence: "After healing, at most one node of a group stays primary",
     anomalies: &[SEVERAL],
-    cause: "a leader does not notice the end of its lease, or a standby elects itself",
+    causes: &[Cause::Plain("a leader does not notice the end of its lease, or a standby elects itself")],
     evidence: "fault(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[ONE_LEADS]);

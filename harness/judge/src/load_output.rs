@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{CommandTimes, Finding, History, Plan, Verdict};
 use ordeal_os::{beneath, secrets};
 use ordeal_report::{LOAD_LOG, LogLine, faults_at};
@@ -21,7 +21,10 @@ const LINE_CHARS_MAX: usize = 1_000;
 pub(crate) const SUCCEEDS: Rule = Rule {
     sentence: "The load command succeeds",
     anomalies: &[Plan::LOAD],
-    cause: "the command found a wrong result, or does not retry during a fault",
+    causes: &[
+        Cause::Plain("the command found a wrong result"),
+        Cause::AfterFault("does not retry during a fault"),
+    ],
     evidence: "run(s) of the command",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(Plan::LOAD, &[SUCCEEDS]);

@@ -6,7 +6,7 @@ use std::io;
 use ordeal_campaign::Impact;
 use ordeal_checkers::format::{count, cut, listed, quoted};
 use ordeal_checkers::{LogCause, crash_with_cause};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Remark,
     Settings, Timeline, Topology, Verdict, finding_names, names,
@@ -29,7 +29,7 @@ const ERROR_CHARS: usize = 160;
 const NO_PANIC: Rule = Rule {
     sentence: "No node logs a panic of Rust, Go or C",
     anomalies: &["panic"],
-    cause: "an error is not handled, or the code violates an invariant",
+    causes: &[Cause::Plain("an error is not handled, or the code violates an invariant")],
     evidence: "node(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(finding_names::LOGS, &[]).with_optional(&[NO_PANIC]);

@@ -13,7 +13,7 @@ mod words;
 
 use ordeal_checkers::Recovery;
 use ordeal_checkers::format::listed;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
     Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, Timeline, Topology,
@@ -31,7 +31,7 @@ pub const RECOVERY: &str = finding_names::RECOVERY;
 const RECOVERS: Rule = Rule {
     sentence: "After healing, every node serves requests again",
     anomalies: &["unusable-node", "unusable-system"],
-    cause: "an error ends a thread or a retry loop, or a node cannot load its files",
+    causes: &[Cause::Plain("an error ends a thread or a retry loop, or a node cannot load its files")],
     evidence: "fault(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(RECOVERY, &[RECOVERS]);

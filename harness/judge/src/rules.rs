@@ -1,6 +1,6 @@
 //! Notes in each finding how its rules have fared.
 
-use ordeal_core::rules::{CheckerRules, rule_results};
+use ordeal_core::rules::{CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
 use ordeal_core::{Finding, History, Judgement, Plan, Remark, finding_names};
 use ordeal_report::{SESSION, note_exchanges};
 use ordeal_workloads::{find_pattern, has_pattern, requests};
@@ -58,13 +58,28 @@ pub(crate) fn rules_in(plan: &Plan, checker: &str) -> Option<&'static CheckerRul
 pub fn note_rules_of_run(judgement: &mut Judgement, history: &History, plan: &Plan) {
     note_requests(judgement, history, Some(&plan.workload));
     let is_users = |name: &str| name != Plan::LOAD && plan.checks.iter().any(|check| check.name == name);
-    for finding in judgement.findings.iter_mut().filter(|it| it.rule_results.is_none()) {
-        if is_users(&finding.checker) {
-            note(finding, None);
+    for finding in &mut judgement.findings {
+        let rules = if is_users(&finding.checker) {
+            None
         } else if availability::is_own(finding) {
-            note(finding, Some(&availability::RULES));
+            Some(&availability::RULES)
         } else {
-            note(finding, rules_in(plan, &finding.checker));
+            rules_in(plan, &finding.checker)
+        };
+        match &mut finding.rule_results {
+            Some(stored) => restore_causes(stored, rules),
+            None => note(finding, rules),
+        }
+    }
+}
+
+/// A stored verdict has the words of a usual cause, but only its rule says which of them need a fault.
+fn restore_causes(stored: &mut [RuleResult], rules: Option<&CheckerRules>) {
+    for result in stored {
+        let RuleOutcome::Broken { cause, .. } = &mut result.outcome else { continue };
+        let mut known = rules.into_iter().flat_map(CheckerRules::all).map(Rule::usual_cause);
+        if let Some(known) = known.find(|known| known.all == cause.all) {
+            *cause = known;
         }
     }
 }

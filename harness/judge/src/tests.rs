@@ -156,7 +156,7 @@ fn every_anomaly_of_the_judge_breaks_a_rule() {
         ("The assertions in your programs hold", "failed-assertion-has-stock"),
     ] {
         let RuleOutcome::Broken { anomalies, cause, .. } = outcome(&list, rule) else { panic!("{list:#?}") };
-        assert!(*anomalies == [anomaly] && !cause.is_empty(), "{rule}: {anomalies:?}");
+        assert!(*anomalies == [anomaly] && !cause.all.is_empty(), "{rule}: {anomalies:?}");
     }
     assert!(!list.rules.iter().any(|listed| listed.result.rule.starts_with("The check `")), "{list:#?}");
 }
@@ -256,6 +256,19 @@ fn a_load_that_succeeds_holds_its_rule() {
     )
     .unwrap();
     assert_eq!(*outcome(&list(), rule), RuleOutcome::Held { evidence: "1 run of the command".to_owned() });
+}
+
+#[test]
+fn a_stored_verdict_regains_the_causes_that_need_no_fault() {
+    let mut finding = Finding::new("linearizable(register)", Verdict::Invalid, "");
+    finding.anomalies.push(Anomaly::new("nonlinearizable", "", Vec::new()));
+    let plan = Plan::nothing("register", "x");
+    let mut judged = Judgement::of(vec![finding]);
+    note_rules_of_run(&mut judged, &History::default(), &plan);
+    let mut stored: Judgement = serde_json::from_value(json!(judged)).unwrap();
+    assert_ne!(stored, judged);
+    note_rules_of_run(&mut stored, &History::default(), &plan);
+    assert_eq!(stored, judged);
 }
 
 #[test]

@@ -19,9 +19,6 @@ pub(crate) const DRAWN_MAX: usize = 16;
 /// The field of an anomaly's details with the [`Exchange`] of each of these, by the index of its invocation.
 const EXCHANGES: &str = "exchanges";
 
-/// The faults of an example that came before all of them.
-pub(crate) const NO_FAULT: &str = "no fault was needed";
-
 /// One violation of a rule.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Example {
@@ -39,14 +36,11 @@ pub struct Example {
     /// The faults of that time: "during kill n1", "no fault was needed".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults: Option<String>,
+    /// Whether it came before all faults, or has recurred without any.
+    #[serde(skip)]
+    pub needed_no_fault: bool,
     /// What the user can type next, each with its purpose.
     pub commands: Vec<(String, String)>,
-}
-
-impl Example {
-    pub(crate) fn needed_no_fault(&self) -> bool {
-        self.faults.as_ref().is_some_and(|faults| faults.starts_with(NO_FAULT))
-    }
 }
 
 /// A request of an example.
@@ -137,6 +131,7 @@ impl<'j> Examples<'j> {
             anomaly: anomaly.name.clone(),
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: 0,
+            needed_no_fault: self.knows_faults() && self.disturbance(anomaly) == Disturbance::None,
             faults: match (self.faults_in_words(anomaly, &shown, &requests), self.stage(anomaly, &shown)) {
                 (Some(faults), Some(stage)) if anomaly.script.is_none() => {
                     Some(format!("{faults} (stage {stage})"))
@@ -162,20 +157,23 @@ impl<'j> Examples<'j> {
             .find_map(|time_ns| self.faults.stage_at(time_ns))
     }
 
+    /// The message of a suite names its fault, and a history of another tool may not record any.
+    fn knows_faults(&self) -> bool {
+        !sentence::is_of_suite(self.judged.judgement)
+            && (self.judged.plan.is_some() || !self.faults.is_empty())
+    }
+
     fn faults_in_words(
         &self,
         anomaly: &Anomaly,
         shown: &[Operation<'_>],
         requests: &[CitedRequest],
     ) -> Option<String> {
-        // The message of a suite names its fault, and a history of another tool may not record any.
-        if sentence::is_of_suite(self.judged.judgement)
-            || (self.judged.plan.is_none() && self.faults.is_empty())
-        {
+        if !self.knows_faults() {
             return sentence::faults(anomaly);
         }
         match self.disturbance(anomaly) {
-            Disturbance::None => Some(NO_FAULT.to_owned()),
+            Disturbance::None => Some("no fault was needed".to_owned()),
             Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
             Disturbance::Meanwhile => {
                 let cited = shown.iter().zip(requests).map(|(op, request)| decisive_fault::Cited {

@@ -44,11 +44,12 @@ impl ListedRule {
         }
     }
 
-    /// The usual cause of a broken rule; empty if none is known.
-    pub(crate) fn cause(&self) -> &str {
-        match &self.result.outcome {
-            RuleOutcome::Broken { cause, .. } => cause,
-            RuleOutcome::Held { .. } | RuleOutcome::NotTested { .. } => "",
+    /// The usual cause that fits this example; empty if none is known. Only the first example has one.
+    pub(crate) fn cause(&self, nth: usize) -> &str {
+        let (0, RuleOutcome::Broken { cause, .. }) = (nth, &self.result.outcome) else { return "" };
+        match &cause.without_faults {
+            Some(plain) if self.examples.first().is_some_and(|example| example.needed_no_fault) => plain,
+            _ => &cause.all,
         }
     }
 }
@@ -223,7 +224,7 @@ mod tests {
         let held = RuleOutcome::Held { evidence: "9 reads".to_owned() };
         let hidden = RuleOutcome::NotTested { reason: "another violation may hide it".to_owned() };
         let broken =
-            RuleOutcome::Broken { anomalies: vec!["lost".to_owned()], count: 1, cause: String::new() };
+            RuleOutcome::Broken { anomalies: vec!["lost".to_owned()], count: 1, cause: Default::default() };
         let finding = |outcome: &RuleOutcome| {
             let result = RuleResult { rule: "Nothing is lost".to_owned(), outcome: outcome.clone() };
             Finding { rule_results: Some(vec![result]), ..Finding::new("any", Verdict::Valid, "") }

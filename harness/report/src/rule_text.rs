@@ -1,7 +1,7 @@
 //! The list of rules on a terminal.
 
 use ordeal_core::Verdict;
-use ordeal_core::rules::{RuleOutcome, cause_without_faults};
+use ordeal_core::rules::RuleOutcome;
 
 use crate::cited_lines::{self, Margins};
 use crate::escape::line;
@@ -93,7 +93,6 @@ pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
-    let cause = if example.needed_no_fault() { cause_without_faults(cause) } else { cause.to_owned() };
     if !cause.is_empty() {
         sentences.push(format!("Usual cause: {cause}."));
     }
@@ -173,7 +172,7 @@ impl Lines {
         self.title('✗', Verdict::Invalid, sentence, &label);
         for (nth, example) in rule.examples.iter().enumerate() {
             if has_examples {
-                self.example(example, if nth == 0 { rule.cause() } else { "" });
+                self.example(example, rule.cause(nth));
                 self.gap();
             }
         }
@@ -224,31 +223,21 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::rules::{CheckerRules, Rule, rule_results};
+    use ordeal_core::rules::{Cause, CheckerRules, Rule, rule_results};
     use ordeal_core::{Anomaly, Finding, HarnessEvent, Judgement, Plan, Remark};
     use serde_json::{Value, json};
 
     use super::*;
     use crate::Judged;
-    use crate::example::NO_FAULT;
     use crate::testing::{anomaly, history, untested};
 
-    #[test]
-    fn no_fault_is_named_as_the_cause_of_what_needed_none() {
-        let with = |faults: &str, cause| {
-            circumstances(&Example { faults: Some(faults.to_owned()), ..Example::default() }, cause)
-        };
-        let cause = "a restart loses a write, or a node answers from an old copy";
-        assert_eq!(
-            with(NO_FAULT, cause),
-            "No fault was needed. Usual cause: a node answers from an old copy."
-        );
-        assert_eq!(with(NO_FAULT, "a node that was paused goes on"), "No fault was needed.");
-        assert!(with("during kill n1", cause).contains(cause));
-    }
-
     const fn rule(sentence: &'static str, anomalies: &'static [&'static str]) -> Rule {
-        Rule { sentence, anomalies, cause: "a cache", evidence: "read(s)" }
+        Rule {
+            sentence,
+            anomalies,
+            causes: &[Cause::AfterFault("a restart"), Cause::Plain("a cache")],
+            evidence: "read(s)",
+        }
     }
 
     const FRESH: Rule = rule("A read is fresh", &["wrong"]);
@@ -322,7 +311,12 @@ mod tests {
     #[test]
     fn an_example_after_a_fault_names_it() {
         let text = text(vec![invalid(vec![stale(4)])], Length::Short);
-        assert!(text.contains("← wrong\n      It is stale\n      During kill."), "{text}");
+        assert!(
+            text.contains(
+                "← wrong\n      It is stale\n      During kill. Usual cause: a restart, or a cache."
+            ),
+            "{text}"
+        );
     }
 
     #[test]

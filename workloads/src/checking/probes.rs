@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Cause, Rule};
 use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, PROBE_EVENT};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -37,19 +37,19 @@ impl Demand {
             Demand::State => Rule {
                 sentence: "A request that the contract refuses has no effect",
                 anomalies: &["forbidden-effect"],
-                cause: "a check is missing, comes after the write, or races with it",
+                causes: &[Cause::Plain("a check is missing, comes after the write, or races with it")],
                 evidence: "forbidden request(s)",
             },
             Demand::Range => Rule {
                 sentence: "A request beyond a limit of the contract has no effect",
                 anomalies: &["limit-ignored"],
-                cause: "a field is not validated, or only after the write",
+                causes: &[Cause::Plain("a field is not validated, or only after the write")],
                 evidence: "request(s) beyond a limit",
             },
             Demand::Valid => Rule {
                 sentence: "A valid request is carried out, even at a limit of the contract",
                 anomalies: &["valid-refused", "valid-mishandled"],
-                cause: "",
+                causes: &[],
                 evidence: "edge case(s)",
             },
         }

@@ -26,14 +26,14 @@ const DESCRIPTION_CHARS: usize = 100;
 const FIELDS: Rule = Rule {
     sentence: "A response has the form that the contract gives for its request",
     anomalies: &["wrong-field"],
-    cause: "",
+    causes: &[],
     evidence: "response(s)",
 };
 /// Broken if two operations differ in a [`Constant`]. Its sentence fits [responses to retries](response_to).
 const CONSTANTS: Rule = Rule {
     sentence: "A retry gets the response of its first attempt",
     anomalies: &["contradictory-responses"],
-    cause: "",
+    causes: &[],
     evidence: "answered retry attempt(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FIELDS, CONSTANTS]);

@@ -37,7 +37,7 @@ const REPETITION: Duration = Duration::from_secs(10);
 const ALLOWED: Rule = Rule {
     sentence: "Your model explains all results in some real-time order",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "answer(s) after a change",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[ALLOWED]).with_main(&[ALLOWED]);

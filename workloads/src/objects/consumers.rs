@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, Op,
     Operation, Remark, RunEvent, Timeline,
@@ -22,7 +22,9 @@ const STOPPED: &str = "stopped-consumer";
 const COMES_BACK: Rule = Rule {
     sentence: "Every consumer takes work again after a fault",
     anomalies: &[STOPPED],
-    cause: "an error ends the consumer's loop, or it does not resubscribe after reconnecting",
+    causes: &[Cause::Plain(
+        "an error ends the consumer's loop, or it does not resubscribe after reconnecting",
+    )],
     evidence: "consumer(s) after a fault",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[COMES_BACK]);

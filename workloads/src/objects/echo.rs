@@ -4,7 +4,7 @@
 
 use ordeal_checkers::Stats;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, Finding, Generator, Intake, Op, Operation, Plan, Sequence, Verdict, Workload,
 };
@@ -41,7 +41,7 @@ const CHECKER: &str = "echoes";
 const SAME_VALUE: Rule = Rule {
     sentence: "A response has the value of its request",
     anomalies: &["wrong-echo"],
-    cause: "responses are matched with the wrong requests, or a buffer is shared",
+    causes: &[Cause::Plain("responses are matched with the wrong requests, or a buffer is shared")],
     evidence: "response(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(CHECKER, &[SAME_VALUE]).with_main(&[SAME_VALUE]);

@@ -1,6 +1,6 @@
 //! The rules of registers and sets that only promise to converge, and the words for their violations.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
@@ -23,25 +23,25 @@ pub(crate) const SET: About =
 const NOT_OVERWRITTEN: Rule = Rule {
     sentence: "A value that was overwritten does not return",
     anomalies: &["overwritten-value"],
-    cause: "a write or a later tombstone is lost, or wall clocks order the writes",
+    causes: &[Cause::Plain("a write or a later tombstone is lost, or wall clocks order the writes")],
     evidence: "write(s) over a value that was read",
 };
 const NOT_DELETED: Rule = Rule {
     sentence: "A value that was deleted does not return",
     anomalies: &["deleted-value"],
-    cause: "a tombstone is dropped too early, or a repair skips it",
+    causes: &[Cause::Plain("a tombstone is dropped too early, or a repair skips it")],
     evidence: "deletion(s) of a value that was read",
 };
 const NOT_EMPTY: Rule = Rule {
     sentence: "A key ends empty only if a deletion explains that",
     anomalies: &["emptied-key"],
-    cause: "a write is lost, or an older tombstone hides it",
+    causes: &[Cause::Plain("a write is lost, or an older tombstone hides it")],
     evidence: "key(s) that must keep a value",
 };
 const WRITTEN: Rule = Rule {
     sentence: "Every value that is read was written",
     anomalies: &["unwritten-value"],
-    cause: "keys are mixed up, or an unknown outcome is reported as a definite failure",
+    causes: &[Cause::Plain("keys are mixed up, or an unknown outcome is reported as a definite failure")],
     evidence: "read(s) of a value",
 };
 const STAYS: Rule = Rule {
@@ -56,7 +56,7 @@ const NOT_REMOVED: Rule = Rule {
     evidence: "removal(s) of an element that was read",
     ..NOT_DELETED
 };
-const ADDED: Rule = Rule { cause: WRITTEN.cause, evidence: DUPLICATE.evidence, ..UNEXPECTED };
+const ADDED: Rule = Rule { causes: WRITTEN.causes, evidence: DUPLICATE.evidence, ..UNEXPECTED };
 
 pub(crate) const OF_REGISTER: CheckerRules =
     CheckerRules::new(REGISTER.name, &[NOT_OVERWRITTEN, NOT_DELETED, NOT_EMPTY, WRITTEN])

@@ -28,7 +28,7 @@ mod textbook;
 
 use std::time::{Duration, Instant};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 
 use super::Level;
@@ -74,7 +74,7 @@ const SEQUENCE: Rule = Rule {
         "G-nonadjacent-process",
         "G2-item-process",
     ],
-    cause: "a client reads from a copy that lags behind what it has seen",
+    causes: &[Cause::Plain("a client reads from a copy that lags behind what it has seen")],
     evidence: "read(s) after other steps on shared keys",
 };
 pub(crate) const SEQUENTIAL_RULES: CheckerRules =

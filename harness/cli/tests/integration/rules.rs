@@ -37,7 +37,8 @@ fn checker_names(workload: &dyn Workload, name: &str) -> Vec<String> {
 
 /// What is wrong with the wording of a rule.
 fn flaws(rule: &Rule) -> Vec<&'static str> {
-    let Rule { sentence, anomalies, cause, evidence } = *rule;
+    let Rule { sentence, anomalies, evidence, .. } = *rule;
+    let cause = rule.usual_cause().all;
     let demands = [
         (sentence.starts_with(|c: char| c.is_uppercase() || c == '`'), "the sentence needs a capital"),
         (sentence.chars().count() <= SENTENCE_CHARS_MAX, "the sentence is too long"),

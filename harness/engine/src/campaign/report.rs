@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use ordeal_campaign::{Impact, KnownCause, Symptom};
-use ordeal_core::rules::{RuleOutcome, RuleResult};
+use ordeal_core::rules::{RuleOutcome, RuleResult, UsualCause};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_os::secrets::mask;
 use ordeal_report::{CampaignPage, Case, Example, ListedRule, RuleList, RunRow, Section, count, shell_word};
@@ -111,7 +111,7 @@ impl Finding {
                 result: RuleResult { rule, outcome: RuleOutcome::Broken { cause, .. } },
                 ..
             }) => (rule.clone(), cause.clone()),
-            _ => (format!("There is no `{}`", mask(anomaly)), String::new()),
+            _ => (format!("There is no `{}`", mask(anomaly)), UsualCause::default()),
         };
         let mut example =
             self.rule.iter().flat_map(|rule| &rule.examples).next().cloned().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult};
+use ordeal_core::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult, UsualCause};
 use ordeal_report::count;
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ impl RuleTally {
             self.put(match outcome {
                 RuleOutcome::Held { .. } => Counted { held: 1, ..new },
                 RuleOutcome::Broken { anomalies, cause, .. } => {
-                    Counted { broken: 1, anomalies: anomalies.into_iter().collect(), cause, ..new }
+                    Counted { broken: 1, anomalies: anomalies.into_iter().collect(), cause: cause.all, ..new }
                 }
                 RuleOutcome::NotTested { reason } => Counted { reason, may_be_hidden: has_violation, ..new },
             });
@@ -85,6 +85,7 @@ impl RuleTally {
         let result = |counted: &Counted| {
             let Counted { rule, held, broken, may_be_hidden, anomalies, cause, reason } = counted.clone();
             let outcome = if broken > 0 {
+                let cause = UsualCause { all: cause, without_faults: None };
                 RuleOutcome::Broken { anomalies: anomalies.into_iter().collect(), count: broken, cause }
             } else if held > 0 && may_be_hidden {
                 let reason = format!("it held in {}, but {MAY_BE_HIDDEN}", count(held, unit));
@@ -118,7 +119,7 @@ mod tests {
         let broken = |count| RuleOutcome::Broken {
             anomalies: vec!["lost".to_owned()],
             count,
-            cause: "why".to_owned(),
+            cause: UsualCause { all: "why".to_owned(), without_faults: None },
         };
         let untested = RuleOutcome::NotTested { reason: "no write".to_owned() };
         let mut all = tally(&[&untested]);
@@ -136,7 +137,7 @@ mod tests {
         let untested = |reason: &str| RuleOutcome::NotTested { reason: reason.to_owned() };
         let hidden = untested("it held in 1 run, but another violation may hide it; fix that first");
         for (beside_violation, expected) in [(held.clone(), &held), (untested("hidden"), &hidden)] {
-            let stale = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: String::new() };
+            let stale = RuleOutcome::Broken { anomalies: Vec::new(), count: 1, cause: Default::default() };
             let mut part = RuleTally::default();
             part.add(vec![
                 RuleResult { rule: "Reads are fresh".to_owned(), outcome: stale },

@@ -8,7 +8,7 @@ use crate::crash_test::timeless_violation;
 use crate::{speed, suspected};
 
 const fn rule(anomalies: &'static [&'static str], evidence: &'static str) -> Rule {
-    Rule { sentence: "", anomalies, cause: "", evidence }
+    Rule { sentence: "", anomalies, causes: &[], evidence }
 }
 const FRESH: Rule = rule(&["stale"], "read(s) after a write");
 const KEPT: Rule = rule(&["lost"], "final read(s)");

@@ -69,13 +69,13 @@ impl JournalEntry {
             let mut rules =
                 rules_of(workload, has_pattern, &anomaly.checker).into_iter().flat_map(|rules| rules.all());
             if let Some(rule) = rules.find(|rule| rule.anomalies.contains(&anomaly.name.as_str())) {
-                let (_, anomalies) = broken.entry(rule.sentence).or_insert((rule.cause, Vec::new()));
+                let (_, anomalies) = broken.entry(rule.sentence).or_insert((rule.usual_cause(), Vec::new()));
                 anomalies.push(anomaly.name.clone());
             }
         }
         let mut results = Vec::new();
         for (sentence, (cause, anomalies)) in broken {
-            let outcome = RuleOutcome::Broken { anomalies, count: 1, cause: cause.to_owned() };
+            let outcome = RuleOutcome::Broken { anomalies, count: 1, cause };
             results.push(RuleResult { rule: sentence.to_owned(), outcome });
         }
         results

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, Remark, names};
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ const QUOTED_CHARS: usize = 60;
 const EQUAL_COPIES: Rule = Rule {
     sentence: "Members at the same position hold the same data",
     anomalies: &["divergence"],
-    cause: "a member skips or repeats entries when it recovers or catches up",
+    causes: &[Cause::Plain("a member skips or repeats entries when it recovers or catches up")],
     evidence: "compared member(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[EQUAL_COPIES]);

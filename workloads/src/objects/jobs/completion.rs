@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{Asked, count};
 use ordeal_checkers::{Disturbances, Repeat};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases, Remark};
 
 use super::drain::may_finish;
@@ -23,25 +23,27 @@ const QUIET_NS: u64 = 5_000_000_000;
 const DELIVERED: Rule = Rule {
     sentence: "Every job whose `put` succeeded is delivered",
     anomalies: &["lost-job"],
-    cause: "a put is not stored, a job is removed too early, or a consumer never reconnects",
+    causes: &[Cause::Plain(
+        "a put is not stored, a job is removed too early, or a consumer never reconnects",
+    )],
     evidence: "stored job(s)",
 };
 const REDELIVERED: Rule = Rule {
     sentence: "A job is delivered again until it is finished",
     anomalies: &["job-not-redelivered"],
-    cause: "a job is deleted on delivery, or a restart loses its timeout",
+    causes: &[Cause::Plain("a job is deleted on delivery"), Cause::AfterFault("a restart loses its timeout")],
     evidence: "abandoned job(s)",
 };
 const ONLY_PUT: Rule = Rule {
     sentence: "Every job comes from a `put` that was not refused",
     anomalies: &["unexpected-job"],
-    cause: "an error is reported as definite although the job was stored",
+    causes: &[Cause::Plain("an error is reported as definite although the job was stored")],
     evidence: "delivered job(s)",
 };
 const STAYS_FINISHED: Rule = Rule {
     sentence: "A finished job is redelivered only if the promise `acks` allows it",
     anomalies: &["finished-job-delivered"],
-    cause: "an `ack` succeeds before it is stored, or after the job has timed out",
+    causes: &[Cause::Plain("an `ack` succeeds before it is stored, or after the job has timed out")],
     evidence: "job(s) finished before a `take`",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[DELIVERED, REDELIVERED, ONLY_PUT])

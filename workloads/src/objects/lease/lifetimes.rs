@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
 use crate::checking::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};
@@ -19,19 +19,19 @@ const PROMISED_PERCENT: u64 = 90;
 const LASTS: Rule = Rule {
     sentence: "A lease lasts for the time that was requested",
     anomalies: &["expired-early"],
-    cause: "a renewal is not replicated, or a new leader uses an outdated start time",
+    causes: &[Cause::Plain("a renewal is not replicated, or a new leader uses an outdated start time")],
     evidence: "request(s) before a lease may end",
 };
 const STAYS_ENDED: Rule = Rule {
     sentence: "A lease that has ended stays ended",
     anomalies: &["revived-lease"],
-    cause: "an expiry is visible before it is stored, or a renewal recreates the lease",
+    causes: &[Cause::Plain("an expiry is visible before it is stored, or a renewal recreates the lease")],
     evidence: "request(s) after an expiry",
 };
 const ONLY_GRANTED: Rule = Rule {
     sentence: "A lease exists only if it was requested and not refused",
     anomalies: &["unexpected-lease"],
-    cause: "an error is reported as definite although the lease was granted",
+    causes: &[Cause::Plain("an error is reported as definite although the lease was granted")],
     evidence: "request(s) for a lease that was not granted",
 };
 pub(crate) const RULES: CheckerRules =

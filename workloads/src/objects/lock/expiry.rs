@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, NOT_SENT, Operation,
     Phases, RunEvent, Timeline,
@@ -30,13 +30,16 @@ const RENEWAL_NS_MAX: u64 = 20_000_000_000;
 const EXPIRES: Rule = Rule {
     sentence: "A lock can be taken again once its lease is over",
     anomalies: &[STUCK],
-    cause: "the lock and its expiry are set in two steps, or a restart loses the timer",
+    causes: &[
+        Cause::Plain("the lock and its expiry are set in two steps"),
+        Cause::AfterFault("a restart loses the timer"),
+    ],
     evidence: "lock(s) without a confirmed release",
 };
 const FREED: Rule = Rule {
     sentence: "A lock that no client holds can be taken again",
     anomalies: &[ORPHAN],
-    cause: "a failed attempt leaves its entry behind, or a lock outlives its session",
+    causes: &[Cause::Plain("a failed attempt leaves its entry behind, or a lock outlives its session")],
     evidence: "lock(s) taken again after the load",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[EXPIRES, FREED]);

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
 use ordeal_checkers::{Phases, SetReads};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
 use serde_json::Value;
 
@@ -19,25 +19,25 @@ const NAME: &str = "only-latest-lost";
 const KEPT: Rule = Rule {
     sentence: "An acknowledged element is lost only in a crash",
     anomalies: &["lost-element"],
-    cause: "concurrent additions overwrite each other, or a compaction drops one",
+    causes: &[Cause::Plain("concurrent additions overwrite each other, or a compaction drops one")],
     evidence: "element(s) that no crash could lose",
 };
 const ONLY_LATEST: Rule = Rule {
     sentence: "A crash loses only the latest elements",
     anomalies: &["lost-earlier-element"],
-    cause: "files reach the disk out of order, or recovery skips a damaged record",
+    causes: &[Cause::Plain("files reach the disk out of order, or recovery skips a damaged record")],
     evidence: "element(s) older than the survivor of a crash",
 };
 const ONLY_ADDED: Rule = Rule {
     sentence: "Every element comes from an addition that was not refused",
     anomalies: &["unexpected-element"],
-    cause: "an error is reported as definite although the element was added",
+    causes: &[Cause::Plain("an error is reported as definite although the element was added")],
     evidence: "read(s)",
 };
 const FRESH: Rule = Rule {
     sentence: "A read sees each acknowledged element added since the last crash",
     anomalies: &["stale-element"],
-    cause: "a read is served from a cache or a replica that lags",
+    causes: &[Cause::Plain("a read is served from a cache or a replica that lags")],
     evidence: "read(s) after an addition",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, ONLY_LATEST, ONLY_ADDED])

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
     Remark, RunEvent, Verdict,
@@ -31,7 +31,7 @@ const MISSING: &str = "missing-write";
 const DURABLE: Rule = Rule {
     sentence: "A committed write is there in the end, unless it was overwritten",
     anomalies: &[LOST, MISSING],
-    cause: "a commit is acknowledged before it is synced or replicated",
+    causes: &[Cause::Plain("a commit is acknowledged before it is synced or replicated")],
     evidence: "committed write(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[DURABLE]);

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Phase, Phases};
 
 use super::delivery::{Change, Delivery};
@@ -19,49 +19,49 @@ const NAME: &str = "deliveries";
 const NO_GAP: Rule = Rule {
     sentence: "A subscription skips no change",
     anomalies: &["missed-change"],
-    cause: "changes are dropped when switching from stored history to the live stream",
+    causes: &[Cause::Plain("changes are dropped when switching from stored history to the live stream")],
     evidence: "delivered change(s) with a successor",
 };
 const ONCE: Rule = Rule {
     sentence: "A subscription delivers each change once",
     anomalies: &["replayed-change"],
-    cause: "a subscription resumes from an older revision after reconnecting",
+    causes: &[Cause::Plain("a subscription resumes from an older revision after reconnecting")],
     evidence: "delivered change(s)",
 };
 const IN_ORDER: Rule = Rule {
     sentence: "A subscription delivers changes in their order",
     anomalies: &["reordered-change"],
-    cause: "changes are sent concurrently, or live ones overtake stored ones",
+    causes: &[Cause::Plain("changes are sent concurrently, or live ones overtake stored ones")],
     evidence: "change(s) after another",
 };
 const FROM_START: Rule = Rule {
     sentence: "A subscription begins at the requested revision",
     anomalies: &["premature-change"],
-    cause: "a node that has not reached the requested revision starts from its current one",
+    causes: &[Cause::Plain("a node that has not reached the requested revision starts from its current one")],
     evidence: "subscription(s) that began after a change",
 };
 const CATCHES_UP: Rule = Rule {
     sentence: "After the healing, every node delivers the last change",
     anomalies: &["undelivered-change"],
-    cause: "a subscription stays open after losing its source of changes",
+    causes: &[Cause::Plain("a subscription stays open after losing its source of changes")],
     evidence: "final subscription(s)",
 };
 const AGREED: Rule = Rule {
     sentence: "A revision of an entry stands for one change",
     anomalies: &["conflicting-changes"],
-    cause: "a change is shown before it is committed, and its revision is reused",
+    causes: &[Cause::Plain("a change is shown before it is committed, and its revision is reused")],
     evidence: "delivered change(s)",
 };
 const APPLIED_ONCE: Rule = Rule {
     sentence: "A put makes only one change",
     anomalies: &["duplicate-change"],
-    cause: "a node or a client library retries a put that had taken effect",
+    causes: &[Cause::Plain("a node or a client library retries a put that had taken effect")],
     evidence: "delivered change(s)",
 };
 const ONLY_WRITTEN: Rule = Rule {
     sentence: "Every change comes from a write that was not refused",
     anomalies: &["unexpected-change"],
-    cause: "an error is reported as definite although the write took effect",
+    causes: &[Cause::Plain("an error is reported as definite although the write took effect")],
     evidence: "delivered change(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 
 use crate::checking::real_time::{Step, in_real_time};
@@ -15,7 +15,7 @@ const NAME: &str = "revisions";
 const GROWING: Rule = Rule {
     sentence: "A later change gets a higher revision",
     anomalies: &["revision-went-back"],
-    cause: "the counter is not stored with the change, or a lagging node took over",
+    causes: &[Cause::Plain("the counter is not stored with the change, or a lagging node took over")],
     evidence: "change(s) after another",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[GROWING]);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, Remark, RunEvent,
     Timeline, Verdict,
@@ -32,31 +32,34 @@ const RACES_PER_PAIR_MIN: usize = 3;
 const SERIAL: Rule = Rule {
     sentence: "Two writes at once act like one after the other",
     anomalies: &["wrong-state", "both-accepted", "wrong-answer"],
-    cause: "a handler reads and then writes, without a lock, or repeats a call after a fault",
+    causes: &[
+        Cause::Plain("a handler reads and then writes, without a lock"),
+        Cause::AfterFault("repeats a call after a fault"),
+    ],
     evidence: "race(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "A request that is sent again with its id has no second effect",
     anomalies: &["repeated-effect"],
-    cause: "the id is not stored in the transaction of the effect",
+    causes: &[Cause::Plain("the id is not stored in the transaction of the effect")],
     evidence: "repeated request(s)",
 };
 const FRESH: Rule = Rule {
     sentence: "A read shows the writes that were answered before it",
     anomalies: &["stale-read"],
-    cause: "a cache or a replica lags",
+    causes: &[Cause::Plain("a cache or a replica lags")],
     evidence: "read(s) after a write",
 };
 const DURABLE: Rule = Rule {
     sentence: "A write that was acknowledged survives faults",
     anomalies: &["lost-write"],
-    cause: "the answer is sent before the write is stored",
+    causes: &[Cause::Plain("the answer is sent before the write is stored")],
     evidence: "key(s) written before a fault",
 };
 const WHOLE: Rule = Rule {
     sentence: "An interrupted request takes effect wholly or not at all",
     anomalies: &["half-applied"],
-    cause: "one request commits twice",
+    causes: &[Cause::Plain("one request commits twice")],
     evidence: "interrupted write(s)",
 };
 pub(crate) const RULES: CheckerRules =

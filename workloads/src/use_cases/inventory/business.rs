@@ -36,7 +36,7 @@ use crate::use_cases::parts::refusals::Refusals;
 const OWN_UPDATES: Rule = Rule {
     sentence: "A warehouse's stock level reflects its own updates",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "response(s) after an update",
 };
 

@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HttpStatus, Key, Operation};
 
 use crate::checking::report::{Report, anomaly, which};
@@ -18,7 +18,7 @@ const NAME: &str = ordeal_core::finding_names::ABSENCES;
 const FOUND: Rule = Rule {
     sentence: "A write gets 404 only if it refers to a missing record",
     anomalies: &["refused-as-absent"],
-    cause: "a lookup error is treated as a missing record",
+    causes: &[Cause::Plain("a lookup error is treated as a missing record")],
     evidence: "answered change(s) of existing records",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[FOUND]);

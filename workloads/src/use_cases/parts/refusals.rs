@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, HttpStatus, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;
@@ -18,7 +18,7 @@ pub(crate) const NAME: &str = ordeal_core::finding_names::REFUSALS;
 const FOUNDED: Rule = Rule {
     sentence: "A refusal with 409 has a reason that the contract gives",
     anomalies: &["unfounded-refusal"],
-    cause: "a precondition check is wrong, or contention gets 409 instead of 429 or 503",
+    causes: &[Cause::Plain("a precondition check is wrong, or contention gets 409 instead of 429 or 503")],
     evidence: "answered change(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[FOUNDED]);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     Anomaly, COPIES_QUIET_MS, Checker, CopyComparison, CopyDifference, EarlyAnomaly, Event, Finding, Intake,
     Operation, RunEvent,
@@ -20,7 +20,7 @@ const ENTRIES_MAX: usize = 3;
 const PROPAGATED: Rule = Rule {
     sentence: "The clinics' own copies become equal, even if nobody reads them",
     anomalies: &[BEHIND],
-    cause: "only reads repair a replica, or nothing fetches what a clinic has missed",
+    causes: &[Cause::Plain("only reads repair a replica, or nothing fetches what a clinic has missed")],
     evidence: "clinic(s) after an update",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[PROPAGATED]);

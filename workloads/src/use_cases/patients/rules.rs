@@ -1,6 +1,6 @@
 //! The rules of the general checkers in the terms of `patients`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::copies;
 use crate::checking::responses;
@@ -9,38 +9,38 @@ use crate::use_cases::parts::serving::absences;
 const ENTRIES: Rule = Rule {
     sentence: "A read sees every earlier entry, and none that was refused",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "read(s) after an append",
 };
 const SUMMARY: Rule = Rule {
     sentence: "A read sees the latest summary",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "read(s) after a write",
 };
 const KEPT: Rule = Rule {
     sentence: "An acknowledged entry is never lost",
     anomalies: &["lost-element"],
-    cause: "an entry is acknowledged before a quorum has it on disk, or is overwritten",
+    causes: &[Cause::Plain("an entry is acknowledged before a quorum has it on disk, or is overwritten")],
     evidence: "append(s) before a final read",
 };
 const SENT: Rule = Rule {
     sentence: "In the end, a record has only entries that were sent and not refused",
     anomalies: &["unexpected-element", "resurrected-element"],
-    cause: "a write that has reached some replicas is refused with `definite: true`",
+    causes: &[Cause::Plain("a write that has reached some replicas is refused with `definite: true`")],
     evidence: "final read(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "In the end, an entry is in its record only once",
     anomalies: &["duplicate-element"],
-    cause: "a retry is appended again, or replicas are merged without removing duplicates",
+    causes: &[Cause::Plain("a retry is appended again, or replicas are merged without removing duplicates")],
     evidence: "final read(s) with entries",
 };
 /// A clinic answers from a quorum, so this says nothing about its own copy.
 const SAME_ANSWERS: Rule = Rule {
     sentence: "In the end, a read gets the same answer at every clinic",
     anomalies: &["divergence"],
-    cause: "a read asks too few replicas, or replicas break a tie differently",
+    causes: &[Cause::Plain("a read asks too few replicas, or replicas break a tie differently")],
     evidence: "written object(s) at several clinics",
 };
 

@@ -23,12 +23,13 @@ const CONTRACT_INDENT: &str = "    ";
 struct Row {
     sentence: &'static str,
     anomalies: BTreeSet<&'static str>,
-    cause: &'static str,
+    cause: String,
 }
 
 fn rows(rules: impl IntoIterator<Item = &'static Rule>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for &Rule { sentence, anomalies, cause, .. } in rules {
+    for rule @ &Rule { sentence, anomalies, .. } in rules {
+        let cause = rule.usual_cause().all;
         match rows.iter_mut().find(|row| row.sentence == sentence) {
             Some(row) => row.anomalies.extend(anomalies),
             None => rows.push(Row { sentence, anomalies: anomalies.iter().copied().collect(), cause }),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ordeal_campaign::Symptom;
-use ordeal_core::rules::{CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult};
+use ordeal_core::rules::{Cause, CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult, UsualCause};
 use ordeal_crash_test_decisions::{HANG, SubjectKind};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_report::{ListedRule, count};
@@ -14,16 +14,16 @@ use crate::results::status::{InjectionKind, TrialStatus};
 
 // Their anomalies are the symptoms of the user's commands or of the checkers. The findings name the cause of a crash.
 const CHECK_AFTER_CRASH: Rule =
-    Rule { sentence: "After any crash, the check passes", anomalies: &[], cause: "", evidence: "" };
+    Rule { sentence: "After any crash, the check passes", anomalies: &[], causes: &[], evidence: "" };
 const CHECK_AFTER_ERROR: Rule = Rule {
     sentence: "After a failed file call, the check passes",
-    cause: "an error is ignored, or the cleanup after it destroys data",
+    causes: &[Cause::Plain("an error is ignored, or the cleanup after it destroys data")],
     ..CHECK_AFTER_CRASH
 };
 const COMMANDS_END: Rule = Rule {
     sentence: "No command hangs",
     anomalies: &[HANG],
-    cause: "a lock is left behind, or an error is retried for ever",
+    causes: &[Cause::Plain("a lock is left behind, or an error is retried for ever")],
     evidence: "",
 };
 const SYSTEM_AFTER_CRASH: Rule =
@@ -86,10 +86,10 @@ impl CrashResults {
             && let Some(rule) = broken_rule(&saved.join(layout::RUN), &Symptom::from_stored(symptom))
         {
             // The checker's guess at the cause is left out, because the crash test knows it better.
-            RuleResult { outcome: broken(1, ""), ..rule.result }
+            RuleResult { outcome: broken(1, UsualCause::default()), ..rule.result }
         } else {
             let rule = self.rule(topic);
-            RuleResult { rule: rule.sentence.to_owned(), outcome: broken(1, rule.cause) }
+            RuleResult { rule: rule.sentence.to_owned(), outcome: broken(1, rule.usual_cause()) }
         };
         ListedRule { result, examples: Vec::new() }
     }
@@ -116,7 +116,7 @@ impl CrashResults {
                 RuleTopic::FailedCalls if !self.failing_calls.has_errors => continue,
                 // All failed states have broken this rule. The findings count only those that were traced.
                 RuleTopic::Crashes if is_of_commands && is_broken(topic) && !is_broken(RuleTopic::Hangs) => {
-                    broken(self.failed, "")
+                    broken(self.failed, UsualCause::default())
                 }
                 _ if is_broken(topic) => continue,
                 _ => self.unbroken_outcome(topic),
@@ -194,8 +194,8 @@ impl CrashResults {
     }
 }
 
-fn broken(count: u64, cause: &str) -> RuleOutcome {
-    RuleOutcome::Broken { anomalies: Vec::new(), count, cause: cause.to_owned() }
+fn broken(count: u64, cause: UsualCause) -> RuleOutcome {
+    RuleOutcome::Broken { anomalies: Vec::new(), count, cause }
 }
 
 #[cfg(test)]
@@ -297,7 +297,7 @@ mod tests {
         for (mut results, in_states, expected) in [
             (passing(), [&held, &untested], Some("in 1 crash state")),
             (passing(), [&untested, &untested], None),
-            (passing(), [&held, &broken(1, "")], None),
+            (passing(), [&held, &broken(1, UsualCause::default())], None),
             (with_state(TrialStatus::Failed, "lost"), [&held, &held], None),
             (with_state(TrialStatus::Recorded, "lost"), [&held, &held], None),
         ] {

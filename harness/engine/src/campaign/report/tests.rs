@@ -22,8 +22,11 @@ fn report(symptoms: &[&str]) -> Report {
 
 fn with_rules(symptoms: &[&str]) -> Report {
     let result = |rule: &str, outcome| RuleResult { rule: rule.to_owned(), outcome };
-    let broken =
-        |name: &str| RuleOutcome::Broken { anomalies: vec![name.to_owned()], count: 3, cause: String::new() };
+    let broken = |name: &str| RuleOutcome::Broken {
+        anomalies: vec![name.to_owned()],
+        count: 3,
+        cause: Default::default(),
+    };
     let rules = vec![
         result("Locks expire", RuleOutcome::NotTested { reason: "no lease".to_owned() }),
         result("Reads are fresh", RuleOutcome::Held { evidence: "in 9 runs".to_owned() }),

@@ -1,7 +1,7 @@
 //! The rules that a suite tests, and the evidence for them.
 
 use ordeal_core::Finding;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::suite::{CallFault, InjectedFault, Repetition, WORKLOAD};
 
 use super::account::Account;
@@ -12,25 +12,25 @@ use crate::observation::request::is_read_route;
 const RIGHT_ANSWERS: Rule = Rule {
     sentence: "A fault may cause errors, but no wrong answers",
     anomalies: &["wrong-answer"],
-    cause: "a write is lost or done twice, or a cache or fallback serves old data",
+    causes: &[Cause::Plain("a write is lost or done twice, or a cache or fallback serves old data")],
     evidence: "repetition(s) with faults",
 };
 const WHOLE_WRITES: Rule = Rule {
     sentence: "A write that fails is completed or undone",
     anomalies: &["half-applied"],
-    cause: "one service commits, a later step fails, and nothing retries or rolls back",
+    causes: &[Cause::Plain("one service commits, a later step fails, and nothing retries or rolls back")],
     evidence: "failed write(s)",
 };
 const COMPLETED_WRITES: Rule = Rule {
     sentence: "An acknowledged write takes full effect in time",
     anomalies: &["never-completed"],
-    cause: "background work is not stored before the response, or is not retried",
+    causes: &[Cause::Plain("background work is not stored before the response, or is not retried")],
     evidence: "fault(s) at acknowledged writes",
 };
 const RECOVERY: Rule = Rule {
     sentence: "After a fault, the tests pass again",
     anomalies: &["no-recovery"],
-    cause: "a client does not reconnect, or waits without a timeout",
+    causes: &[Cause::Plain("a client does not reconnect, or waits without a timeout")],
     evidence: "repetition(s) with faults",
 };
 

@@ -12,7 +12,7 @@ use crate::use_cases::parts::projected::{Part, Projected};
 const BALANCE: Rule = Rule {
     sentence: "A balance reflects every earlier transfer, once",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "balance(s) in responses",
 };
 

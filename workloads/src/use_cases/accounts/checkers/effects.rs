@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 use serde::Deserialize;
@@ -21,43 +21,48 @@ const NAME: &str = "effects";
 const DURABLE: Rule = Rule {
     sentence: "An acknowledged transfer is never lost",
     anomalies: &["lost-transfer"],
-    cause: "a transfer is acknowledged before both accounts or its commit record are on disk",
+    causes: &[Cause::Plain(
+        "a transfer is acknowledged before both accounts or its commit record are on disk",
+    )],
     evidence: "acknowledged transfer(s)",
 };
 const ATOMIC: Rule = Rule {
     sentence: "In the end, a transfer has changed both accounts or neither",
     anomalies: &["half-transfer"],
-    cause: "a two-phase commit participant decides alone, or forgets its vote in a crash",
+    causes: &[
+        Cause::Plain("a two-phase commit participant decides alone"),
+        Cause::AfterFault("forgets its vote in a crash"),
+    ],
     evidence: "transfer(s) that took effect",
 };
 const ONCE: Rule = Rule {
     sentence: "A retried transfer has one effect and one receipt",
     anomalies: &["repeated-transfer"],
-    cause: "request ids are not stored with the account, or do not move with it",
+    causes: &[Cause::Plain("request ids are not stored with the account, or do not move with it")],
     evidence: "retried transfer(s) with a receipt",
 };
 const ONE_VERSION: Rule = Rule {
     sentence: "Each account version has one balance, and comes from one transfer",
     anomalies: &["two-balances", "version-made-twice"],
-    cause: "an account is not locked during a transfer, or a commit was undone",
+    causes: &[Cause::Plain("an account is not locked during a transfer, or a commit was undone")],
     evidence: "change(s) of a balance",
 };
 const EXPLAINED: Rule = Rule {
     sentence: "A balance changes only by the amounts of successful transfers",
     anomalies: &["unexplained-balance", "version-skipped"],
-    cause: "a refused or retried transfer is applied, or one overwrites another",
+    causes: &[Cause::Plain("a refused or retried transfer is applied, or one overwrites another")],
     evidence: "change(s) of a balance",
 };
 const KEPT: Rule = Rule {
     sentence: "An open account never disappears",
     anomalies: &["missing-account"],
-    cause: "a partition gets a new owner without its data, or the routing changes",
+    causes: &[Cause::Plain("a partition gets a new owner without its data, or the routing changes")],
     evidence: "read(s) of an open account",
 };
 pub(super) const OWN_RESPONSE: Rule = Rule {
     sentence: "A response is about what was asked for",
     anomalies: &["other-account", "other-receipt"],
-    cause: "responses are mixed up, or a lookup uses the wrong key",
+    causes: &[Cause::Plain("responses are mixed up, or a lookup uses the wrong key")],
     evidence: "response(s)",
 };
 

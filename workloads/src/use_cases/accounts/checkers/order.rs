@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use ordeal_checkers::format::{count, listed};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
 
@@ -29,7 +29,7 @@ const CYCLE_STARTS_MAX: usize = 64;
 const SERIAL: Rule = Rule {
     sentence: "All transfers and reads fit into one order",
     anomalies: &["not-serializable"],
-    cause: "a read ignores a transfer in progress, or accounts are read one by one",
+    causes: &[Cause::Plain("a read ignores a transfer in progress, or accounts are read one by one")],
     evidence: "read(s) of an account that changed",
 };
 

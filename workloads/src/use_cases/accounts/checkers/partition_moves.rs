@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, quoted};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,
@@ -28,43 +28,43 @@ const NAME: &str = "partitions";
 const WHOLE: Rule = Rule {
     sentence: "Each data partition is listed once, and a cluster member owns it",
     anomalies: &["partition-missing", "unknown-owner"],
-    cause: "members and owners are not changed in one step",
+    causes: &[Cause::Plain("members and owners are not changed in one step")],
     evidence: "partition map(s)",
 };
 const MEMBER: Rule = Rule {
     sentence: "A node stays a member until it leaves",
     anomalies: &["member-lost"],
-    cause: "the membership is not stored, or a node that is down is dropped",
+    causes: &[Cause::Plain("the membership is not stored, or a node that is down is dropped")],
     evidence: "later partition map(s)",
 };
 const FIXED: Rule = Rule {
     sentence: "An account stays in its partition",
     anomalies: &["partition-changed"],
-    cause: "the partition is computed from the number of nodes",
+    causes: &[Cause::Plain("the partition is computed from the number of nodes")],
     evidence: "repeated lookup(s) of an account",
 };
 const ONE_OWNER: Rule = Rule {
     sentence: "Partition maps agree on the owner of a partition in an epoch",
     anomalies: &["two-owners"],
-    cause: "a partition moves without a new epoch, or two nodes assign it",
+    causes: &[Cause::Plain("a partition moves without a new epoch, or two nodes assign it")],
     evidence: "later partition map(s)",
 };
 const FORWARDS: Rule = Rule {
     sentence: "The epoch of a partition never goes back",
     anomalies: &["epoch-went-back"],
-    cause: "a node answers from an old partition map",
+    causes: &[Cause::Plain("a node answers from an old partition map")],
     evidence: "partition map(s) after a move",
 };
 const FEW_MOVES: Rule = Rule {
     sentence: "Rebalancing moves no more partitions than necessary",
     anomalies: &["moved-needlessly"],
-    cause: "all partitions are reassigned when a node joins",
+    causes: &[Cause::Plain("all partitions are reassigned when a node joins")],
     evidence: "join(s)",
 };
 const BALANCED: Rule = Rule {
     sentence: "In the end, the partitions are spread evenly",
     anomalies: &["unbalanced"],
-    cause: "a new member gets too few partitions, or an interrupted move is stuck",
+    causes: &[Cause::Plain("a new member gets too few partitions, or an interrupted move is stuck")],
     evidence: "partition(s) shared by several nodes",
 };
 const OWN_ACCOUNTS: Rule = Rule { anomalies: &["other-account"], ..OWN_RESPONSE };

@@ -1,6 +1,6 @@
 //! The table of rules, with those of the general checkers in the terms of `accounts`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::{effects, order, partition_moves};
 use crate::checking::responses;
@@ -9,19 +9,19 @@ use crate::use_cases::parts::serving::moves;
 const TOTAL: Rule = Rule {
     sentence: "Every complete snapshot has the same total",
     anomalies: &["wrong-total"],
-    cause: "a transfer is not atomic, or the accounts are read at different moments",
+    causes: &[Cause::Plain("a transfer is not atomic, or the accounts are read at different moments")],
     evidence: "snapshot(s) during or after a transfer",
 };
 const COVERED: Rule = Rule {
     sentence: "No snapshot shows an overdrawn account",
     anomalies: &["negative-value"],
-    cause: "the balance is checked and changed in two steps, without a lock",
+    causes: &[Cause::Plain("the balance is checked and changed in two steps, without a lock")],
     evidence: "snapshot(s) in a run with attempts to overdraw",
 };
 const COMPLETE: Rule = Rule {
     sentence: "A snapshot without a null has the requested accounts, and no others",
     anomalies: &["missing-account", "unexpected-account", "no-number"],
-    cause: "accounts that could not be read are left out, or `ids` is ignored",
+    causes: &[Cause::Plain("accounts that could not be read are left out, or `ids` is ignored")],
     evidence: "snapshot(s)",
 };
 

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 
@@ -30,31 +30,37 @@ pub(in crate::use_cases::claims) const DECISIONS: Batch = Batch::new(NAME, check
 const BY_TWO: Rule = Rule {
     sentence: "A claim is decided only by two departments that agree",
     anomalies: &["approved-without-two", "rejected-without-two"],
-    cause: "one department decides alone, or a repeated, refused or opposing vote is counted",
+    causes: &[Cause::Plain(
+        "one department decides alone, or a repeated, refused or opposing vote is counted",
+    )],
     evidence: "response(s) after a single vote",
 };
 const STAYS_DECIDED: Rule = Rule {
     sentence: "Once two departments agree, the claim shows their decision",
     anomalies: &["decision-forgotten"],
-    cause: "a race loses a vote, or a restart does, or a node answers from old state",
+    causes: &[
+        Cause::Plain("a race loses a vote"),
+        Cause::AfterFault("a restart does"),
+        Cause::Plain("a node answers from old state"),
+    ],
     evidence: "response(s) after a decision",
 };
 const ONE_DECISION: Rule = Rule {
     sentence: "A claim is never both approved and rejected",
     anomalies: &["approved-and-rejected"],
-    cause: "two nodes decide independently, or a vote is lost and then cast differently",
+    causes: &[Cause::Plain("two nodes decide independently, or a vote is lost and then cast differently")],
     evidence: "claim(s) with several decided responses",
 };
 const SENT: Rule = Rule {
     sentence: "A claim lists only votes that were sent and not refused",
     anomalies: &["invented-confirmation"],
-    cause: "a vote gets a definite error although it may still commit",
+    causes: &[Cause::Plain("a vote gets a definite error although it may still commit")],
     evidence: "response(s)",
 };
 const KEPT: Rule = Rule {
     sentence: "A later version of a claim keeps every department's vote",
     anomalies: &["lost-confirmation"],
-    cause: "a vote is not stored durably, or a later one overwrites it",
+    causes: &[Cause::Plain("a vote is not stored durably, or a later one overwrites it")],
     evidence: "response(s) after a vote",
 };
 

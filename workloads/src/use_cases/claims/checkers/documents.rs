@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -24,13 +24,13 @@ pub(in crate::use_cases::claims) const DOCUMENTS: Batch = Batch::new(NAME, check
 const KEPT: Rule = Rule {
     sentence: "A read sees every acknowledged document",
     anomalies: &["lost-document"],
-    cause: "a document is acknowledged before every node that stores it has it on disk",
+    causes: &[Cause::Plain("a document is acknowledged before every node that stores it has it on disk")],
     evidence: "document(s) in responses",
 };
 const UNCHANGED: Rule = Rule {
     sentence: "A document stays as it was added",
     anomalies: &["changed-document"],
-    cause: "the text or the version of a document is not stored as it was sent",
+    causes: &[Cause::Plain("the text or the version of a document is not stored as it was sent")],
     evidence: "document(s) in responses",
 };
 
@@ -39,13 +39,13 @@ pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, UNCHANGED
 const SENT: Rule = Rule {
     sentence: "Only a document that was sent and not refused is listed",
     anomalies: &["unexpected-element", "resurrected-element"],
-    cause: "a document gets a definite error although some node has stored it",
+    causes: &[Cause::Plain("a document gets a definite error although some node has stored it")],
     evidence: "final read(s)",
 };
 const LISTED_ONCE: Rule = Rule {
     sentence: "A document is listed only once",
     anomalies: &["duplicate-element"],
-    cause: "a retry is stored again, or documents are merged without removing duplicates",
+    causes: &[Cause::Plain("a retry is stored again, or documents are merged without removing duplicates")],
     evidence: "final read(s) with documents",
 };
 

@@ -9,7 +9,7 @@ mod subsets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Limits, Operation, judge_operations};
 
@@ -47,25 +47,27 @@ impl Checker for Premiums {
 const KEPT: Rule = Rule {
     sentence: "An acknowledged adjustment is never lost",
     anomalies: &["lost-adjustment"],
-    cause: "an adjustment is not durable, races with another, or reaches only some policies",
+    causes: &[Cause::Plain(
+        "an adjustment is not durable, races with another, or reaches only some policies",
+    )],
     evidence: "acknowledged adjustment(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "An adjustment is applied only once",
     anomalies: &["repeated-adjustment"],
-    cause: "a retry is applied again, or a former lease holder is not fenced off",
+    causes: &[Cause::Plain("a retry is applied again, or a former lease holder is not fenced off")],
     evidence: "acknowledged adjustment(s)",
 };
 const ATOMIC: Rule = Rule {
     sentence: "In the end, an adjustment has changed all its policies or none",
     anomalies: &["partial-adjustment"],
-    cause: "policies are updated one by one, and a fault interrupts the loop",
+    causes: &[Cause::AfterFault("policies are updated one by one, and a fault interrupts the loop")],
     evidence: "adjustment(s) of several policies",
 };
 const EXPLAINED: Rule = Rule {
     sentence: "A premium changes only by adjustments that were not refused",
     anomalies: &["unexplained-premium"],
-    cause: "a refused adjustment is applied anyway, or accepted ones are lost or repeated",
+    causes: &[Cause::Plain("a refused adjustment is applied anyway, or accepted ones are lost or repeated")],
     evidence: "final premium(s)",
 };
 

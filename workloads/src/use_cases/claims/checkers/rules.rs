@@ -9,7 +9,7 @@ use crate::use_cases::claims::serving;
 const LATEST_CLAIM: Rule = Rule {
     sentence: "A response shows the latest state of its claim",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "response(s) after a change",
 };
 /// With core versions, the search leaves the votes to `decisions`.
@@ -18,13 +18,13 @@ const LATEST_STATUS: Rule =
 const LATEST_HOLDER: Rule = Rule {
     sentence: "A read sees the latest holder of a policy",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "read(s) after a change",
 };
 const LATEST_PREMIUM: Rule = Rule {
     sentence: "A premium includes every earlier adjustment exactly once",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "response(s) after an adjustment",
 };
 

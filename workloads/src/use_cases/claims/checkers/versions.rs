@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation};
 use serde::Deserialize;
 use serde_json::Value;
@@ -22,37 +22,37 @@ pub(in crate::use_cases::claims) const CORE_VERSIONS: Batch = Batch::new(NAME, c
 const SAME_POLICY: Rule = Rule {
     sentence: "Nodes at the same core version show the same policy",
     anomalies: &["contradicts-core"],
-    cause: "a data node skips a change, or the core loses one that it had committed",
+    causes: &[Cause::Plain("a data node skips a change, or the core loses one that it had committed")],
     evidence: "response(s) with a known version of a policy",
 };
 const CORE_IS_CURRENT: Rule = Rule {
     sentence: "The core never answers a new request from an older version",
     anomalies: &["stale-core"],
-    cause: "a follower or a deposed leader answers, or a committed change was lost",
+    causes: &[Cause::Plain("a follower or a deposed leader answers, or a committed change was lost")],
     evidence: "response(s) of the core after a change",
 };
 const ONE_CHANGE: Rule = Rule {
     sentence: "No two changes of policies get the same core version",
     anomalies: &["version-reused"],
-    cause: "two leaders assign versions, or a change is acknowledged before it is durable",
+    causes: &[Cause::Plain("two leaders assign versions, or a change is acknowledged before it is durable")],
     evidence: "later change(s)",
 };
 const WAITS: Rule = Rule {
     sentence: "A data node waits for the core version that a request needs",
     anomalies: &["version-not-reached"],
-    cause: "a data node answers at once, although it is behind the version asked for",
+    causes: &[Cause::Plain("a data node answers at once, although it is behind the version asked for")],
     evidence: "request(s) that needed a version",
 };
 const NEVER_BACK: Rule = Rule {
     sentence: "The version of a data node never decreases",
     anomalies: &["version-went-back"],
-    cause: "a data node serves a version that is not on its disk, and then restarts",
+    causes: &[Cause::AfterFault("a data node serves a version that is not on its disk, and then restarts")],
     evidence: "response(s) of data nodes after a change",
 };
 const CATCHES_UP: Rule = Rule {
     sentence: "A data node catches up with the core in the end",
     anomalies: &["never-caught-up"],
-    cause: "a data node stops following the core after a fault or a change of leader",
+    causes: &[Cause::AfterFault("a data node stops following the core after a fault or a change of leader")],
     evidence: "data node(s)",
 };
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 
 use crate::checking::report::{Report, answered};
@@ -19,7 +19,7 @@ const SUMS_MAX: usize = 100_000;
 const SUM: Rule = Rule {
     sentence: "In the end, a shared SKU's level is the sum of its movements",
     anomalies: &["wrong-total"],
-    cause: "a movement is lost, applied twice, or applied although it was refused",
+    causes: &[Cause::Plain("a movement is lost, applied twice, or applied although it was refused")],
     evidence: "movement(s)",
 };
 

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::checking::report::{Report, anomaly, ended_ns, left_out, node};
@@ -27,7 +27,7 @@ const WAITED_NS_MIN: u64 = 3_000_000_000;
 const AVAILABLE: Rule = Rule {
     sentence: "A warehouse accepts updates during a partition",
     anomalies: &["stopped-accepting"],
-    cause: "an update waits for another warehouse, or for a majority",
+    causes: &[Cause::Plain("an update waits for another warehouse, or for a majority")],
     evidence: "update(s) accepted during long partitions",
 };
 

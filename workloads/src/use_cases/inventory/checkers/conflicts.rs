@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation, Timeline};
 use serde::Deserialize;
 
@@ -23,13 +23,13 @@ const NAME: &str = "conflicts";
 const REPORTED: Rule = Rule {
     sentence: "Concurrent stock-takes are reported as a conflict",
     anomalies: &["conflict-missed"],
-    cause: "one stock-take replaces another without comparing their version vectors",
+    causes: &[Cause::Plain("one stock-take replaces another without comparing their version vectors")],
     evidence: "conflict(s)",
 };
 const ONLY_CONCURRENT: Rule = Rule {
     sentence: "Only concurrent stock-takes are reported as a conflict",
     anomalies: &["false-conflict", "invented-conflict"],
-    cause: "a conflict is recorded without comparing the version vectors",
+    causes: &[Cause::Plain("a conflict is recorded without comparing the version vectors")],
     evidence: "pair(s) of successive stock-takes",
 };
 

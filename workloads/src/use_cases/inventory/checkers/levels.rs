@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
 
@@ -26,43 +26,45 @@ const NAME: &str = "levels";
 const DURABLE: Rule = Rule {
     sentence: "Every acknowledged update reaches every warehouse",
     anomalies: &["lost-update"],
-    cause: "an update is acknowledged before it is on disk, or replication stops retrying",
+    causes: &[Cause::Plain("an update is acknowledged before it is on disk, or replication stops retrying")],
     evidence: "update(s) before a final read",
 };
 const APPLIED_ONCE: Rule = Rule {
     sentence: "A retried update is applied once",
     anomalies: &["applied-twice"],
-    cause: "the request id is not stored with the update, or not looked up",
+    causes: &[Cause::Plain("the request id is not stored with the update, or not looked up")],
     evidence: "update(s) acknowledged twice",
 };
 const OWN_NUMBER: Rule = Rule {
     sentence: "A warehouse gives each update its own number",
     anomalies: &["number-used-twice"],
-    cause: "the counter is not on disk when the update is acknowledged",
+    causes: &[Cause::Plain("the counter is not on disk when the update is acknowledged")],
     evidence: "update(s) after another",
 };
 const LEVEL: Rule = Rule {
     sentence: "The stock level matches the updates in its version vector",
     anomalies: &["wrong-level"],
-    cause: "a merge drops concurrent movements, or ignores the SKU's `rule`",
+    causes: &[Cause::Plain("a merge drops concurrent movements, or ignores the SKU's `rule`")],
     evidence: "read(s) after an update",
 };
 const ONE_STATE: Rule = Rule {
     sentence: "Equal version vectors mean equal stock levels and siblings",
     anomalies: &["one-vector-two-states"],
-    cause: "a merge depends on the order of arrival, or does not update the vector",
+    causes: &[Cause::Plain("a merge depends on the order of arrival, or does not update the vector")],
     evidence: "read(s) with a repeated vector",
 };
 const RESOLUTION: Rule = Rule {
     sentence: "A SKU's prefix determines which `rule` resolves its conflicts",
     anomalies: &["wrong-rule"],
-    cause: "the prefix `p` (for `priority`) is ignored, or the wrong warehouse gets priority",
+    causes: &[Cause::Plain(
+        "the prefix `p` (for `priority`) is ignored, or the wrong warehouse gets priority",
+    )],
     evidence: "read(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "A version vector counts only updates that may have succeeded",
     anomalies: &["unasked-update"],
-    cause: "a refused or retried request is applied, or numbers are skipped",
+    causes: &[Cause::Plain("a refused or retried request is applied, or numbers are skipped")],
     evidence: "read(s)",
 };
 

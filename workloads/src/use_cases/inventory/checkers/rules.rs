@@ -1,13 +1,13 @@
 //! The table of rules, with those of the general checkers in the terms of `inventory`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::{availability, conflicts, levels, sessions};
 
 const AGREEMENT: Rule = Rule {
     sentence: "In the end, all warehouses show the same stock",
     anomalies: &["divergence"],
-    cause: "replication gives up on a peer, or merging depends on the order",
+    causes: &[Cause::Plain("replication gives up on a peer, or merging depends on the order")],
     evidence: "updated SKU(s) in several warehouses",
 };
 

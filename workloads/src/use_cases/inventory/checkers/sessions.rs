@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
@@ -28,7 +28,7 @@ const REMEMBERS: Rule = Rule {
         "monotonic-writes",
         "writes-follow-reads",
     ],
-    cause: "updates are shown or acknowledged before they are on disk",
+    causes: &[Cause::Plain("updates are shown or acknowledged before they are on disk")],
     evidence: "response(s) after an update",
 };
 

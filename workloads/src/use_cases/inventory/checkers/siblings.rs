@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Cause, Rule};
 use ordeal_core::{Anomaly, Key, Operation};
 
 use super::updates::{Update, Updates};
@@ -14,19 +14,21 @@ use crate::use_cases::inventory::op::with_quantity;
 pub(super) const TRUE_SIBLING: Rule = Rule {
     sentence: "Every sibling matches a stock-take that may have succeeded",
     anomalies: &["invented-sibling"],
-    cause: "a refused stock-take is stored, a retry is stored as new, or a merge alters one",
+    causes: &[Cause::Plain(
+        "a refused stock-take is stored, a retry is stored as new, or a merge alters one",
+    )],
     evidence: "sibling(s)",
 };
 pub(super) const SIBLING_KEPT: Rule = Rule {
     sentence: "Only a warehouse that has seen a stock-take can replace it",
     anomalies: &["sibling-missing"],
-    cause: "a merge keeps only the later or the local stock-take, ignoring version vectors",
+    causes: &[Cause::Plain("a merge keeps only the later or the local stock-take, ignoring version vectors")],
     evidence: "read(s) after concurrent stock-takes",
 };
 pub(super) const SIBLING_REPLACED: Rule = Rule {
     sentence: "A new stock-take replaces all stock-takes known to its warehouse",
     anomalies: &["sibling-outlived"],
-    cause: "a merge keeps stock-takes that a newer one has superseded",
+    causes: &[Cause::Plain("a merge keeps stock-takes that a newer one has superseded")],
     evidence: "read(s) after successive stock-takes",
 };
 

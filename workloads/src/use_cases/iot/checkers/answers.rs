@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation, Verdict};
 
@@ -22,25 +22,28 @@ pub(in crate::use_cases::iot) const ANSWERS: Batch = Batch::new(NAME, check);
 const ONE_STATE: Rule = Rule {
     sentence: "Responses about a machine agree on its state after a transition",
     anomalies: &["conflicting-action"],
-    cause: "nodes apply different entries at one index, or apply an entry differently",
+    causes: &[Cause::Plain("nodes apply different entries at one index, or apply an entry differently")],
     evidence: "response(s) with a known index",
 };
 const SAME_RESPONSE: Rule = Rule {
     sentence: "An immediate retry returns the transition of the first attempt",
     anomalies: &["retry-answered-differently"],
-    cause: "request ids are not remembered in the replicated state",
+    causes: &[Cause::Plain("request ids are not remembered in the replicated state")],
     evidence: "request(s) answered twice",
 };
 const CURRENT: Rule = Rule {
     sentence: "Responses never go back to an outdated state of a machine",
     anomalies: &["stale-answer"],
-    cause: "a follower or a deposed leader answers, or a committed entry was lost",
+    causes: &[Cause::Plain("a follower or a deposed leader answers, or a committed entry was lost")],
     evidence: "response(s) after a transition",
 };
 const STAYS_DOWN: Rule = Rule {
     sentence: "A machine that has shut down stays down until it is reset",
     anomalies: &["shutdown-forgotten"],
-    cause: "a node that is behind answers, or the shutdown was lost in a failover",
+    causes: &[
+        Cause::Plain("a node that is behind answers"),
+        Cause::AfterFault("the shutdown was lost in a failover"),
+    ],
     evidence: "response(s) after a shutdown",
 };
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Finding, History, Operation, Verdict};
 
 use super::agreed::Agreed;
@@ -17,31 +17,31 @@ pub(in crate::use_cases::iot) const EVENT_STREAM: Batch = Batch::new(NAME, check
 const COMPLETE: Rule = Rule {
     sentence: "The stream has every change of state, without gaps",
     anomalies: &["event-gap"],
-    cause: "changes are not published while a node restarts or loads a snapshot",
+    causes: &[Cause::AfterFault("changes are not published while a node restarts or loads a snapshot")],
     evidence: "event(s) compared with the log",
 };
 const ONCE: Rule = Rule {
     sentence: "A consumer gets each event only once",
     anomalies: &["event-repeated"],
-    cause: "a page or a stream starts before the requested event number",
+    causes: &[Cause::Plain("a page or a stream starts before the requested event number")],
     evidence: "event(s)",
 };
 const IN_ORDER: Rule = Rule {
     sentence: "Events are in the order of the log",
     anomalies: &["event-disorder"],
-    cause: "events are numbered by arrival, or renumbered when the log is replayed",
+    causes: &[Cause::Plain("events are numbered by arrival, or renumbered when the log is replayed")],
     evidence: "event(s) after another",
 };
 const SAME_EVENT: Rule = Rule {
     sentence: "An event number always means the same event on all nodes",
     anomalies: &["event-fork"],
-    cause: "each node numbers events itself, or publishes them before the commit",
+    causes: &[Cause::Plain("each node numbers events itself, or publishes them before the commit")],
     evidence: "event(s) compared with another node",
 };
 const LOGGED: Rule = Rule {
     sentence: "Every event matches a transition in the log",
     anomalies: &["event-invented"],
-    cause: "an event is published for an entry that is not committed",
+    causes: &[Cause::Plain("an event is published for an entry that is not committed")],
     evidence: "event(s) compared with the log",
 };
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Machine;
 use ordeal_checkers::models::machine::{MachineAction, MachineCall, MachineState};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Model, Operation, Verdict};
 use serde_json::json;
 
@@ -26,61 +26,61 @@ pub(in crate::use_cases::iot) const TRANSITION_LOG: Batch = Batch::new(NAME, che
 const SAME_LOG: Rule = Rule {
     sentence: "All nodes have the same transition at each index",
     anomalies: &["log-fork"],
-    cause: "an entry is applied before it is committed, or applied differently",
+    causes: &[Cause::Plain("an entry is applied before it is committed, or applied differently")],
     evidence: "page(s) compared with another node",
 };
 const KEPT: Rule = Rule {
     sentence: "An acknowledged request is never lost from the log",
     anomalies: &["lost-transition"],
-    cause: "a request is acknowledged before a majority has it on disk",
+    causes: &[Cause::Plain("a request is acknowledged before a majority has it on disk")],
     evidence: "request(s) acknowledged before a strong read",
 };
 const ONCE: Rule = Rule {
     sentence: "A request is in the log only once",
     anomalies: &["applied-twice"],
-    cause: "request ids are not remembered, or are missing from snapshots",
+    causes: &[Cause::Plain("request ids are not remembered, or are missing from snapshots")],
     evidence: "transition(s)",
 };
 const SENT: Rule = Rule {
     sentence: "The log has only what was sent and not refused",
     anomalies: &["invented-transition"],
-    cause: "an entry that may still be committed is refused with `definite: true`",
+    causes: &[Cause::Plain("an entry that may still be committed is refused with `definite: true`")],
     evidence: "transition(s)",
 };
 const AS_ANSWERED: Rule = Rule {
     sentence: "A request's log entry matches its response",
     anomalies: &["contradicted-answer"],
-    cause: "a node responds before the commit, or with the result of another entry",
+    causes: &[Cause::Plain("a node responds before the commit, or with the result of another entry")],
     evidence: "acknowledged request(s) in the log",
 };
 const BY_THRESHOLDS: Rule = Rule {
     sentence: "A transition follows from the last state and the thresholds",
     anomalies: &["wrong-transition"],
-    cause: "the state machine uses a clock, or a snapshot restores a wrong state",
+    causes: &[Cause::Plain("the state machine uses a clock, or a snapshot restores a wrong state")],
     evidence: "transition(s)",
 };
 const IN_ORDER: Rule = Rule {
     sentence: "A page of the log has increasing indices within its range",
     anomalies: &["log-disorder"],
-    cause: "entries are not sorted by index, or `from` or `next` is off by one",
+    causes: &[Cause::Plain("entries are not sorted by index, or `from` or `next` is off by one")],
     evidence: "page(s) with transitions",
 };
 const NEVER_SHRINKS: Rule = Rule {
     sentence: "A node's log never shrinks, even across restarts",
     anomalies: &["log-shrunk"],
-    cause: "a node serves reads after a restart before it has replayed its log",
+    causes: &[Cause::AfterFault("a node serves reads after a restart before it has replayed its log")],
     evidence: "page(s) after another of the same node",
 };
 const CURRENT: Rule = Rule {
     sentence: "A strong read of the log sees every earlier transition",
     anomalies: &["stale-log"],
-    cause: "a node answers a strong read without asking the leader or a majority",
+    causes: &[Cause::Plain("a node answers a strong read without asking the leader or a majority")],
     evidence: "strong read(s) after a transition",
 };
 const SAME_END: Rule = Rule {
     sentence: "All nodes end with the same log",
     anomalies: &["unequal-end"],
-    cause: "a node that fell behind never catches up, or applies other entries",
+    causes: &[Cause::Plain("a node that fell behind never catches up, or applies other entries")],
     evidence: "final log(s)",
 };
 

@@ -25,7 +25,7 @@ use crate::use_cases::parts::serving::absences;
 const LATEST_STATE: Rule = Rule {
     sentence: "A machine's state follows from all earlier readings and resets",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "response(s) after a change of state",
 };
 const MACHINES: CheckerRules =

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, OperatorState, RunEvent};
 
 use crate::checking::report::{Report, anomaly, left_out};
@@ -17,7 +17,7 @@ pub(in crate::use_cases::iot) const FAILED_REPLAYS: Batch = Batch::new(NAME, che
 const REPORTED: Rule = Rule {
     sentence: "A node that cannot replay its log tells its operator",
     anomalies: &["damage-not-reported"],
-    cause: "a replay error is only logged, and the status still says `serving`",
+    causes: &[Cause::Plain("a replay error is only logged, and the status still says `serving`")],
     evidence: "damaged node(s)",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[REPORTED]);

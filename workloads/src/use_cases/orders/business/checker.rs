@@ -3,7 +3,7 @@
 //! An order must have the best promotion that preceded it, or a better one that may have.
 
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde::Deserialize;
@@ -25,13 +25,13 @@ const NAME: &str = "sales";
 const REJECTION: Rule = Rule {
     sentence: "An order is only rejected if the stock is too low",
     anomalies: &["wrong-outcome"],
-    cause: "a delivery is lost, or an order is subtracted twice",
+    causes: &[Cause::Plain("a delivery is lost, or an order is subtracted twice")],
     evidence: "order(s) with enough stock",
 };
 const COMPLETE: Rule = Rule {
     sentence: "Every accepted order is processed",
     anomalies: &["accepted-not-processed"],
-    cause: "buffered orders are only processed when another event arrives",
+    causes: &[Cause::Plain("buffered orders are only processed when another event arrives")],
     evidence: "processed order(s)",
 };
 

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 
@@ -24,19 +24,19 @@ const NAME: &str = "delays";
 const IN_TIME: Rule = Rule {
     sentence: "An order does not stay buffered after its window has passed",
     anomalies: &["overdue"],
-    cause: "the buffer loses the order, or is not drained when the watermark advances",
+    causes: &[Cause::Plain("the buffer loses the order, or is not drained when the watermark advances")],
     evidence: "read(s) of an order that was due",
 };
 const BOUNDED: Rule = Rule {
     sentence: "The buffer never exceeds its capacity",
     anomalies: &["buffer-over-capacity"],
-    cause: "the capacity check and the insertion are not atomic",
+    causes: &[Cause::Plain("the capacity check and the insertion are not atomic")],
     evidence: "response(s) of a full buffer",
 };
 const DRAINED: Rule = Rule {
     sentence: "In the end, the buffer is drained",
     anomalies: &["buffer-not-drained"],
-    cause: "event time does not advance while no event arrives",
+    causes: &[Cause::Plain("event time does not advance while no event arrives")],
     evidence: "node(s)",
 };
 

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
 use serde_json::json;
@@ -22,43 +22,45 @@ const NAME: &str = "outcomes";
 pub(in crate::use_cases::orders) const PRICE: Rule = Rule {
     sentence: "An order's price follows from the promotions processed before it",
     anomalies: &["wrong-price"],
-    cause: "a promotion applies at the wrong time, or prices are rounded per piece",
+    causes: &[Cause::Plain("a promotion applies at the wrong time, or prices are rounded per piece")],
     evidence: "confirmed order(s)",
 };
 pub(in crate::use_cases::orders) const NEVER_OVERSOLD: Rule = Rule {
     sentence: "No more is sold than is in stock",
     anomalies: &["oversold", "negative-stock"],
-    cause: "the stock check is missing, or is not atomic with the sale",
+    causes: &[Cause::Plain("the stock check is missing, or is not atomic with the sale")],
     evidence: "order(s) with too little stock",
 };
 const REJECTION: Rule = Rule {
     sentence: "Stock and dependencies decide whether an event is rejected",
     anomalies: &["wrong-outcome"],
-    cause: "`depends_on` is ignored, or the stock is read at the wrong point in the sequence",
+    causes: &[Cause::Plain(
+        "`depends_on` is ignored, or the stock is read at the wrong point in the sequence",
+    )],
     evidence: "processed event(s)",
 };
 pub(in crate::use_cases::orders) const LEVEL: Rule = Rule {
     sentence: "A stock level follows from the processed events",
     anomalies: &["wrong-level"],
-    cause: "an event is applied twice or never, or a refused event is applied",
+    causes: &[Cause::Plain("an event is applied twice or never, or a refused event is applied")],
     evidence: "read(s) of stock",
 };
 pub(in crate::use_cases::orders) const ORDER_READ: Rule = Rule {
     sentence: "A read of an order shows what became of it",
     anomalies: &["read-otherwise"],
-    cause: "a refused or late order is kept, or an outcome is shown before it is final",
+    causes: &[Cause::Plain("a refused or late order is kept, or an outcome is shown before it is final")],
     evidence: "read(s) of an order",
 };
 pub(in crate::use_cases::orders) const FORWARDS: Rule = Rule {
     sentence: "Reads of orders and stock show at least what earlier responses did",
     anomalies: &["went-back"],
-    cause: "an accepted event is not processed, or a node is behind or has lost it",
+    causes: &[Cause::Plain("an accepted event is not processed, or a node is behind or has lost it")],
     evidence: "later read(s)",
 };
 const OWN_RESPONSE: Rule = Rule {
     sentence: "A read is answered about the order or SKU that it asked for",
     anomalies: &["answered-otherwise"],
-    cause: "responses are mixed up, or a lookup uses the wrong key",
+    causes: &[Cause::Plain("responses are mixed up, or a lookup uses the wrong key")],
     evidence: "read(s)",
 };
 

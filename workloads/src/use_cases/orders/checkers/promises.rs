@@ -1,6 +1,6 @@
 //! Responses to events are final, and agree with the bounds of event time in `marks.rs`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, sorting};
 use serde_json::json;
 
@@ -15,25 +15,25 @@ const NAME: &str = "promises";
 const ONE_RESPONSE: Rule = Rule {
     sentence: "A retried event gets the same response",
     anomalies: &["answered-otherwise"],
-    cause: "a retry is decided again, or a node responds before its decision is durable",
+    causes: &[Cause::Plain("a retry is decided again, or a node responds before its decision is durable")],
     evidence: "repeated response(s)",
 };
 const ONLY_LATE: Rule = Rule {
     sentence: "Only an event at or before the watermark is late",
     anomalies: &["late-without-reason"],
-    cause: "lateness is not checked against the watermark that the response reports",
+    causes: &[Cause::Plain("lateness is not checked against the watermark that the response reports")],
     evidence: "event(s) after the watermark",
 };
 const NOT_LATE: Rule = Rule {
     sentence: "No event at or before the watermark is accepted",
     anomalies: &["accepted-too-late"],
-    cause: "the check for lateness is missing, or uses an old watermark",
+    causes: &[Cause::Plain("the check for lateness is missing, or uses an old watermark")],
     evidence: "late event(s)",
 };
 const WATERMARK: Rule = Rule {
     sentence: "The watermark never runs ahead of event time",
     anomalies: &["watermark-too-high"],
-    cause: "the watermark follows a clock or one source, or the idle timeout fires early",
+    causes: &[Cause::Plain("the watermark follows a clock or one source, or the idle timeout fires early")],
     evidence: "watermark(s)",
 };
 

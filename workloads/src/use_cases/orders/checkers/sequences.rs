@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::{Map, json};
 
@@ -22,49 +22,49 @@ const NAME: &str = "sequences";
 const IN_ORDER: Rule = Rule {
     sentence: "Events are processed by timestamp, after their dependencies",
     anomalies: &["out-of-order"],
-    cause: "a node does not wait for the watermark or `depends_on`, or breaks ties wrongly",
+    causes: &[Cause::Plain("a node does not wait for the watermark or `depends_on`, or breaks ties wrongly")],
     evidence: "event(s) that arrived out of order",
 };
 const SAME: Rule = Rule {
     sentence: "All nodes process the same events in the same order",
     anomalies: &["sequences-differ"],
-    cause: "the order depends on the node, or a restart loses its buffer",
+    causes: &[Cause::Plain("the order depends on the node"), Cause::AfterFault("a restart loses its buffer")],
     evidence: "event(s) read at a second node",
 };
 const STABLE: Rule = Rule {
     sentence: "A processed event keeps its position and its outcome",
     anomalies: &["sequence-changed"],
-    cause: "an event is shown before its outcome is durable, or a replay reorders events",
+    causes: &[Cause::Plain("an event is shown before its outcome is durable, or a replay reorders events")],
     evidence: "earlier read(s) of processed events",
 };
 const COMPLETE: Rule = Rule {
     sentence: "Every accepted event is processed",
     anomalies: &["accepted-not-processed"],
-    cause: "an event is accepted before it is durable, or the buffer drops it",
+    causes: &[Cause::Plain("an event is accepted before it is durable, or the buffer drops it")],
     evidence: "accepted event(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "An event is processed once, even if it is retried",
     anomalies: &["processed-twice"],
-    cause: "the ids of earlier events are not stored, or not looked up",
+    causes: &[Cause::Plain("the ids of earlier events are not stored, or not looked up")],
     evidence: "retried event(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "A refused or late event is never processed",
     anomalies: &["refused-yet-processed", "late-yet-processed"],
-    cause: "an event is buffered before the node decides whether to accept it",
+    causes: &[Cause::Plain("an event is buffered before the node decides whether to accept it")],
     evidence: "refused or late event(s)",
 };
 const AS_SENT: Rule = Rule {
     sentence: "An event is processed as it was sent",
     anomalies: &["unknown-event"],
-    cause: "a field is lost or changed when the event is stored",
+    causes: &[Cause::Plain("a field is lost or changed when the event is stored")],
     evidence: "processed event(s)",
 };
 const GAPLESS: Rule = Rule {
     sentence: "Positions in the sequence have no gaps",
     anomalies: &["sequence-gap"],
-    cause: "positions do not begin at 0, or a dropped event uses one up",
+    causes: &[Cause::Plain("positions do not begin at 0, or a dropped event uses one up")],
     evidence: "processed event(s)",
 };
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline,
     Topology, Workload, judge_operations, names,
@@ -19,7 +19,7 @@ use crate::checking::report::{Report, ended_ns, name_of, node};
 pub(crate) const WITHOUT_A_MINORITY: Rule = Rule {
     sentence: "Without a minority, the other nodes serve within `serve-ms`",
     anomalies: &["stopped-serving"],
-    cause: "a request waits for more nodes than a majority, or for a certain one",
+    causes: &[Cause::Plain("a request waits for more nodes than a majority, or for a certain one")],
     evidence: "fault(s) on a minority",
 };
 
@@ -28,7 +28,7 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(SERVING, &[]).with_opti
 pub(crate) const LEASE_EXPIRES: Rule = Rule {
     sentence: "The lease is free within `serve-ms` after an adjusting node is lost",
     anomalies: &["lease-not-taken-over"],
-    cause: "a lease never expires, or only its holder can release it",
+    causes: &[Cause::Plain("a lease never expires, or only its holder can release it")],
     evidence: "node(s) lost during an adjustment",
 };
 

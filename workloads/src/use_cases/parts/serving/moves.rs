@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Phase, Plan, Timeline,
@@ -21,7 +21,7 @@ use crate::checking::whole_history::Batch;
 const DURING_MOVES: Rule = Rule {
     sentence: "During a move, data that is not moving is served within `serve-ms`",
     anomalies: &["stopped-by-move"],
-    cause: "a move locks a whole node or the whole cluster, and not only its own data",
+    causes: &[Cause::Plain("a move locks a whole node or the whole cluster, and not only its own data")],
     evidence: "move(s) without a fault",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(SERVING, &[]).with_optional(&[DURING_MOVES]);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::{Asked, count};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
@@ -18,31 +18,31 @@ const NAME: &str = "feeds";
 const DURABLE: Rule = Rule {
     sentence: "An acknowledged goal is never lost",
     anomalies: &["lost-goal"],
-    cause: "paging skips an event, or a goal is acknowledged before it is on disk",
+    causes: &[Cause::Plain("paging skips an event, or a goal is acknowledged before it is on disk")],
     evidence: "acknowledged goal(s)",
 };
 const ONE_EVENT: Rule = Rule {
     sentence: "A goal becomes only one event",
     anomalies: &["repeated-goal"],
-    cause: "the request id is not stored with the event, or not looked up",
+    causes: &[Cause::Plain("the request id is not stored with the event, or not looked up")],
     evidence: "event(s)",
 };
 const IMMUTABLE: Rule = Rule {
     sentence: "An event keeps its place and its score",
     anomalies: &["event-changed", "misplaced-goal", "score-not-in-stream"],
-    cause: "an event's position is exposed before the event is on disk",
+    causes: &[Cause::Plain("an event's position is exposed before the event is on disk")],
     evidence: "event(s) shown again",
 };
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "The stream only has goals that were sent and not refused",
     anomalies: &["refused-goal", "unknown-goal"],
-    cause: "a goal gets a definite error although it may still be written",
+    causes: &[Cause::Plain("a goal gets a definite error although it may still be written")],
     evidence: "event(s)",
 };
 const GAPLESS: Rule = Rule {
     sentence: "Events are numbered without gaps",
     anomalies: &["event-gap"],
-    cause: "a failed write uses up a number, or `from` is off by one",
+    causes: &[Cause::Plain("a failed write uses up a number, or `from` is off by one")],
     evidence: "event(s)",
 };
 

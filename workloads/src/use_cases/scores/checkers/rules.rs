@@ -1,6 +1,6 @@
 //! The table of rules, with those of the general checkers in the terms of `scores`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::{feeds, hits, viewers};
 use crate::checking::responses;
@@ -9,7 +9,7 @@ const LINEARIZABLE: Rule = Rule { anomalies: &["nonlinearizable"], ..viewers::LA
 const AGREEMENT: Rule = Rule {
     sentence: "In the end, all nodes show the same scores and events",
     anomalies: &["divergence"],
-    cause: "a cache has missed an invalidation, and keeps its copy",
+    causes: &[Cause::Plain("a cache has missed an invalidation, and keeps its copy")],
     evidence: "written object(s) on several nodes",
 };
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 
 use super::{ObservedScore, responded, seen, which};
@@ -18,7 +18,10 @@ const NAME: &str = "viewers";
 pub(super) const LATEST: Rule = Rule {
     sentence: "Every node answers from the latest score",
     anomalies: &["stale-score", "score-went-back"],
-    cause: "a cache still serves the old score after a goal, or a crash lost the goal",
+    causes: &[
+        Cause::Plain("a cache still serves the old score after a goal"),
+        Cause::AfterFault("a crash lost the goal"),
+    ],
     evidence: "read(s) after a goal",
 };
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Effect, EventKind, Finding, History, Key, Operation, Remark, Timeline};
 use serde_json::Value;
 
@@ -20,31 +20,31 @@ const NAME: &str = "audit-feeds";
 const KEPT: Rule = Rule {
     sentence: "In the end, an acknowledged price is in a majority of the audit feeds",
     anomalies: &["lost-price", "price-in-minority"],
-    cause: "a price is acknowledged before a majority of price nodes has it on disk",
+    causes: &[Cause::Plain("a price is acknowledged before a majority of price nodes has it on disk")],
     evidence: "acknowledged price(s)",
 };
 const FENCED: Rule = Rule {
     sentence: "The tokens in an audit feed never decrease",
     anomalies: &["token-decreased"],
-    cause: "a replica accepts a price without comparing its token with the newest one",
+    causes: &[Cause::Plain("a replica accepts a price without comparing its token with the newest one")],
     evidence: "change(s) of the token in a feed",
 };
 const SENT: Rule = Rule {
     sentence: "An audit feed has only prices and tokens that were sent",
     anomalies: &["invented-price"],
-    cause: "a price is recorded under a different token than its request had",
+    causes: &[Cause::Plain("a price is recorded under a different token than its request had")],
     evidence: "audited price(s)",
 };
 const NOT_REFUSED: Rule = Rule {
     sentence: "A refused update is in no audit feed",
     anomalies: &["refused-yet-audited"],
-    cause: "an update gets a definite error although some replica has accepted it",
+    causes: &[Cause::Plain("an update gets a definite error although some replica has accepted it")],
     evidence: "refused update(s)",
 };
 const ONCE: Rule = Rule {
     sentence: "A price is in an audit feed only once",
     anomalies: &["doubled-price"],
-    cause: "a retry, or a price that a new holder sends again, is recorded twice",
+    causes: &[Cause::Plain("a retry, or a price that a new holder sends again, is recorded twice")],
     evidence: "audited price(s)",
 };
 

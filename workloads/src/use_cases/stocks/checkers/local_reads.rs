@@ -1,7 +1,7 @@
 //! Local reads return prices that were written, and none that is older than the system promises.
 
 use ordeal_checkers::Staleness;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History};
 
 use super::{prices, register_names};
@@ -10,13 +10,13 @@ use crate::checking::report::left_out;
 const WRITTEN: Rule = Rule {
     sentence: "A local read shows only what was sent and not refused",
     anomalies: &["unwritten-value", "resurrected-value", "read-from-the-future"],
-    cause: "a node keeps a price although the update got a definite error",
+    causes: &[Cause::Plain("a node keeps a price although the update got a definite error")],
     evidence: "local read(s)",
 };
 const FRESH: Rule = Rule {
     sentence: "A local read is at most `staleness-ms` behind",
     anomalies: &["stale-too-long", "not-in-time"],
-    cause: "a node that is cut off or was paused goes on serving its copy",
+    causes: &[Cause::AfterFault("a node that is cut off or was paused goes on serving its copy")],
     evidence: "local read(s) that long after an update",
 };
 

@@ -1,6 +1,6 @@
 //! The tables of rules, with those of the general checkers in the terms of `stocks`.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
 use super::{audit, local_reads, takeover, tenure, tokens};
 use crate::checking::responses;
@@ -8,13 +8,13 @@ use crate::checking::responses;
 const LATEST_PRICE: Rule = Rule {
     sentence: "A strong read sees the latest price",
     anomalies: &["nonlinearizable"],
-    cause: "",
+    causes: &[],
     evidence: "read(s) after an update",
 };
 /// The business core has neither holders nor local reads.
 const LATEST_CORE_PRICE: Rule = Rule {
     sentence: "A read sees the latest price",
-    cause: "a node answers from old state, or an update is lost or applied again",
+    causes: &[Cause::Plain("a node answers from old state, or an update is lost or applied again")],
     ..LATEST_PRICE
 };
 

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by;
 use ordeal_core::{
     Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Remark, Timeline,
@@ -28,7 +28,7 @@ const NAME: &str = "takeover";
 const IN_TIME: Rule = Rule {
     sentence: "Another node takes over in time when a holder is down",
     anomalies: &["no-takeover"],
-    cause: "a lease never expires, or no other node tries to get a free one",
+    causes: &[Cause::Plain("a lease never expires, or no other node tries to get a free one")],
     evidence: "takeover(s)",
 };
 

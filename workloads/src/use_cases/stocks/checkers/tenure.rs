@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Timeline};
 
 use super::acts::{Act, act};
@@ -22,7 +22,7 @@ const LOST_MIN: usize = 3;
 const KEPT: Rule = Rule {
     sentence: "Without faults, a holder keeps its lease",
     anomalies: &["lease-not-kept"],
-    cause: "a holder does not renew automatically, or a lease is granted while still held",
+    causes: &[Cause::Plain("a holder does not renew automatically, or a lease is granted while still held")],
     evidence: "renewed lease(s)",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT]);

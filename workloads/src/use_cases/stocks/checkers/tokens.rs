@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{EventKind, Finding, History, HttpStatus, Key, Operation, names};
 
@@ -22,37 +22,43 @@ pub(in super::super) const FENCING_TOKENS: Batch = Batch::new(NAME, check);
 const FENCED: Rule = Rule {
     sentence: "No new update with an outdated fencing token is acknowledged",
     anomalies: &["older-token-accepted"],
-    cause: "a holder trusts its own lease, and the replicas do not check the token",
+    causes: &[Cause::Plain("a holder trusts its own lease, and the replicas do not check the token")],
     evidence: "update(s) with an outdated token",
 };
 const CURRENT_HOLDER: Rule = Rule {
     sentence: "A strong read is only answered under the newest lease",
     anomalies: &["older-holder-served"],
-    cause: "a holder that was paused or cut off assumes that its lease is still valid",
+    causes: &[Cause::AfterFault("a holder that was paused or cut off assumes that its lease is still valid")],
     evidence: "strong read(s) after a new lease",
 };
 const NOT_RENEWED: Rule = Rule {
     sentence: "An outdated token cannot renew a lease",
     anomalies: &["lost-lease-renewed"],
-    cause: "a renewal does not compare its token with that of the current lease",
+    causes: &[Cause::Plain("a renewal does not compare its token with that of the current lease")],
     evidence: "renewal(s) with an outdated token",
 };
 const CURRENT_LEASE: Rule = Rule {
     sentence: "A lookup never shows an older lease than one already used",
     anomalies: &["older-lease-shown"],
-    cause: "a coordinator that is behind answers, or a grant was lost in a restart",
+    causes: &[
+        Cause::Plain("a coordinator that is behind answers"),
+        Cause::AfterFault("a grant was lost in a restart"),
+    ],
     evidence: "lookup(s) after a new lease",
 };
 const GROWING: Rule = Rule {
     sentence: "A later lease never has a lower token",
     anomalies: &["token-not-growing"],
-    cause: "the counter of tokens is not durable, or an old lease is returned again",
+    causes: &[Cause::Plain("the counter of tokens is not durable, or an old lease is returned again")],
     evidence: "acquisition(s) after a new lease",
 };
 const ONE_HOLDER: Rule = Rule {
     sentence: "A token belongs to one node",
     anomalies: &["token-of-two"],
-    cause: "two coordinators grant a token, or it is granted again after a restart",
+    causes: &[
+        Cause::Plain("two coordinators grant a token"),
+        Cause::AfterFault("it is granted again after a restart"),
+    ],
     evidence: "later lease(s)",
 };
 

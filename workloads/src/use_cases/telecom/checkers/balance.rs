@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::Value;
@@ -33,7 +33,7 @@ const UNSERVED_MAX: f64 = 0.05;
 const BALANCED: Rule = Rule {
     sentence: "In the end, the load is balanced",
     anomalies: &["uneven-load"],
-    cause: "hot shards are not split and moved, or an unfinished move blocks the next",
+    causes: &[Cause::Plain("hot shards are not split and moved, or an unfinished move blocks the next")],
     evidence: "read(s)",
 };
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
 use ordeal_checkers::format::{count, seconds};
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 
@@ -24,13 +24,13 @@ const NAME: &str = "leftovers";
 const SERVED: Rule = Rule {
     sentence: "In the end, every customer is served",
     anomalies: &["customer-unreachable"],
-    cause: "a shard stays frozen, or its data is deleted before the copy is durable",
+    causes: &[Cause::Plain("a shard stays frozen, or its data is deleted before the copy is durable")],
     evidence: "customer(s)",
 };
 const TIDY: Rule = Rule {
     sentence: "In the end, the nodes' shards match the routing table",
     anomalies: &["orphan-shard", "leftover-copy"],
-    cause: "an interrupted split or move is neither completed nor rolled back",
+    causes: &[Cause::Plain("an interrupted split or move is neither completed nor rolled back")],
     evidence: "report(s) of the load",
 };
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::By;
@@ -17,13 +17,13 @@ const NAME: &str = "owners";
 const ONE_OWNER: Rule = Rule {
     sentence: "Only one node serves a shard in an epoch",
     anomalies: &["two-owners"],
-    cause: "a shard changes its owner or its range without a new epoch",
+    causes: &[Cause::Plain("a shard changes its owner or its range without a new epoch")],
     evidence: "later response(s) in an epoch",
 };
 const FENCED: Rule = Rule {
     sentence: "Responses for a customer never go back to an older shard epoch",
     anomalies: &["old-epoch-served"],
-    cause: "the old owner still serves a shard after the new one has begun",
+    causes: &[Cause::Plain("the old owner still serves a shard after the new one has begun")],
     evidence: "response(s) after a new epoch",
 };
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 
@@ -17,25 +17,28 @@ const NAME: &str = "records";
 pub(super) const DURABLE: Rule = Rule {
     sentence: "A customer's record keeps all acknowledged phone calls, in one order",
     anomalies: &["lost-call"],
-    cause: "a restart or a move loses a call, or a retry changes the order",
+    causes: &[
+        Cause::AfterFault("a restart or a move loses a call"),
+        Cause::Plain("a retry changes the order"),
+    ],
     evidence: "read(s) after a call",
 };
 const ONCE: Rule = Rule {
     sentence: "A phone call is recorded once, even if its request is retried",
     anomalies: &["call-recorded-twice", "retry-done-again"],
-    cause: "a retry gets a new id, or ids are not stored and moved with the calls",
+    causes: &[Cause::Plain("a retry gets a new id, or ids are not stored and moved with the calls")],
     evidence: "repeated request(s)",
 };
 const ONLY_ACCEPTED: Rule = Rule {
     sentence: "A customer only has calls that were sent and not refused",
     anomalies: &["unasked-call"],
-    cause: "a call gets a definite error although it may still be recorded",
+    causes: &[Cause::Plain("a call gets a definite error although it may still be recorded")],
     evidence: "read(s)",
 };
 const TOTALS: Rule = Rule {
     sentence: "A customer's balance, tariff plan and version match their phone calls",
     anomalies: &["wrong-record"],
-    cause: "a call is billed twice, or totals and calls are not updated atomically",
+    causes: &[Cause::Plain("a call is billed twice, or totals and calls are not updated atomically")],
     evidence: "read(s)",
 };
 

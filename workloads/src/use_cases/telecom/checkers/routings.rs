@@ -1,7 +1,7 @@
 //! Every routing table covers all customers, and is at least as new as any epoch that a client had received before.
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 
@@ -18,13 +18,13 @@ const NAME: &str = "routing";
 const COVERED: Rule = Rule {
     sentence: "The routing table has each customer in exactly one shard",
     anomalies: &["customers-without-owner", "customers-with-two-owners"],
-    cause: "a split does not replace the old range by the new ones in one step",
+    causes: &[Cause::Plain("a split does not replace the old range by the new ones in one step")],
     evidence: "routing table(s)",
 };
 const CURRENT: Rule = Rule {
     sentence: "The routing table never goes back to an older epoch",
     anomalies: &["routing-went-back"],
-    cause: "a node answers from its own copy of the table, without asking the leader",
+    causes: &[Cause::Plain("a node answers from its own copy of the table, without asking the leader")],
     evidence: "routing table(s) after a new epoch",
 };
 

@@ -1,6 +1,6 @@
 //! The rule for requests that were answered as pending. The whole contract and the business core check it differently.
 
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Cause, Rule};
 use ordeal_core::{Effect, Finding, History};
 
 use crate::use_cases::parts::reasons::has_injected;
@@ -8,7 +8,10 @@ use crate::use_cases::parts::reasons::has_injected;
 pub(super) const COMPLETED: Rule = Rule {
     sentence: "A request that was answered with 202 is completed in the end",
     anomalies: &["accepted-then-forgotten"],
-    cause: "the work on pending requests has stopped, or is not resumed after a restart",
+    causes: &[
+        Cause::Plain("the work on pending requests has stopped"),
+        Cause::AfterFault("is not resumed after a restart"),
+    ],
     evidence: "accepted request(s)",
 };
 

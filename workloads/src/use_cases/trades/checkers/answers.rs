@@ -1,7 +1,7 @@
 //! Every client gets the response to its own request, with the same correlation id and details.
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 use serde::Deserialize;
 
@@ -18,7 +18,7 @@ pub(in crate::use_cases::trades) const ANSWERS: Batch = Batch::new(NAME, check);
 const OWN_RESPONSE: Rule = Rule {
     sentence: "Each client gets the response to its own request",
     anomalies: &["swapped-reply"],
-    cause: "a reply goes to the wrong waiting request, or a reused id gets no 409",
+    causes: &[Cause::Plain("a reply goes to the wrong waiting request, or a reused id gets no 409")],
     evidence: "response(s)",
 };
 

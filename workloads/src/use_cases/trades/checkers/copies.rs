@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, Finding, History, Key, Operation, Verdict};
 
 use super::super::Details;
@@ -23,25 +23,31 @@ const SETTLEMENT: &str = "settlement";
 const MAJORITY: Rule = Rule {
     sentence: "A confirmed trade has the votes of a majority",
     anomalies: &["confirmed-without-majority"],
-    cause: "a vote is counted twice, counted for different trade details, or lost on restart",
+    causes: &[
+        Cause::Plain("a vote is counted twice, counted for different trade details"),
+        Cause::AfterFault("lost on restart"),
+    ],
     evidence: "confirmed trade(s)",
 };
 const HIGH_WATER_MARK: Rule = Rule {
     sentence: "A settlement waits for every settlement node",
     anomalies: &["settled-below-high-water-mark"],
-    cause: "a node's confirmation is not awaited, or is lost in a restart",
+    causes: &[
+        Cause::Plain("a node's confirmation is not awaited"),
+        Cause::AfterFault("is lost in a restart"),
+    ],
     evidence: "settled trade(s)",
 };
 const ONE_DECISION: Rule = Rule {
     sentence: "All copies of a trade have the same decision",
     anomalies: &["copies-disagree"],
-    cause: "a node decides without enough votes, or votes twice on one trade",
+    causes: &[Cause::Plain("a node decides without enough votes, or votes twice on one trade")],
     evidence: "decided trade(s)",
 };
 const EVERYWHERE: Rule = Rule {
     sentence: "Every node ends up with each confirmed trade and its details",
     anomalies: &["confirmed-trade-missing"],
-    cause: "a node that missed the decision never catches up, or overwrites it",
+    causes: &[Cause::Plain("a node that missed the decision never catches up, or overwrites it")],
     evidence: "confirmed trade(s)",
 };
 

@@ -2,7 +2,7 @@
 //!
 //! The status `pending` in the response to a submission or a settlement only means that the request was accepted.
 
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::super::Details;
@@ -18,25 +18,28 @@ pub(in crate::use_cases::trades) const DECISIONS: Batch = Batch::new(NAME, check
 const ONE_DECISION: Rule = Rule {
     sentence: "Clients are never told that one trade is both confirmed and rejected",
     anomalies: &["confirmed-and-rejected"],
-    cause: "a trade is rejected while another node can still confirm it",
+    causes: &[Cause::Plain("a trade is rejected while another node can still confirm it")],
     evidence: "trade(s) with several decided responses",
 };
 const ONE_SET_OF_DETAILS: Rule = Rule {
     sentence: "Clients are told one set of details for a confirmed trade",
     anomalies: &["two-details-confirmed"],
-    cause: "two submissions of one id both win, or the first one was forgotten",
+    causes: &[Cause::Plain("two submissions of one id both win, or the first one was forgotten")],
     evidence: "contested trade(s)",
 };
 const SUBMITTED: Rule = Rule {
     sentence: "Only a submission that was sent and not refused is confirmed",
     anomalies: &["confirmed-unasked"],
-    cause: "a request that may still succeed gets a 4xx or `definite: true`, not 202",
+    causes: &[Cause::Plain("a request that may still succeed gets a 4xx or `definite: true`, not 202")],
     evidence: "confirmed trade(s)",
 };
 const NEVER_REVOKED: Rule = Rule {
     sentence: "A read sees every earlier decision and settlement",
     anomalies: &["went-back"],
-    cause: "a node answers from a copy that is behind, or lost the trade in a restart",
+    causes: &[
+        Cause::Plain("a node answers from a copy that is behind"),
+        Cause::AfterFault("lost the trade in a restart"),
+    ],
     evidence: "read(s) after a decision",
 };
 

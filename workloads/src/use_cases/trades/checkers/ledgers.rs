@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::count;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict};
 
 use super::super::answers::{Booking, Copies, Ledger, Status};
@@ -19,25 +19,31 @@ const NAME: &str = "ledgers";
 pub(super) const EXECUTED: Rule = Rule {
     sentence: "A node's ledger has every trade that the node has as confirmed",
     anomalies: &["not-executed"],
-    cause: "a node learns of a trade late and skips it, or crashes before booking it",
+    causes: &[
+        Cause::Plain("a node learns of a trade late and skips it"),
+        Cause::AfterFault("crashes before booking it"),
+    ],
     evidence: "booking(s)",
 };
 pub(super) const EXECUTED_ONCE: Rule = Rule {
     sentence: "A trade is executed only once",
     anomalies: &["executed-twice"],
-    cause: "a retry, or a repeated message between nodes, is booked again",
+    causes: &[Cause::Plain("a retry, or a repeated message between nodes, is booked again")],
     evidence: "booking(s)",
 };
 pub(super) const AS_CONFIRMED: Rule = Rule {
     sentence: "A node's ledger has only what the node has as confirmed",
     anomalies: &["executed-otherwise"],
-    cause: "a trade is booked before it is decided, or its details are replaced later",
+    causes: &[Cause::Plain("a trade is booked before it is decided, or its details are replaced later")],
     evidence: "booking(s)",
 };
 pub(super) const POSITIONS: Rule = Rule {
     sentence: "A position is the sum of its counterparty's bookings",
     anomalies: &["wrong-position"],
-    cause: "a position is not updated atomically with its booking, or is lost on restart",
+    causes: &[
+        Cause::Plain("a position is not updated atomically with its booking"),
+        Cause::AfterFault("is lost on restart"),
+    ],
     evidence: "booking(s)",
 };
 

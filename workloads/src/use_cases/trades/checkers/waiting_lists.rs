@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::Phases;
-use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Operation, Timeline, Verdict};
 
 use super::super::answers::WaitingList;
@@ -21,19 +21,19 @@ pub(in crate::use_cases::trades) const WAITING_LISTS: Batch = Batch::new(NAME, c
 const EXPIRES: Rule = Rule {
     sentence: "No request waits longer than `expiry_ms`",
     anomalies: &["entry-too-old"],
-    cause: "a waiting-list entry has no timer, or stays after its request was answered",
+    causes: &[Cause::Plain("a waiting-list entry has no timer, or stays after its request was answered")],
     evidence: "waiting list(s) read after an expiry",
 };
 const EMPTY_AT_END: Rule = Rule {
     sentence: "The waiting lists are empty in the end",
     anomalies: &["entry-leaked"],
-    cause: "an entry is not removed when its request expires or its client leaves",
+    causes: &[Cause::Plain("an entry is not removed when its request expires or its client leaves")],
     evidence: "final waiting list(s)",
 };
 const REQUESTED: Rule = Rule {
     sentence: "A waiting list has only trades from clients' requests",
     anomalies: &["invented-entry"],
-    cause: "an entry has an internal id instead of the client's `correlation_id`",
+    causes: &[Cause::Plain("an entry has an internal id instead of the client's `correlation_id`")],
     evidence: "waiting request(s)",
 };
 
