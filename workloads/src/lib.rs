@@ -95,7 +95,6 @@ pub use checking::probes::NAME as PROBES;
 pub use checking::unraced::of_drawn_writes as unraced_writes;
 pub use custom::program::Program;
 pub use custom::saved::is_decided;
-pub use http::reply::breaks_contract;
 pub use http::service::{BadHeader, Service};
 pub use load::read_back::{FinalRead, ReadBack};
 pub use load::typed_op::NotMine;

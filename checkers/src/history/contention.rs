@@ -1,16 +1,14 @@
 //! Attempts on a lock that another client held: only they can show that it admits two holders.
 
-use ordeal_core::{CLIENT_ERROR, EventKind, HttpStatus, NOT_SENT, Operation};
+use ordeal_core::{ErrorKind, Event, EventKind, HttpStatus, Operation};
 
 /// Whether an acquisition was granted or refused, as far as its error tells. An outage refuses nothing.
 pub(crate) fn is_decided(acquire: &Operation<'_>) -> bool {
-    let is_outage = |error: &str| {
-        error.starts_with(NOT_SENT)
-            || error.starts_with(CLIENT_ERROR)
-            || HttpStatus::of_error(error).is_some_and(|HttpStatus(status)| status >= 500)
-    };
-    acquire.kind() != EventKind::Info
-        && !acquire.complete.and_then(|end| end.error.as_deref()).is_some_and(is_outage)
+    let error = acquire.complete.map_or(ErrorKind::Other, Event::error_kind);
+    let is_outage = error == ErrorKind::NotSent
+        || error.is_client_error()
+        || error.status().is_some_and(|HttpStatus(status)| status >= 500);
+    acquire.kind() != EventKind::Info && !is_outage
 }
 
 /// A period in which a client held a lock, or tried to get it.

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    CLIENT_ERROR, Checker, EarlyAnomaly, ErrorCount, Event, EventKind, Finding, HttpStatus, Intake,
-    Operation, Phase, Phases, Verdict, finding_names,
+    Checker, EarlyAnomaly, ErrorCount, ErrorKind, Event, EventKind, Finding, HttpStatus, Intake, Operation,
+    Phase, Phases, Verdict, finding_names,
 };
 use serde_json::{Value, json};
 
@@ -195,7 +195,7 @@ impl OutcomeTallies {
     fn not_understood(&self) -> Option<String> {
         let errors =
             self.errors.iter().flat_map(|(f, errors)| errors.iter().map(move |(error, n)| (f, error, *n)));
-        let errors = errors.filter(|(_, error, _)| error.starts_with(CLIENT_ERROR));
+        let errors = errors.filter(|(_, error, _)| ErrorKind::of(error).is_client_error());
         let answers = count(errors.clone().map(|(.., n)| n as usize).sum(), "answer");
         let (f, error, _) = errors.max_by_key(|(.., n)| *n)?;
         let error = cut(error, QUOTED_CHARS);
@@ -256,7 +256,7 @@ fn error_of<'h>(op: &Operation<'h>) -> &'h str {
 fn commonest(errors: &BTreeMap<String, u64>) -> String {
     let most = errors.iter().max_by_key(|(error, count)| (**count, std::cmp::Reverse(*error)));
     let Some((error, count)) = most else { return String::new() };
-    let remedy = match HttpStatus::of_error(error) {
+    let remedy = match ErrorKind::of(error).status() {
         Some(HttpStatus(401 | 403)) => format!("; {}", HttpStatus::UNAUTHORIZED_REMEDY),
         _ => String::new(),
     };

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    Ask, Client, Event, EventKind, Generator, HarnessEvent, History, Key, Next, Op, Outcome, Phase, Plan,
-    Process, Verdict, Workload, names,
+    Ask, Client, ErrorKind, Event, EventKind, Generator, HarnessEvent, History, Key, Next, Op, OpError,
+    Outcome, Phase, Plan, Process, Verdict, Workload, names,
 };
 use ordeal_engine::error::{Error, Result};
 use ordeal_runner::send_again;
@@ -232,15 +232,16 @@ impl Attempt<'_> {
         let asked = Instant::now();
         let timeout = Duration::from_millis(self.tryout.plan.op_timeout_ms);
         let answered = ordeal_runner::answer(&mut **client, &op, timeout).await;
-        let outcome = answered.unwrap_or_else(|| Outcome::Info(format!("no answer within {timeout:?}")));
+        let outcome = answered
+            .unwrap_or_else(|| Outcome::Info(OpError::new(ErrorKind::Timeout, format!("{timeout:?}"))));
         let output = if let Outcome::Ok(value) = &outcome { Some(value) } else { None };
         let request = ordeal_judge::request(self.tryout.workload.name(), &invocation, output);
         let completion = match outcome.clone() {
             Outcome::Ok(value) => Event { kind: EventKind::Ok, value, ..invocation },
-            Outcome::Fail(why) => Event { kind: EventKind::Fail, error: Some(why), ..invocation },
+            Outcome::Fail(why) => Event { kind: EventKind::Fail, error: Some(why.text), ..invocation },
             Outcome::Info(why) => {
                 self.clients[worker] = (self.clients[worker].0 + self.clients.len() as u64, None);
-                Event { kind: EventKind::Info, error: Some(why), ..invocation }
+                Event { kind: EventKind::Info, error: Some(why.text), ..invocation }
             }
         };
         if completion.kind == EventKind::Ok && self.may_be_repeated(&op) {

@@ -225,8 +225,8 @@ impl Context {
         let node = node.map(names::node);
         Ok(match outcome {
             Outcome::Ok(value) => json!({ "type": "ok", "value": value, "node": node }),
-            Outcome::Fail(why) => json!({ "type": "fail", "error": why, "node": node }),
-            Outcome::Info(why) => json!({ "type": "info", "error": why, "node": node }),
+            Outcome::Fail(why) => json!({ "type": "fail", "error": why.text, "node": node }),
+            Outcome::Info(why) => json!({ "type": "info", "error": why.text, "node": node }),
         })
     }
 

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 
-use super::{HttpStatus, NO_ANSWER, NOT_SENT};
-use crate::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Role, Topology};
+use super::HttpStatus;
+use crate::{ErrorKind, Event, EventKind, Role, Topology};
 
 /// Which requests a system must keep serving, and when.
 #[derive(Clone, Debug)]
@@ -76,16 +76,16 @@ impl AvailabilityRequirement {
         if completion.kind == EventKind::Ok {
             return Some((self.is_done)(&completion.value));
         }
-        let error = completion.error.as_deref().unwrap_or_default();
-        let begins_with = |prefixes: [&str; 2]| prefixes.iter().any(|prefix| error.starts_with(prefix));
-        let may_be_refusal = completion.kind == EventKind::Fail && !begins_with([NO_ANSWER, NOT_SENT]);
-        match HttpStatus::of_error(error) {
+        let error = completion.error_kind();
+        let may_be_refusal =
+            completion.kind == EventKind::Fail && !matches!(error, ErrorKind::Timeout | ErrorKind::NotSent);
+        match error.status() {
             _ if may_be_refusal && self.conditional.contains(&&*completion.f) => None,
-            _ if self.is_derived && begins_with([CLIENT_ERROR, CLIENT_EXITED]) => None,
+            _ if self.is_derived && error.is_of_client() => None,
             Some(HttpStatus(408 | 429)) => Some(false),
             Some(HttpStatus(400..=499 | 501)) => None,
             // A response that the client could not parse may have been a success.
-            _ => Some(error.starts_with(CLIENT_ERROR)),
+            _ => Some(error.is_client_error()),
         }
     }
 }

@@ -1,16 +1,8 @@
-//! The HTTP status in the error of an operation, which an [`Outcome`](crate::Outcome) and a history only hold as text.
+//! The HTTP status in the error of an operation.
 
 use std::fmt;
 
-const PREFIX: &str = "HTTP ";
-/// How the error of a request begins of which no byte was sent.
-pub const NOT_SENT: &str = "not sent: ";
-/// How the error of a request begins whose connection ended without a whole response.
-pub const CLOSED: &str = "no answer: ";
-/// How the error of an operation that timed out begins.
-pub const NO_ANSWER: &str = "no answer within";
-
-/// The status with which an error begins if a server answered: `HTTP 404`. Only this type writes and reads that form.
+/// The status with which a server has answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HttpStatus(pub u16);
 
@@ -19,11 +11,6 @@ impl HttpStatus {
     pub const NOT_IMPLEMENTED: HttpStatus = HttpStatus(501);
     /// What to do about 401 and 403.
     pub const UNAUTHORIZED_REMEDY: &str = "to send credentials, set `headers` in the manifest";
-
-    /// The status at the beginning of an error.
-    pub fn of_error(error: &str) -> Option<Self> {
-        error.strip_prefix(PREFIX)?.get(..3)?.parse().ok().map(HttpStatus)
-    }
 
     /// Whether the server may not know the request's route or form.
     pub fn suggests_unknown_request(self) -> bool {
@@ -38,20 +25,6 @@ impl HttpStatus {
 
 impl fmt::Display for HttpStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PREFIX}{}", self.0)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_status_is_only_read_at_the_beginning() {
-        assert_eq!(
-            HttpStatus::of_error(&format!("{}, body cut off", HttpStatus(404))),
-            Some(HttpStatus(404))
-        );
-        assert_eq!(HttpStatus::of_error("the proxy got HTTP 404"), None);
+        write!(f, "HTTP {}", self.0)
     }
 }

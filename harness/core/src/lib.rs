@@ -48,6 +48,7 @@ pub mod null;
 mod numbers;
 mod obligations;
 mod op;
+mod op_error;
 mod operator_status;
 mod pace;
 mod pages;
@@ -103,7 +104,7 @@ pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, Remark, RunFac
 pub use generator::{Ask, EachThread, Focus, Generator, Limit, Mix, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
-pub use http_status::{CLOSED, HttpStatus, NO_ANSWER, NOT_SENT};
+pub use http_status::HttpStatus;
 pub use injection::{InjectionId, Lock, Probe};
 pub use lines::Lines;
 pub use link::switch::{
@@ -121,7 +122,8 @@ pub use nodes::{
 };
 pub use numbers::thousands;
 pub use obligations::Obligation;
-pub use op::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
+pub use op::{Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
+pub use op_error::{ErrorKind, OpError};
 pub use operator_status::{OperatorState, OperatorStatus};
 pub use pace::Condition;
 pub use pages::{begin_page, watch_pages};

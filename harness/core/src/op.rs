@@ -10,6 +10,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::OpError;
+
 /// The process name of the harness's own events, such as faults and phases.
 pub const NEMESIS: &str = "nemesis";
 
@@ -57,16 +59,10 @@ pub enum Outcome {
     /// It took effect and returned this result.
     Ok(Value),
     /// It certainly did not take effect, for this reason.
-    Fail(String),
+    Fail(OpError),
     /// Unknown, for this reason: it may have taken effect, may still do so, or may never.
-    Info(String),
+    Info(OpError),
 }
-
-/// Prefix of an operation's error if the client, or an adapter in front of the system, is at fault. Retrying such an
-/// operation is pointless.
-pub const CLIENT_ERROR: &str = "client error";
-/// How the error of an operation begins if its client's program exited, which a fault may explain.
-pub const CLIENT_EXITED: &str = "client exited";
 
 /// The process that an event belongs to: a numbered client, or the harness.
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -9,8 +9,8 @@ use ordeal_checkers::at_time;
 use ordeal_checkers::format::quoted;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
-    Anomaly, CLIENT_ERROR, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase,
-    Phases, Promise, Settings, Timeline, Verdict,
+    Anomaly, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Operation, Phase, Phases,
+    Promise, Settings, Timeline, Verdict,
 };
 
 use crate::checking::streaming;
@@ -121,7 +121,7 @@ impl Intake for Outcomes {
         let error = end.error.as_deref().unwrap_or("no reason");
         if end.kind == EventKind::Ok {
             node.successes_ns.push(end.time);
-        } else if !error.starts_with(CLIENT_ERROR) {
+        } else if !end.error_kind().is_client_error() {
             node.failures.push(Failure {
                 from_ns: op.invoke.time,
                 to_ns: end.time,

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::format::{count, cut, seconds};
 use ordeal_checkers::series::Instants;
-use ordeal_core::{CLIENT_EXITED, Effect, Event, EventKind, Finding, Intake, Operation, Timeline, Verdict};
+use ordeal_core::{Effect, ErrorKind, Event, EventKind, Finding, Intake, Operation, Timeline, Verdict};
 
 use crate::node_logs::starts;
 
@@ -67,7 +67,9 @@ impl Intake for ClientExits {
             if !node.is_empty() {
                 *entry(&mut program.succeeded_ns, op.f()) = from_ns;
             }
-        } else if let Some(error) = end.error.as_ref().filter(|error| error.starts_with(CLIENT_EXITED)) {
+        } else if let Some(error) = &end.error
+            && end.error_kind() == ErrorKind::ClientExited
+        {
             let since_ns = program.started_ns.max(*entry(&mut program.succeeded_ns, op.f()));
             let (node, f) = (node.to_owned(), op.f().to_owned());
             let error = cut(error, QUOTED_CHARS).to_string();
@@ -148,7 +150,7 @@ mod tests {
         events.push(HarnessEvent::NodeStopped { node: nodes[0].to_owned(), status: None }.at(10 * S));
         events.push(started(nodes[0], 12 * S));
         for &(process, at, exits) in reads {
-            let end = if exits { ("fail", Some(CLIENT_EXITED)) } else { ("ok", None) };
+            let end = if exits { ("fail", Some("client exited")) } else { ("ok", None) };
             for (after, (kind, error)) in [(1, ("invoke", None)), (2, end)] {
                 let event = json!({
                     "index": 0, "time": at * S + after, "process": process, "type": kind, "f": "read", "value": null,

@@ -11,8 +11,8 @@ use ordeal_checkers::at_time;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Anomaly, CLIENT_ERROR, CLIENT_EXITED, Checker, Event, EventKind, Finding, Intake, Operation, Plan,
-    Timeline, Topology, Verdict, Workload, names,
+    Anomaly, Checker, Event, EventKind, Finding, Intake, Operation, Plan, Timeline, Topology, Verdict,
+    Workload, names,
 };
 
 use self::absences::Absence;
@@ -104,8 +104,7 @@ impl Clients<'_> {
 impl Intake for Observed<'_> {
     fn take(&mut self, op: &Operation<'_>) {
         let Some(end) = op.complete else { return };
-        let is_of_client = |error: &str| error.starts_with(CLIENT_ERROR) || error.starts_with(CLIENT_EXITED);
-        if self.workload.is_write(op.f(), op.input()) && !end.error.as_deref().is_some_and(is_of_client) {
+        if self.workload.is_write(op.f(), op.input()) && !end.error_kind().is_of_client() {
             let node = op.invoke.node.as_deref().and_then(names::index).map(|node| node as u16);
             let is_ok = end.kind == EventKind::Ok;
             self.writes.push(Write {

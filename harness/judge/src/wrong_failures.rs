@@ -10,7 +10,7 @@ use ordeal_campaign::general_line;
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    CLIENT_ERROR, Event, EventKind, Finding, History, Key, Limits, NOT_SENT, Plan, Process, Verdict, Workload,
+    ErrorKind, Event, EventKind, Finding, History, Key, Limits, Plan, Process, Verdict, Workload,
 };
 use ordeal_runner::RunDir;
 
@@ -101,8 +101,8 @@ fn events_of(dir: &RunDir, keys: Option<&BTreeSet<&Key>>) -> Option<Vec<Event>> 
 
 /// Whether a write has failed only by the client's word, and could not excuse just any loss if it had not.
 fn is_questionable(end: &Event) -> bool {
-    let error = end.error.as_deref().unwrap_or_default();
-    let is_certain = error.starts_with(NOT_SENT) || error.starts_with(CLIENT_ERROR);
+    let error = end.error_kind();
+    let is_certain = error == ErrorKind::NotSent || error.is_client_error();
     // A dequeue or a deletion names no value, so it could have removed any.
     end.kind == EventKind::Fail && !end.value.is_null() && !is_certain
 }

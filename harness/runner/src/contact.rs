@@ -237,7 +237,7 @@ mod tests {
 
     impl Client for Refusing {
         fn invoke<'a>(&'a mut self, _: &'a Op) -> BoxFuture<'a, Outcome> {
-            Box::pin(std::future::ready(Outcome::Fail("connection refused".to_owned())))
+            Box::pin(std::future::ready(Outcome::Fail("connection refused".into())))
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::{CLIENT_EXITED, EventKind};
+use ordeal_core::{ErrorKind, EventKind};
 use ordeal_os::mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -113,7 +113,8 @@ impl Round {
                 }
                 client_errors += usize::from(ended.cause == Some(Cause::Client));
                 if client_errors >= CLIENT_ERRORS_MAX || retry.pause().await.is_err() {
-                    let is_systems = |why: &String| client_errors == 0 && !why.starts_with(CLIENT_EXITED);
+                    let is_systems =
+                        |why: &String| client_errors == 0 && ErrorKind::of(why) != ErrorKind::ClientExited;
                     if let Some(why) = ended.error.filter(is_systems) {
                         self.refused.get_or_init(|| RefusedRead { node, why: format!("`{}`: {why}", op.f) });
                     }

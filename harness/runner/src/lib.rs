@@ -53,7 +53,7 @@ pub use live::recovery::{CaughtUp, Recovery, Refusal, Stage, Start};
 pub use live::suite_host::{Entrance, SuiteHost};
 pub use live::waiting::Readiness;
 pub use live::{Healed, Injected, LiveCluster, NodeState, NodeStatus, Summary, check_finished};
-pub use load::{answer, is_lasting, is_timeout};
+pub use load::answer;
 pub use log_tail::{FAILED_ON_FULL_DISK, disk_full, free_bytes, names_full_disk};
 pub use logs::{LogTimes, load_lengths, log_lines};
 pub use ordeal_core::Phase;

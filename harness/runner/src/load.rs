@@ -26,8 +26,8 @@ use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    CLIENT_ERROR, Client, ClusterSpec, EndState, Event, EventKind, HttpStatus, NO_ANSWER, Op, Outcome, Plan,
-    Properties, Target, TargetError, Topology, Workload, watch_pages,
+    Client, ClusterSpec, EndState, ErrorKind, Event, EventKind, Op, OpError, Outcome, Plan, Properties,
+    Target, TargetError, Topology, Workload, watch_pages,
 };
 use serde_json::Value;
 use tokio::sync::watch;
@@ -232,18 +232,8 @@ impl Clients {
 }
 
 /// The error of an operation that timed out.
-pub(crate) fn no_answer(timeout: Duration) -> String {
-    format!("{NO_ANSWER} {} ms", timeout.as_millis())
-}
-
-/// Whether this is the error of an operation that timed out, and not an answer of its client.
-pub fn is_timeout(error: &str) -> bool {
-    error.starts_with(NO_ANSWER)
-}
-
-/// Whether this error rejects the request itself, so that a longer wait would not change it.
-pub fn is_lasting(error: &str) -> bool {
-    error.starts_with(CLIENT_ERROR) || HttpStatus::of_error(error).is_some_and(HttpStatus::is_lasting)
+pub(crate) fn no_answer(timeout: Duration) -> OpError {
+    OpError::new(ErrorKind::Timeout, format!("{} ms", timeout.as_millis()))
 }
 
 /// Cuts an error to the length that a history keeps.

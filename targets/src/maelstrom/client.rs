@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, Client, NodeSpec, Op, Outcome};
+use ordeal_core::{BoxFuture, Client, ErrorKind, NodeSpec, Op, OpError, Outcome};
 use ordeal_workloads::objects::{Call, wire};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -58,7 +58,9 @@ fn nullable(answer: &Value, name: &str) -> Result<Value, RequestError> {
 
 fn malformed(expected: &str, answer: &Value) -> RequestError {
     let answer = wire::quote(answer.to_string().as_bytes());
-    RequestError::Unknown(format!("{}: expected an answer with {expected}, not {answer}", wire::CLIENT_ERROR))
+    RequestError::Unknown(
+        OpError::new(ErrorKind::Client, format!("expected an answer with {expected}, not {answer}")).text,
+    )
 }
 
 /// Why there is no usable answer.
@@ -258,7 +260,7 @@ impl MaelstromClient {
         let result = json!({ "type": "ok", "value": logs[log] }).to_string();
         match wire::outcome(self.calls, &poll, result.as_bytes()) {
             Outcome::Ok(messages) => Ok(messages),
-            Outcome::Fail(why) | Outcome::Info(why) => Err(RequestError::Unknown(why)),
+            Outcome::Fail(why) | Outcome::Info(why) => Err(RequestError::Unknown(why.text)),
         }
     }
 
@@ -347,10 +349,7 @@ mod tests {
         ];
         for answer in malformed {
             let outcome = client_of(answer).await.invoke(&read).await;
-            assert!(
-                matches!(&outcome, Outcome::Fail(why) if why.starts_with(wire::CLIENT_ERROR)),
-                "{outcome:?}"
-            );
+            assert!(matches!(&outcome, Outcome::Fail(why) if why.kind.is_client_error()), "{outcome:?}");
         }
     }
 
@@ -364,14 +363,14 @@ mod tests {
             other => kafka(other),
         })
         .await;
-        let failed = Outcome::Fail("commit_offsets: error 10: not written yet".to_owned());
+        let failed = Outcome::Fail("commit_offsets: error 10: not written yet".into());
         assert_eq!(without_commit.invoke(&poll).await, failed);
         let mut without_list = client_of(|request| match request {
             "list_committed_offsets" => json!({ "type": "error", "code": 13, "text": "crashed" }),
             other => kafka(other),
         })
         .await;
-        let failed = Outcome::Fail("list_committed_offsets: error 13: crashed".to_owned());
+        let failed = Outcome::Fail("list_committed_offsets: error 13: crashed".into());
         assert_eq!(without_list.invoke(&poll).await, failed);
         assert_eq!(without_list.invoke(&poll).await, failed, "the client must list the offsets again");
     }

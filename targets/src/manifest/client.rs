@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_core::{BoxFuture, CLIENT_EXITED, Client, Op, Outcome, assertions, program_in_image};
+use ordeal_core::{BoxFuture, Client, ErrorKind, Op, OpError, Outcome, assertions, program_in_image};
 use ordeal_os::mutex::lock;
 use ordeal_os::{logs, program, tail};
 use ordeal_workloads::objects::{Call, wire};
@@ -178,7 +178,7 @@ impl CommandClient {
                     self.starting.store(true, Ordering::Relaxed);
                     none.insert(started)
                 }
-                Err(why) => return Outcome::Fail(format!("{}: {why}", wire::CLIENT_ERROR)),
+                Err(why) => return Outcome::Fail(OpError::new(ErrorKind::Client, why)),
             },
         };
         let mut line = wire::request(op);
@@ -200,7 +200,7 @@ impl CommandClient {
             Err(NoAnswer::Closed(half)) => {
                 let why = self.why_it_ended(half).await;
                 if self.conduct.as_ref().is_some_and(|conduct| !conduct.note_exit(&op.f)) {
-                    return wire::unknown(self.calls, op, format!("{CLIENT_EXITED}: {why}"));
+                    return wire::unknown(self.calls, op, OpError::new(ErrorKind::ClientExited, why));
                 }
                 why
             }
@@ -219,8 +219,7 @@ impl CommandClient {
             }
             None => wire::outcome(self.calls, op, answer),
         };
-        if matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if why.starts_with(wire::CLIENT_ERROR))
-        {
+        if matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if why.kind.is_client_error()) {
             // It is unknown to which operation its next line would belong.
             match wire::is_result(answer) {
                 true => self.retire(Vec::new()),
@@ -384,8 +383,8 @@ mod tests {
             };
             let answer = match outcome {
                 Outcome::Ok(value) => json!({ "type": "ok", "value": value }),
-                Outcome::Fail(why) => json!({ "type": "fail", "error": why }),
-                Outcome::Info(why) => json!({ "type": "info", "error": why }),
+                Outcome::Fail(why) => json!({ "type": "fail", "error": why.text }),
+                Outcome::Info(why) => json!({ "type": "info", "error": why.text }),
             };
             // In a single write: after a small one, the next would wait for its acknowledgement.
             (&mut &*stream).write_all(format!("{answer}\n").as_bytes()).unwrap();
@@ -432,7 +431,7 @@ mod tests {
                 let event = match clients[at].invoke(&op).await {
                     Outcome::Ok(value) => record(at, EventKind::Ok, &op, value),
                     Outcome::Fail(why) => {
-                        assert!(!why.starts_with(wire::CLIENT_ERROR), "{}: {why}", entry.name);
+                        assert!(!why.kind.is_client_error(), "{}: {why}", entry.name);
                         record(at, EventKind::Fail, &op, op.value.clone())
                     }
                     Outcome::Info(why) => panic!("{}: {op:?}: {why}", entry.name),
@@ -457,7 +456,7 @@ mod tests {
         let mut errors = Vec::new();
         for _ in 0..reads {
             if let Outcome::Fail(why) = client.invoke(&Op::new("read", Key::Int(1), Value::Null)).await {
-                errors.push(why);
+                errors.push(why.text);
             }
         }
         errors
@@ -496,13 +495,13 @@ mod tests {
         ] {
             let mut client = CommandClient::new(program("/bin/sh", &["-c", script], log()), calls);
             let Outcome::Info(why) = client.invoke(&write).await else { panic!("a write is indefinite") };
-            assert!(why.starts_with(wire::CLIENT_ERROR) && why.contains(expected), "{why}");
+            assert!(why.kind.is_client_error() && why.text.contains(expected), "{why}");
             let Outcome::Fail(why) = client.invoke(&read).await else { panic!("a read must fail") };
-            assert!(why.starts_with(wire::CLIENT_ERROR), "a new process must be asked: {why}");
+            assert!(why.kind.is_client_error(), "a new process must be asked: {why}");
         }
         let mut missing = CommandClient::new(program("/no/such/client", &[], None), calls);
         assert!(
-            matches!(missing.invoke(&write).await, Outcome::Fail(why) if why.contains("/no/such/client"))
+            matches!(missing.invoke(&write).await, Outcome::Fail(why) if why.text.contains("/no/such/client"))
         );
     }
 }

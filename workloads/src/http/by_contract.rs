@@ -1,17 +1,15 @@
 //! What a response means in a use case. Every contract says that 409 has no effect, even in a framework's own format.
 
-use ordeal_core::Outcome;
+use ordeal_core::{ErrorKind, OpError, Outcome};
 use serde_json::Value;
 
+use super::body::quote;
 use super::reply::{self, Effect, Failure, HttpError, Reply, result};
-
-/// How the error of such a refusal ends. Its reason may be none of the contract's, such as a deadlock.
-const PLAIN: &str = " (without `definite`)";
 
 pub(crate) fn judge(answer: Result<Reply, HttpError>) -> Result<Reply, Failure> {
     match answer {
         Ok(reply) if reply.status == 409 && reply.definite().is_none() => {
-            Err(Failure::NotDone(reply.quote() + PLAIN))
+            Err(Failure::NotDone(OpError::new(ErrorKind::PlainConflict, quote(&reply.body))))
         }
         other => reply::judge(other),
     }
@@ -24,9 +22,4 @@ pub(crate) fn outcome(
     read: impl FnOnce(&[u8]) -> Result<Value, serde_json::Error>,
 ) -> Outcome {
     result(effect, judge(answer), read).map_or_else(|failed| failed, Outcome::Ok)
-}
-
-/// Whether this is the error of a 409 that does not have the contract's form.
-pub(crate) fn is_plain_conflict(error: &str) -> bool {
-    error.ends_with(PLAIN)
 }

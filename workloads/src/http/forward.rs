@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use hyper::Method;
-use ordeal_core::{BoxFuture, CLIENT_ERROR, CLIENT_EXITED, Client, Op, Outcome};
+use ordeal_core::{BoxFuture, Client, Op, OpError, Outcome};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -35,7 +35,7 @@ pub(crate) struct Forwarding {
     base: SocketAddr,
     program: Box<dyn Client>,
     /// What the program itself did wrong during this operation.
-    fault: Option<String>,
+    fault: Option<OpError>,
 }
 
 /// The program that takes the requests of the current operation, if there is one.
@@ -62,7 +62,7 @@ impl Forwarding {
         }
         let outcome = self.program.invoke(&Op { f: route.id.into(), key: None, value: value.into() }).await;
         if let Outcome::Fail(why) | Outcome::Info(why) = &outcome
-            && [CLIENT_ERROR, CLIENT_EXITED].iter().any(|prefix| why.starts_with(prefix))
+            && why.kind.is_of_client()
         {
             self.fault = Some(why.clone());
         }
@@ -73,14 +73,14 @@ impl Forwarding {
 /// The response that an answer of the program stands for.
 fn reply(route: &Route, outcome: Outcome) -> Result<Reply, HttpError> {
     let (status, body) = match outcome {
-        Outcome::Info(why) => return Err(HttpError::NoAnswer(why)),
+        Outcome::Info(why) => return Err(HttpError::NoAnswer(why.text)),
         // An event stream.
         Outcome::Ok(Value::String(text)) => return Ok(Reply { status: 200, body: text.into() }),
         Outcome::Ok(Value::Null) if route.is_read() => (404, json!({ "error": "the client answered null" })),
         Outcome::Ok(Value::Null) => (200, json!({})),
         Outcome::Ok(body) if route.may_accept && body["status"] == "pending" => (202, body),
         Outcome::Ok(body) => (200, body),
-        Outcome::Fail(why) => {
+        Outcome::Fail(OpError { text: why, .. }) => {
             let error = serde_json::from_str(&why).ok().filter(Value::is_object);
             let mut error = error.unwrap_or_else(|| json!({ "error": why }));
             error["definite"] = true.into();

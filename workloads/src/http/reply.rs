@@ -1,25 +1,21 @@
 //! Responses, and the table that classifies them.
 
 use hyper::body::Bytes;
-use ordeal_core::{CLIENT_ERROR, CLOSED, Event, HttpStatus, NOT_SENT, Outcome};
+use ordeal_core::{ErrorKind, Event, HttpStatus, OpError, Outcome};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::http::body::{parse, quote};
 
-/// How the client errors begin that a response causes.
-const INVALID: &str = "invalid response";
-const ENDLESS: &str = "the list does not end";
-
 /// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
     /// No byte of the request was sent.
-    #[error("{NOT_SENT}{0}")]
+    #[error("{}", OpError::new(ErrorKind::NotSent, .0))]
     NotSent(String),
     /// The request may have been sent, but no complete response arrived.
-    #[error("{CLOSED}{0}")]
+    #[error("{}", OpError::new(ErrorKind::Closed, .0))]
     NoAnswer(String),
 }
 
@@ -45,14 +41,23 @@ pub enum Effect {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// It had no effect.
-    NotDone(String),
+    NotDone(OpError),
     /// It may have taken effect, or may do so later.
-    Unknown(String),
+    Unknown(OpError),
 }
 
 /// Parses a body as `T`, and keeps only the fields of `T`.
 pub(crate) fn kept<T: Serialize + DeserializeOwned>(body: &[u8]) -> Result<Value, serde_json::Error> {
     serde_json::to_value(parse::<T>(body)?)
+}
+
+impl From<HttpError> for Failure {
+    fn from(error: HttpError) -> Self {
+        match error {
+            HttpError::NotSent(why) => Failure::NotDone(OpError::new(ErrorKind::NotSent, why)),
+            HttpError::NoAnswer(why) => Failure::Unknown(OpError::new(ErrorKind::Closed, why)),
+        }
+    }
 }
 
 impl Failure {
@@ -71,8 +76,7 @@ impl Failure {
 /// For everything but a 2xx response.
 pub fn judge(answer: Result<Reply, HttpError>) -> Result<Reply, Failure> {
     match answer {
-        Err(e @ HttpError::NotSent(_)) => Err(Failure::NotDone(e.to_string())),
-        Err(e @ HttpError::NoAnswer(_)) => Err(Failure::Unknown(e.to_string())),
+        Err(error) => Err(error.into()),
         Ok(reply) => match (reply.status, reply.definite()) {
             (200..=299, _) => Ok(reply),
             // The system's own statement takes precedence over the status.
@@ -102,7 +106,7 @@ pub fn result<T>(
 }
 
 fn invalid(reply: &Reply, error: &serde_json::Error) -> Failure {
-    Failure::Unknown(format!("{CLIENT_ERROR}: {INVALID} ({error}): {}", reply.quote()))
+    Failure::Unknown(OpError::new(ErrorKind::InvalidResponse, format!("({error}): {}", reply.quote())))
 }
 
 /// The outcome of an operation, classified by [`judge`]; `read` parses its output from the body.
@@ -127,17 +131,12 @@ pub(crate) fn found(
 
 /// The outcome of a read whose pages do not end.
 pub(crate) fn endless(pages: usize) -> Outcome {
-    Outcome::Fail(format!("{CLIENT_ERROR}: {ENDLESS} after {pages} pages"))
+    Outcome::Fail(OpError::new(ErrorKind::EndlessList, format!("after {pages} pages")))
 }
 
-/// Whether this error says that a response does not match the contract.
-pub fn breaks_contract(error: &str) -> bool {
-    [INVALID, ENDLESS].iter().any(|what| error.starts_with(&format!("{CLIENT_ERROR}: {what}")))
-}
-
-/// Whether the operation ended with this HTTP status, as [`Reply::quote`] records it.
+/// Whether the operation ended with this HTTP status.
 pub(crate) fn ended_with_status(completion: &Event, status: u16) -> bool {
-    completion.error.as_deref().and_then(HttpStatus::of_error) == Some(HttpStatus(status))
+    completion.error_kind().status() == Some(HttpStatus(status))
 }
 
 impl Reply {
@@ -154,7 +153,7 @@ impl Reply {
     }
 
     /// The status and the beginning of the body, for the history.
-    pub fn quote(&self) -> String {
-        format!("{} {}", HttpStatus(self.status), quote(&self.body)).trim_end().to_owned()
+    pub fn quote(&self) -> OpError {
+        OpError::new(ErrorKind::Status(HttpStatus(self.status)), quote(&self.body))
     }
 }

@@ -9,9 +9,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use ordeal_core::{
-    Ask, CLIENT_ERROR, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, upset_nodes,
-};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, upset_nodes};
 
 use crate::load::races::race;
 use crate::promises::has_idempotency_keys;
@@ -141,7 +139,7 @@ impl Requests {
     }
 
     fn complete(&mut self, mut request: Request, event: &Event) {
-        if event.error.as_ref().is_some_and(|why| why.starts_with(CLIENT_ERROR)) {
+        if event.error_kind().is_client_error() {
             return;
         }
         match (event.kind, request.retries) {

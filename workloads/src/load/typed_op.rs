@@ -31,7 +31,7 @@ pub(crate) fn perform<'a, T, F: Future<Output = Outcome> + Send + 'a>(
 ) -> BoxFuture<'a, Outcome> {
     match parsed {
         Ok(op) => Box::pin(ask(op)),
-        Err(e) => Box::pin(std::future::ready(Outcome::Fail(e.to_string()))),
+        Err(e) => Box::pin(std::future::ready(Outcome::Fail(e.to_string().into()))),
     }
 }
 

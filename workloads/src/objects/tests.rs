@@ -257,10 +257,10 @@ fn results_are_interpreted_as_in_the_manual() {
     assert_eq!(register(&read, r#"{"type":"ok","value":null}"#), Outcome::Ok(Value::Null));
     assert_eq!(register(&read, r#"{"type":"ok","value":[2,7]}"#), Outcome::Ok(json!([2, 7])));
     assert_eq!(register(&write, r#"{"type":"ok"}"#), Outcome::Ok(Value::Null));
-    assert_eq!(register(&write, r#"{"type":"fail","error":"no"}"#), Outcome::Fail("no".to_owned()));
+    assert_eq!(register(&write, r#"{"type":"fail","error":"no"}"#), Outcome::Fail("no".into()));
     assert_eq!(
         register(&write, r#"{"type":"info","error":"reset","more":1}"#),
-        Outcome::Info("reset".to_owned())
+        Outcome::Info("reset".into())
     );
     assert!(matches!(register(&read, r#"{"type":"info"}"#), Outcome::Fail(_)), "a read has no effect");
     assert_eq!(
@@ -278,7 +278,7 @@ fn results_are_interpreted_as_in_the_manual() {
         let (Outcome::Fail(why) | Outcome::Info(why)) = register(op, wrong) else {
             panic!("{wrong} was accepted")
         };
-        assert!(why.starts_with(wire::CLIENT_ERROR), "{why}");
+        assert!(why.kind.is_client_error(), "{why}");
         assert_eq!(matches!(register(op, wrong), Outcome::Info(_)), op.f == "write", "{wrong}");
     }
 }
@@ -308,8 +308,6 @@ async fn an_object_can_be_served_over_http() {
     let mut client = (find("register").unwrap().client.unwrap())(address);
     let mut ask = async |f: &'static str, value| client.invoke(&Op::new(f, Key::Int(3), value)).await;
     assert_eq!(ask("read", Value::Null).await, Outcome::Ok(json!(3)));
-    assert!(
-        matches!(ask("write", json!(1)).await, Outcome::Info(why) if why.starts_with(wire::CLIENT_ERROR))
-    );
-    assert_eq!(ask("cas", json!([1, 2])).await, Outcome::Fail("HTTP 400 not that".to_owned()));
+    assert!(matches!(ask("write", json!(1)).await, Outcome::Info(why) if why.kind.is_client_error()));
+    assert_eq!(ask("cas", json!([1, 2])).await, Outcome::Fail("HTTP 400 not that".into()));
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ordeal_core::{Key, Op, Outcome};
+use ordeal_core::{ErrorKind, Key, Op, OpError, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -27,8 +27,6 @@ pub use crate::http::body::quote;
 use crate::http::body::{check_size, without_byte_order_mark};
 use crate::http::{Effect, Failure};
 
-/// The prefix of errors that are the client's fault, not the system's.
-pub const CLIENT_ERROR: &str = ordeal_core::CLIENT_ERROR;
 /// The fields of a Jepsen operation that cannot hold its output.
 const OTHER_FIELDS: [&str; 7] = ["type", "f", "key", "process", "time", "index", "node"];
 
@@ -132,8 +130,8 @@ fn interpret(calls: &[Call], op: &Op, answer: &[u8], has_versions: bool) -> Resu
         other => other.to_string(),
     };
     match reply.kind {
-        Kind::Fail => return Ok(Outcome::Fail(error())),
-        Kind::Info => return Ok(unknown(calls, op, error())),
+        Kind::Fail => return Ok(Outcome::Fail(error().into())),
+        Kind::Info => return Ok(unknown(calls, op, error().into())),
         Kind::Ok => {}
     }
     let Some(call) = calls.iter().find(|call| call.f == op.f) else {
@@ -164,13 +162,13 @@ fn stray_field(answer: &[u8]) -> Option<String> {
 }
 
 /// The outcome of an operation that may have taken effect, if it can have any.
-pub fn unknown(calls: &[Call], op: &Op, why: String) -> Outcome {
+pub fn unknown(calls: &[Call], op: &Op, why: OpError) -> Outcome {
     Failure::Unknown(why).outcome(effect(calls, op))
 }
 
 /// The outcome of an operation in which the client failed.
 pub fn client_error(calls: &[Call], op: &Op, why: &str) -> Outcome {
-    unknown(calls, op, format!("{CLIENT_ERROR}: {why}"))
+    unknown(calls, op, OpError::new(ErrorKind::Client, why))
 }
 
 /// Whether the operation can change anything.

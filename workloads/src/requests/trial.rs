@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
-use ordeal_core::{CLIENT_ERROR, Event, EventKind, HttpStatus, Key, NOT_SENT};
+use ordeal_core::{ErrorKind, Event, EventKind, Key};
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -241,7 +241,10 @@ impl Trials {
         let Received { status, body, form } = answer;
         match &end.error {
             // Writes can hang because they race, but the service is gone if they cannot even be sent.
-            Some(error) if status.is_none() && (input.role != Role::Write || error.starts_with(NOT_SENT)) => {
+            Some(error)
+                if status.is_none()
+                    && (input.role != Role::Write || end.error_kind() == ErrorKind::NotSent) =>
+            {
                 let first = Silence { request, attempts: 0, error: error.clone(), since_ns: end.time };
                 self.silences.entry(request).or_insert(first).attempts += 1;
             }
@@ -262,7 +265,7 @@ impl Trials {
                 trial.error = Some((request, error.clone()));
                 trial.failed_request.clone_from(&input.request);
             }
-            if error.starts_with(NOT_SENT) || error.starts_with(CLIENT_ERROR) {
+            if end.error_kind() == ErrorKind::NotSent || end.error_kind().is_client_error() {
                 trial.has_gap = true;
                 return;
             }
@@ -307,7 +310,7 @@ pub(super) fn recorded_body(output: &Value) -> Value {
 /// The status and the comparable body of a completion.
 fn answer(end: &Event, key: &str) -> (Option<u16>, Value) {
     if end.kind != EventKind::Ok {
-        return (end.error.as_deref().and_then(HttpStatus::of_error).map(|status| status.0), Value::Null);
+        return (end.error_kind().status().map(|status| status.0), Value::Null);
     }
     let status = end.value["status"].as_u64().and_then(|status| status.try_into().ok());
     let body = match recorded_body(&end.value) {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{CLIENT_ERROR, History, Verdict};
+use ordeal_core::{History, Verdict};
 use serde_json::{Value, json};
 
 use super::build;
@@ -72,11 +72,7 @@ fn corrupted(value: &Value) -> Option<Value> {
 }
 
 fn client_errors(history: &History) -> usize {
-    history
-        .events
-        .iter()
-        .filter(|event| event.error.as_ref().is_some_and(|why| why.starts_with(CLIENT_ERROR)))
-        .count()
+    history.events.iter().filter(|event| event.error_kind().is_client_error()).count()
 }
 
 /// The verdict after corrupting this field up to `times` times.

@@ -73,8 +73,8 @@ impl Recorded {
         };
         let (kind, value, error) = match outcome {
             Outcome::Ok(output) => (EventKind::Ok, output, None),
-            Outcome::Fail(why) => (EventKind::Fail, self.input.clone(), Some(why)),
-            Outcome::Info(why) => (EventKind::Info, self.input.clone(), Some(why)),
+            Outcome::Fail(why) => (EventKind::Fail, self.input.clone(), Some(why.text)),
+            Outcome::Info(why) => (EventKind::Info, self.input.clone(), Some(why.text)),
         };
         [event(self.us.0, EventKind::Invoke, self.input.clone(), None), event(self.us.1, kind, value, error)]
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Ask, Client, HttpStatus, Key, Next, Op, Outcome, Plan, Workload};
+use ordeal_core::{Ask, Client, Key, Next, Op, Outcome, Plan, Workload};
 use ordeal_engine::error::Result;
 use ordeal_runner::{LiveCluster, answer};
 use serde_json::Value;
@@ -202,7 +202,7 @@ impl<'a> Probe<'a> {
             Some(Outcome::Ok(_)) => false,
             Some(Outcome::Fail(_)) => true,
             // A slow disk causes no HTTP status.
-            Some(Outcome::Info(why)) => !is_write || HttpStatus::of_error(why).is_some(),
+            Some(Outcome::Info(why)) => !is_write || why.kind.status().is_some(),
             None => !is_write,
         };
         if is_refusal {
@@ -217,8 +217,8 @@ impl<'a> Probe<'a> {
                 }
                 return Ok(Ok(value));
             }
-            Some(Outcome::Fail(why)) => return Ok(Err(why)),
-            Some(Outcome::Info(why)) => why,
+            Some(Outcome::Fail(why)) => return Ok(Err(why.text)),
+            Some(Outcome::Info(why)) => why.text,
             None => format!("no answer within {} ms", timeout.as_millis()),
         };
         // As in a run, a client is replaced after an unknown outcome.

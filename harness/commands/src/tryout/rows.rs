@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_core::{CLIENT_ERROR, Finding, HttpStatus, Key, Op, Outcome, Plan};
+use ordeal_core::{ErrorKind, Finding, HttpStatus, Key, Op, Outcome, Plan};
 use ordeal_engine::exit::Exit;
 use ordeal_report::{Grid, Request, Style, abridged, plain, wrapped};
-use ordeal_workloads::{breaks_contract, has_pattern};
+use ordeal_workloads::has_pattern;
 use serde_json::Value;
 
 /// The longest part of an operation or an answer that is shown, in characters.
@@ -33,9 +33,9 @@ impl Row {
     }
 
     /// The error, if this is a request of a use case that has one.
-    fn request_error(&self) -> Option<&str> {
+    fn request_error(&self) -> Option<ErrorKind> {
         match &self.outcome {
-            Outcome::Fail(why) | Outcome::Info(why) if self.request.is_some() => Some(why),
+            Outcome::Fail(why) | Outcome::Info(why) if self.request.is_some() => Some(why.kind),
             _ => None,
         }
     }
@@ -134,18 +134,18 @@ impl Tried {
 
     /// Whether there is a client error that no response of a use case has caused.
     pub fn breaks_protocol(&self) -> bool {
-        self.rows
-            .iter()
-            .any(|row| is_client_error(&row.outcome) && !row.request_error().is_some_and(breaks_contract))
+        self.rows.iter().any(|row| {
+            is_client_error(&row.outcome) && !row.request_error().is_some_and(ErrorKind::breaks_contract)
+        })
     }
 
     /// Lines that say what to do, if the system does not serve the contract of this plan's use case.
     pub fn contract_advice(&self, plan: &Plan) -> Option<String> {
         let mut errors = self.rows.iter().filter_map(Row::request_error);
         let contract = format!("the contract (workloads/src/use_cases/{}/openapi.yaml)", plan.workload);
-        let mut advice = if errors.clone().any(breaks_contract) {
+        let mut advice = if errors.clone().any(ErrorKind::breaks_contract) {
             format!("A response does not match {contract}.\n")
-        } else if errors.any(|why| matches!(HttpStatus::of_error(why), Some(HttpStatus(404 | 405)))) {
+        } else if errors.any(|why| matches!(why.status(), Some(HttpStatus(404 | 405)))) {
             format!("A URL of {contract} may not be served. A service with other URLs needs a `client`.\n")
         } else {
             return None;
@@ -189,7 +189,7 @@ fn weight(outcome: &Outcome) -> usize {
 
 /// Whether this outcome is an error of the client, not of the system.
 fn is_client_error(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Fail(why) | Outcome::Info(why) if why.starts_with(CLIENT_ERROR))
+    matches!(outcome, Outcome::Fail(why) | Outcome::Info(why) if why.kind.is_client_error())
 }
 
 /// An operation of a standard object: `add 7 (key 1)`.
@@ -221,7 +221,7 @@ mod tests {
         let request = Request { operation: "machine", line, body: Value::Null, response: Value::Null };
         let op = Op::new("read", Key::Text("m1".to_owned()), Value::Null);
         let mut tried = Tried::default();
-        tried.note(op, Some(request), Outcome::Fail(why.to_owned()), Duration::ZERO);
+        tried.note(op, Some(request), Outcome::Fail(why.into()), Duration::ZERO);
         tried
     }
 

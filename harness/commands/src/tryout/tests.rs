@@ -42,7 +42,7 @@ async fn try_store(to_duplicate: Outcome) -> Tried {
 
 #[tokio::test]
 async fn a_client_that_calls_a_duplicate_unknown_gets_a_warning_and_passes() {
-    let tried = try_store(Outcome::Info("409 \u{1b}[2Jconflict".to_owned())).await;
+    let tried = try_store(Outcome::Info("409 \u{1b}[2Jconflict".into())).await;
     let text = tried.text(Style::default());
     assert!(tried.has_warning() && tried.exit() == Exit::Valid, "{text}");
     for part in
@@ -54,7 +54,7 @@ async fn a_client_that_calls_a_duplicate_unknown_gets_a_warning_and_passes() {
 
 #[tokio::test]
 async fn an_answer_that_a_run_accepts_for_a_duplicate_gets_no_warning() {
-    let refusals = [Outcome::Fail("it exists".to_owned()), Outcome::Info("HTTP 409".to_owned())];
+    let refusals = [Outcome::Fail("it exists".into()), Outcome::Info("HTTP 409".into())];
     for outcome in refusals.into_iter().chain([Outcome::Ok(Value::Null)]) {
         let tried = try_store(outcome).await;
         let text = tried.text(Style::default());

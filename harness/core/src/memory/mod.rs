@@ -164,7 +164,7 @@ impl Target for MemoryTarget {
 impl MemoryTarget {
     fn apply(&self, op: &Op) -> Outcome {
         let Some(key) = &op.key else {
-            return Outcome::Fail("an operation needs a key".to_owned());
+            return Outcome::Fail("an operation needs a key".into());
         };
         let shard = match key {
             Key::Int(n) => *n as usize % SHARDS,
@@ -186,10 +186,10 @@ impl MemoryTarget {
                 if register.value == pair[0] {
                     self.write(register, &pair[1])
                 } else {
-                    Outcome::Fail("the current value is different".to_owned())
+                    Outcome::Fail("the current value is different".into())
                 }
             }
-            (f, _) => Outcome::Fail(format!("the memory target does not support `{f}`")),
+            (f, _) => Outcome::Fail(format!("the memory target does not support `{f}`").into()),
         }
     }
 

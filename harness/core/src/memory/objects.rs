@@ -128,7 +128,7 @@ impl Drop for ObjectClient {
 }
 
 fn unknown(op: &Op) -> Outcome {
-    Outcome::Fail(format!("the memory target does not support `{}` of {}", op.f, op.value))
+    Outcome::Fail(format!("the memory target does not support `{}` of {}", op.f, op.value).into())
 }
 
 impl State {
@@ -212,7 +212,7 @@ impl State {
                 if lock.holder.is_some() {
                     self.chances += 1;
                     if !broken || !self.chances.is_multiple_of(SHARED_ONE_IN) {
-                        return Outcome::Fail("another client holds it".to_owned());
+                        return Outcome::Fail("another client holds it".into());
                     }
                 }
                 lock.holder = Some(client);
@@ -223,7 +223,7 @@ impl State {
                 lock.holder = None;
                 Outcome::Ok(op.value.clone())
             }
-            "release" => Outcome::Fail("this client does not hold it".to_owned()),
+            "release" => Outcome::Fail("this client does not hold it".into()),
             _ => unknown(op),
         }
     }
@@ -242,7 +242,7 @@ impl State {
                 let amount = op.value["amount"].as_i64().unwrap_or(0);
                 match self.accounts.get_mut(&from) {
                     Some(balance) if *balance >= amount => *balance -= amount,
-                    _ => return Outcome::Fail("insufficient funds".to_owned()),
+                    _ => return Outcome::Fail("insufficient funds".into()),
                 }
                 if !vanishing {
                     *self.accounts.entry(to).or_default() += amount;

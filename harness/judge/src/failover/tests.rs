@@ -175,7 +175,7 @@ fn a_restarted_node_must_have_been_seen_to_work() {
 fn failures_with_another_explanation_are_no_evidence() {
     let failed = || run(&[pause("n1", 5, 30)], 5..30);
     assert_eq!(Run { asked: &["n1", "n2"], ..failed() }.outcome(), "not tested", "n3 may be the primary");
-    assert_eq!(Run { error: CLIENT_ERROR, ..failed() }.outcome(), "not tested");
+    assert_eq!(Run { error: "client error", ..failed() }.outcome(), "not tested");
     assert_eq!(Run { workload: "lock", ..failed() }.outcome(), "not tested");
 }
 

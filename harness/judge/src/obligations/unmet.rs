@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::{fmt, io};
 
 use ordeal_checkers::format::{count, cut, listed, quoted};
-use ordeal_core::{Event, Key};
-use ordeal_runner::is_lasting;
+use ordeal_core::{ErrorKind, Event, Key};
 
 pub(crate) const REMEDY: &str = "Check the run directory as it was recorded, or repeat the run";
 /// The most keys that a sentence names, and the most characters of each.
@@ -83,7 +82,7 @@ impl fmt::Display for Unmet {
 
 fn unread(f: &str, error: Option<&str>) -> String {
     match error {
-        Some(error) if is_lasting(error) => {
+        Some(error) if ErrorKind::of(error).is_lasting() => {
             format!("the final `{f}` failed ({error}), which a longer wait will not change")
         }
         Some(error) => format!(

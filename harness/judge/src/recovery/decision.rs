@@ -1,7 +1,9 @@
 //! Decides whether a symptom is a violation, or why it is in doubt. `words` says the result.
 
-use ordeal_core::{Damage, Effect, Event, HarnessEvent, Plan, RunEvent, Timeline, Topology, names};
-use ordeal_runner::{LogTimes, RunDir, is_lasting};
+use ordeal_core::{
+    Damage, Effect, ErrorKind, Event, HarnessEvent, Plan, RunEvent, Timeline, Topology, names,
+};
+use ordeal_runner::{LogTimes, RunDir};
 
 use super::symptoms::{Seen, Symptom};
 use crate::node_logs::Life;
@@ -97,7 +99,7 @@ impl Healed<'_> {
         let progress = nodes.into_iter().find_map(|node| Some((self.progress(&node)?, node)));
         match (&symptom.seen, progress) {
             (Seen::NoService { error, .. } | Seen::NoWrite { error }, _)
-                if error.as_deref().is_some_and(is_lasting) =>
+                if error.as_deref().is_some_and(|error| ErrorKind::of(error).is_lasting()) =>
             {
                 Err(Reason::LastingError)
             }

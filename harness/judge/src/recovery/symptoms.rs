@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::cut;
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{CLIENT_ERROR, CLIENT_EXITED, Event, EventKind, HarnessEvent, Operation, Plan, RunEvent};
-use ordeal_runner::is_timeout;
+use ordeal_core::{ErrorKind, Event, EventKind, HarnessEvent, Operation, Plan, RunEvent};
 use ordeal_workloads::find_pattern;
 
 use crate::node_logs::Life;
@@ -67,10 +66,6 @@ struct NodeService {
     refused_ns: Option<u64>,
 }
 
-fn is_of_client(error: &str) -> bool {
-    error.starts_with(CLIENT_ERROR) || error.starts_with(CLIENT_EXITED)
-}
-
 impl Service {
     /// Takes an operation that this node has answered.
     pub(super) fn take(&mut self, op: &Operation<'_>, node: &str, is_write: impl FnOnce() -> bool) {
@@ -81,7 +76,10 @@ impl Service {
             Some(known) => known,
             None => self.nodes.entry(node.to_owned()).or_default(),
         };
-        if let Some(error) = end.error.as_ref().filter(|error| !node.has_served && !is_of_client(error)) {
+        if let Some(error) = &end.error
+            && !node.has_served
+            && !end.error_kind().is_of_client()
+        {
             let known = node.errors.entry(op.f().to_owned()).or_default();
             *known = (known.0 + 1, error.clone());
         }
@@ -95,7 +93,7 @@ impl Service {
                 node.came_back = Some(node.failing.as_ref().is_some_and(|(_, last)| last.key == end.key));
                 node.refused_ns = node.asked_ns.get(asked).copied();
             }
-        } else if is_healed && node.came_back.is_none() && !end.error.as_deref().is_some_and(is_of_client) {
+        } else if is_healed && node.came_back.is_none() && !end.error_kind().is_of_client() {
             let since_ns = node.failing.as_ref().map_or(op.invoke.time, |(since_ns, _)| *since_ns);
             node.failing = Some((since_ns, end.clone()));
             node.asked_ns.insert(asked.to_owned(), op.invoke.time);
@@ -194,7 +192,7 @@ impl Waits {
 
     fn stuck_write(&self, event: &Event, is_use_case: bool) -> Option<Symptom> {
         let RunEvent::WriteStuck { operation, after_ms, error } = RunEvent::of(event)? else { return None };
-        let seen = if is_timeout(&error) {
+        let seen = if ErrorKind::of(&error) == ErrorKind::Timeout {
             Seen::UnansweredWrite { operation }
         } else {
             Seen::RefusedWrite { operation, error, is_use_case }
@@ -204,7 +202,7 @@ impl Waits {
 
     fn no_write(&self, event: &Event, op_timeout_ms: u64) -> Option<Symptom> {
         let RunEvent::FinalWrite { after_ms, error, .. } = RunEvent::of(event)? else { return None };
-        if error.as_deref().is_some_and(is_of_client) {
+        if error.as_deref().is_some_and(|error| ErrorKind::of(error).is_of_client()) {
             return None;
         }
         let stays = error.is_some() && after_ms >= self.timeout_ms;

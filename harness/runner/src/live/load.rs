@@ -106,7 +106,7 @@ impl LiveCluster {
             let completion = worker.invoke_and_keep(op).await?;
             idle().insert(place, worker.into_connection());
             let node = completion.node.as_deref().and_then(names::index);
-            let why = completion.error.unwrap_or_default();
+            let why = completion.error.unwrap_or_default().into();
             let outcome = match completion.kind {
                 EventKind::Ok => Outcome::Ok(completion.value),
                 EventKind::Fail => Outcome::Fail(why),

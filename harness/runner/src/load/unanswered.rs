@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use ordeal_core::{CLIENT_ERROR, HttpStatus, Op};
+use ordeal_core::{ErrorKind, HttpStatus, Op};
 
 /// The most writes that are kept. Those of a key that is stuck recur, so they are among the latest.
 const KEPT_MAX: usize = 32;
@@ -12,10 +12,10 @@ pub(crate) struct Unanswered(VecDeque<Op>);
 
 /// Whether a write with this error was neither made nor refused for a reason in the data. `is_definite`: it has
 /// certainly had no effect.
-pub(crate) fn is_unanswered(error: &str, is_definite: bool) -> bool {
-    match HttpStatus::of_error(error) {
+pub(crate) fn is_unanswered(error: ErrorKind, is_definite: bool) -> bool {
+    match error.status() {
         Some(HttpStatus(status)) => status == 429 || status >= 500,
-        None => !is_definite && !error.starts_with(CLIENT_ERROR),
+        None => !is_definite && !error.is_client_error(),
     }
 }
 

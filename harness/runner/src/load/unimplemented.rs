@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use ordeal_core::HttpStatus;
+use ordeal_core::{ErrorKind, HttpStatus};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Support {
@@ -18,8 +18,8 @@ pub(crate) struct Unimplemented(Mutex<BTreeMap<String, Support>>);
 
 impl Unimplemented {
     /// Takes the error of an operation; `None` if it has succeeded. Other errors say nothing: faults cause them too.
-    pub(crate) fn observe(&self, f: &str, error: Option<&str>) {
-        let support = match error.map(HttpStatus::of_error) {
+    pub(crate) fn observe(&self, f: &str, error: Option<ErrorKind>) {
+        let support = match error.map(ErrorKind::status) {
             None => Support::Working,
             Some(Some(HttpStatus::NOT_IMPLEMENTED)) => Support::Lacking,
             Some(_) => return,
@@ -65,7 +65,7 @@ mod tests {
             ("read", None),
             ("submit", Some("HTTP 503")),
         ] {
-            seen.observe(f, error);
+            seen.observe(f, error.map(ErrorKind::of));
         }
         assert_eq!(seen.functions(), ["adjust"]);
         assert!(seen.contains("adjust") && !seen.contains("submit"));

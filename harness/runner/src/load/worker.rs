@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{
-    Ask, CLIENT_ERROR, CLOSED, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, Turn,
-    upset_nodes,
+    Ask, ErrorKind, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, Turn, upset_nodes,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -51,13 +50,12 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    /// The cause that a client has put at the beginning of its error.
-    fn of_error(error: &str) -> Option<Self> {
-        match HttpStatus::of_error(error) {
+    fn of_error(error: ErrorKind) -> Option<Self> {
+        match error.status() {
             Some(HttpStatus(404 | 405 | 501)) => Some(Cause::NotServed),
             Some(HttpStatus(401 | 403)) => Some(Cause::Unauthorized),
-            _ if error.starts_with(CLOSED) => Some(Cause::Closed),
-            _ => error.starts_with(CLIENT_ERROR).then_some(Cause::Client),
+            _ if error == ErrorKind::Closed => Some(Cause::Closed),
+            _ => error.is_client_error().then_some(Cause::Client),
         }
     }
 }
@@ -417,10 +415,14 @@ impl<'a> Worker<'a> {
         });
         // In the history, what a trigger counts must lie between the start of its wait and its fault.
         let is_counted = matches!(outcome, Outcome::Ok(_)) && clients.shared.operations.are_awaited();
+        let error = match &outcome {
+            Outcome::Ok(_) => None,
+            Outcome::Fail(why) | Outcome::Info(why) => Some(why.kind),
+        };
         let completion = match outcome {
             Outcome::Ok(value) => event(EventKind::Ok, node, value, None),
-            Outcome::Fail(why) => event(EventKind::Fail, node, op.value.clone(), Some(shortened(why))),
-            Outcome::Info(why) => event(EventKind::Info, node, op.value.clone(), Some(shortened(why))),
+            Outcome::Fail(why) => event(EventKind::Fail, node, op.value.clone(), Some(shortened(why.text))),
+            Outcome::Info(why) => event(EventKind::Info, node, op.value.clone(), Some(shortened(why.text))),
         };
         if completion.kind == EventKind::Ok
             && let Some(node) = node.filter(|_| clients.workload.is_write(&op.f, &op.value))
@@ -429,7 +431,7 @@ impl<'a> Worker<'a> {
             clients.first_writes.iter().for_each(|firsts| firsts.observe_write(node, op));
         }
         if clients.workload.is_write(&op.f, &op.value) && clients.properties.must_answer_again(&op.f) {
-            match &completion.error {
+            match error {
                 None => clients.unanswered().clear_key(op),
                 Some(why) if is_unanswered(why, completion.kind == EventKind::Fail) => {
                     clients.unanswered().add(op);
@@ -437,7 +439,7 @@ impl<'a> Worker<'a> {
                 Some(_) => {}
             }
         }
-        clients.unimplemented.observe(&op.f, completion.error.as_deref());
+        clients.unimplemented.observe(&op.f, error);
         clients.progress.ended(completion.kind);
         tell_service(&completion);
         self.source.observe(&completion);
@@ -450,11 +452,7 @@ impl<'a> Worker<'a> {
         } else if timed_out {
             self.connection.client = None;
         }
-        let cause = if timed_out {
-            Some(Cause::Timeout)
-        } else {
-            completion.error.as_deref().and_then(Cause::of_error)
-        };
+        let cause = if timed_out { Some(Cause::Timeout) } else { error.and_then(Cause::of_error) };
         let kept = keep(&completion, cause);
         clients.journal.record(completion).await?;
         if is_counted {

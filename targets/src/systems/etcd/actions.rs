@@ -48,7 +48,7 @@ impl Actions for Etcd {
             }
             match tokio::time::timeout(TIMEOUT, run(action, node, cluster)).await {
                 Ok(Ok(())) => Ok(true),
-                Ok(Err(Failure::NotDone(why) | Failure::Unknown(why))) => Err(why),
+                Ok(Err(Failure::NotDone(why) | Failure::Unknown(why))) => Err(why.text),
                 Err(_) => Err(format!("no answer within {TIMEOUT:?}")),
             }
         })
@@ -62,7 +62,7 @@ async fn run(action: &str, node: &NodeSpec, cluster: &ClusterSpec) -> Result<(),
             let current = revision(&post(http, "/v3/kv/range", &json!({ "key": base64("ordeal") })).await?)?;
             match post(http, "/v3/kv/compaction", &json!({ "revision": current, "physical": true })).await {
                 // Nothing was written since the last compaction.
-                Err(Failure::Unknown(why)) if why.contains("has been compacted") => Ok(()),
+                Err(Failure::Unknown(why)) if why.text.contains("has been compacted") => Ok(()),
                 answer => answer.map(drop),
             }
         }
@@ -74,11 +74,11 @@ async fn run(action: &str, node: &NodeSpec, cluster: &ClusterSpec) -> Result<(),
             let last = stream.body.trim_ascii().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
             match serde_json::from_slice(last).is_ok_and(|last: Value| last.get("result").is_some()) {
                 true => Ok(()),
-                false => Err(Failure::Unknown(format!("the snapshot broke off: {}", quote(last)))),
+                false => Err(Failure::Unknown(format!("the snapshot broke off: {}", quote(last)).into())),
             }
         }
         MOVE_LEADER => move_leader(node, cluster).await,
-        other => Err(Failure::NotDone(format!("there is no action `{other}`"))),
+        other => Err(Failure::NotDone(format!("there is no action `{other}`").into())),
     }
 }
 
@@ -96,7 +96,7 @@ async fn move_leader(node: &NodeSpec, cluster: &ClusterSpec) -> Result<(), Failu
         }
     }
     let (Some(mut leader), Some(successor)) = (leader, successor) else {
-        return Err(Failure::NotDone("no leader and follower answered".to_owned()));
+        return Err(Failure::NotDone("no leader and follower answered".into()));
     };
     post(&mut leader, "/v3/maintenance/transfer-leadership", &json!({ "targetID": successor }))
         .await

@@ -89,13 +89,15 @@ pub(super) fn number(value: &Value) -> Option<u64> {
 
 /// The revision of the store after a request. A body without one is no answer.
 pub(super) fn revision(answer: &Value) -> Result<u64, Failure> {
-    number(&answer["header"]["revision"]).ok_or_else(|| Failure::Unknown(format!("no revision in {answer}")))
+    number(&answer["header"]["revision"])
+        .ok_or_else(|| Failure::Unknown(format!("no revision in {answer}").into()))
 }
 
 /// Sends a request, and returns the body of its answer.
 pub(super) async fn post(http: &mut HttpClient, path: &str, body: &Value) -> Result<Value, Failure> {
     let reply = classify_reply(http.json(Method::POST, path, body).await)?;
-    serde_json::from_slice(&reply.body).map_err(|e| Failure::Unknown(format!("{e}: {}", reply.quote())))
+    serde_json::from_slice(&reply.body)
+        .map_err(|e| Failure::Unknown(format!("{e}: {}", reply.quote()).into()))
 }
 
 /// Whether this answer to `GET /health` reports a healthy member.

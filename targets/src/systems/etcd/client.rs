@@ -67,10 +67,10 @@ impl EtcdClient {
         let reply =
             result(Effect::Mutation, classify_reply(answer), |body| serde_json::from_slice::<TxnReply>(body));
         match reply {
-            Ok(txn) if !txn.succeeded => Outcome::Fail("the condition did not hold".to_owned()),
+            Ok(txn) if !txn.succeeded => Outcome::Fail("the condition did not hold".into()),
             Ok(txn) => match txn.versioned(padding) {
                 Some(versioned) => Outcome::Ok(versioned),
-                None => Outcome::Info("etcd answered without the value it wrote".to_owned()),
+                None => Outcome::Info("etcd answered without the value it wrote".into()),
             },
             Err(failed) => failed,
         }
@@ -85,7 +85,7 @@ impl Client for EtcdClient {
                 Ok(RegisterOp::Read { key }) => self.read(&name(key)).await,
                 Ok(RegisterOp::Write { key, value }) => self.write(&name(key), None, value).await,
                 Ok(RegisterOp::Cas { key, from, to }) => self.write(&name(key), Some(from), to).await,
-                Err(e) => Outcome::Fail(e.to_string()),
+                Err(e) => Outcome::Fail(e.to_string().into()),
             }
         })
     }

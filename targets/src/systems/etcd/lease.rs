@@ -11,7 +11,7 @@ use super::padding::Padding;
 
 pub(super) async fn perform(http: &mut HttpClient, op: &Op, padding: Padding) -> Result<Value, Failure> {
     let Some(Key::Int(lease)) = op.key else {
-        return Err(Failure::NotDone("a lease needs a number as its key".to_owned()));
+        return Err(Failure::NotDone("a lease needs a number as its key".into()));
     };
     // With the id 0, etcd would choose one itself.
     let (id, key) = (lease.saturating_add(1), base64(format!("ordeal/lease/{lease}")));
@@ -28,7 +28,7 @@ pub(super) async fn perform(http: &mut HttpClient, op: &Op, padding: Padding) ->
         "renew" => {
             // The answer is a stream, which reports errors with status 200.
             let answer = post(http, "/v3/lease/keepalive", &json!({ "ID": id })).await?;
-            let renewed = answer.get("result").ok_or_else(|| Failure::Unknown(answer.to_string()))?;
+            let renewed = answer.get("result").ok_or_else(|| Failure::Unknown(answer.to_string().into()))?;
             Ok(number(&renewed["TTL"]).is_some().into())
         }
         _ => {

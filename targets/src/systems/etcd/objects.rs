@@ -121,7 +121,7 @@ impl ObjectClient {
                 .collect();
             let wrote = self.post("/v3/kv/txn", json!({ "compare": before, "success": writes })).await?;
             if wrote["succeeded"] != true {
-                return Err(Failure::NotDone("a list was changed concurrently".to_owned()));
+                return Err(Failure::NotDone("a list was changed concurrently".into()));
             }
         }
         Ok(done.into())
@@ -137,12 +137,14 @@ impl ObjectClient {
             drop(renewal);
             return match released["succeeded"] == true {
                 true => Ok(op.value.clone()),
-                false => Err(Failure::NotDone("the lease had expired".to_owned())),
+                false => Err(Failure::NotDone("the lease had expired".into())),
             };
         }
         let granted = self.post("/v3/lease/grant", json!({ "TTL": LEASE_S })).await;
         let granted = granted.map_err(|failure| match failure {
-            Failure::Unknown(why) | Failure::NotDone(why) => Failure::NotDone(format!("no lease: {why}")),
+            Failure::Unknown(why) | Failure::NotDone(why) => {
+                Failure::NotDone(format!("no lease: {why}").into())
+            }
         })?;
         let id = granted["ID"].as_str().unwrap_or_default().to_owned();
         let free = json!({ "key": name, "target": "CREATE", "result": "EQUAL", "create_revision": "0" });
@@ -151,7 +153,7 @@ impl ObjectClient {
         if taken["succeeded"] != true {
             // If this fails, the lease expires on its own.
             let _ = self.post("/v3/lease/revoke", json!({ "ID": id })).await;
-            return Err(Failure::NotDone("another client holds the lock".to_owned()));
+            return Err(Failure::NotDone("another client holds the lock".into()));
         }
         let revision = taken["header"]["revision"].as_str().and_then(|revision| revision.parse::<u64>().ok());
         self.renewal = JoinSet::from_iter([keep_renewed(self.address, id)]);

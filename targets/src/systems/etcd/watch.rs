@@ -153,7 +153,7 @@ impl Client for WatchClient {
                 Ok(answer) => Outcome::Ok(answer),
                 Err(why) => {
                     sleep(FAILURE_PAUSE).await;
-                    Outcome::Fail(why)
+                    Outcome::Fail(why.into())
                 }
             }
         })

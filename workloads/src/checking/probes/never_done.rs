@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Event, HarnessEvent, HttpStatus, Operation};
+use ordeal_core::{Anomaly, Event, HarnessEvent, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{anomaly, answered};
@@ -49,7 +49,7 @@ impl NeverDone {
 
     pub(super) fn take(&mut self, op: &Operation<'_>) {
         let Some(end) = op.complete else { return };
-        let status = end.error.as_deref().and_then(HttpStatus::of_error);
+        let status = end.error_kind().status();
         if op.output().is_some() {
             self.fates.insert(shape(op), Fate::Succeeded);
         } else if status.is_some_and(|status| STATUSES.contains(&status.0)) {

@@ -40,14 +40,14 @@ async fn answers_stand_for_responses() {
         let trade = Outcome::Ok(json!({ "correlation_id": "t1", "status": status, "details": details }));
         assert_eq!(answer(trade.clone()).await, trade);
     }
-    let busy = answer(Outcome::Fail(r#"{"status":429}"#.to_owned())).await;
-    assert!(matches!(busy, Outcome::Fail(why) if why.starts_with("HTTP 429")));
-    assert!(matches!(answer(Outcome::Fail("no".to_owned())).await, Outcome::Fail(_)));
-    assert!(matches!(answer(Outcome::Info("reset".to_owned())).await, Outcome::Info(_)));
-    let exited = Outcome::Info(format!("{CLIENT_EXITED}: it ended"));
+    let busy = answer(Outcome::Fail(r#"{"status":429}"#.into())).await;
+    assert!(matches!(busy, Outcome::Fail(why) if why.text.starts_with("HTTP 429")));
+    assert!(matches!(answer(Outcome::Fail("no".into())).await, Outcome::Fail(_)));
+    assert!(matches!(answer(Outcome::Info("reset".into())).await, Outcome::Info(_)));
+    let exited = Outcome::Info("client exited: it ended".into());
     assert_eq!(answer(exited.clone()).await, exited);
     assert!(
-        matches!(answer(Outcome::Ok(json!({ "id": 1 }))).await, Outcome::Info(why) if why.starts_with(CLIENT_ERROR))
+        matches!(answer(Outcome::Ok(json!({ "id": 1 }))).await, Outcome::Info(why) if why.kind.is_client_error())
     );
 }
 
@@ -56,11 +56,8 @@ async fn a_request_has_the_parameters_of_its_path_and_its_query() {
     let op = |f, value| Op::new(f, Key::Text("p1".to_owned()), value);
     let absent = Expecting("document", json!({ "id": "p1", "document": "d2" }), Outcome::Ok(Value::Null));
     assert_eq!(through("claims", &op("read-document", json!("d2")), absent).await, Outcome::Ok(Value::Null));
-    let copy = Expecting(
-        "policy",
-        json!({ "id": "p1", "from": "data", "version": 7 }),
-        Outcome::Info(String::new()),
-    );
+    let copy =
+        Expecting("policy", json!({ "id": "p1", "from": "data", "version": 7 }), Outcome::Info("".into()));
     assert!(matches!(through("claims", &op("read-copy", json!(7)), copy).await, Outcome::Fail(_)));
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::format::{count, cut, listed};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
-use ordeal_core::{Anomaly, CLIENT_ERROR, Checker, EarlyAnomaly, Finding, Intake, Operation, Remark, names};
+use ordeal_core::{Anomaly, Checker, EarlyAnomaly, ErrorKind, Finding, Intake, Operation, Remark, names};
 use serde_json::{Value, json};
 
 use super::dump::{Dump, FUNCTION};
@@ -75,7 +75,7 @@ impl Intake for Dumps {
         let why = op.output().is_none_or(Value::is_null).then(|| error.unwrap_or("it returned none"));
         let known = self.errors.entry(op.input().as_u64().unwrap_or(0)).or_insert(Some(String::new()));
         *known = known.as_ref().and(why).map(|why| cut(why, QUOTED_CHARS).into_owned());
-        if let Some(why) = error.filter(|why| why.starts_with(CLIENT_ERROR)) {
+        if let Some(why) = error.filter(|why| ErrorKind::of(why).is_client_error()) {
             self.report.undecided(format!("{}: {why}", which(op)));
         }
         match (op.output().map(Dump::parse), self.member(op)) {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Effect, Event, EventKind, Finding, Intake, Key, NOT_SENT, Operation,
+    Anomaly, Checker, EarlyAnomaly, Effect, ErrorKind, Event, EventKind, Finding, Intake, Key, Operation,
     Phases, RunEvent, Timeline,
 };
 
@@ -202,9 +202,9 @@ fn late_refusal<'h>(attempts: &[Operation<'h>], lock: &Key, end: End) -> Option<
             // The promise includes the time until the system serves. All holders have released before the first attempt.
             End::Session { recovery_ms } => {
                 let recovery_ns = recovery_ms.unwrap_or(0) * 1_000_000;
-                let error = refusal.complete.and_then(|end| end.error.as_deref()).unwrap_or_default();
+                let error = refusal.complete.map(Event::error_kind);
                 let was_asked =
-                    !error.starts_with(NOT_SENT) && grants().any(|grant| grant.ret < refusal.call);
+                    error != Some(ErrorKind::NotSent) && grants().any(|grant| grant.ret < refusal.call);
                 (recovery_ns, was_asked && has_passed(&attempts[0], recovery_ns))
             }
         };
@@ -337,7 +337,7 @@ mod tests {
         let expiry = Expiry { has_lease: false, end: Ok(End::Session { recovery_ms: Some(1_000) }) };
         assert_eq!(expiry.check(&history).verdict, Verdict::Invalid);
         for event in history.events.iter_mut().filter(|event| event.kind == EventKind::Fail) {
-            event.error = Some(format!("{NOT_SENT}Connection refused"));
+            event.error = Some("not sent: Connection refused".to_owned());
         }
         assert_eq!(expiry.check(&history).verdict, Verdict::Unknown);
     }

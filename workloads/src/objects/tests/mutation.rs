@@ -146,7 +146,7 @@ fn an_answer_that_was_not_understood_is_undecided_but_hides_no_violation() {
         for (bug, expected) in [(None, Verdict::Unknown), (Some(bug.name), Verdict::Invalid)] {
             let mut history = record(&plan, bug, OPERATIONS);
             let answer = history.events.iter_mut().find(|event| event.kind == EventKind::Ok).unwrap();
-            (answer.kind, answer.error) = (EventKind::Info, Some(wire::CLIENT_ERROR.to_owned()));
+            (answer.kind, answer.error) = (EventKind::Info, Some("client error".to_owned()));
             assert_eq!(verdict(&plan, &history), expected, "{} {bug:?}", entry.name);
         }
     }

@@ -72,7 +72,7 @@ fn other_answers_are_errors_of_the_client() {
     ] {
         let outcome = of(operation, fields);
         let refused =
-            matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if why.starts_with(CLIENT_ERROR));
+            matches!(&outcome, Outcome::Fail(why) | Outcome::Info(why) if why.kind.is_client_error());
         assert!(refused, "{operation}: {fields}: {outcome:?}");
     }
 }

@@ -17,7 +17,7 @@ use flate2::read::MultiGzDecoder;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CONTENT_ENCODING, CONTENT_LENGTH, COOKIE, LOCATION, TRANSFER_ENCODING};
-use ordeal_core::{BoxFuture, CLIENT_ERROR, Client, Op, Outcome};
+use ordeal_core::{BoxFuture, Client, ErrorKind, Op, OpError, Outcome};
 use ordeal_os::logs::Hold;
 use ordeal_os::secrets;
 use regex_lite::Regex;
@@ -48,7 +48,10 @@ impl Client for RequestClient {
         Box::pin(async move {
             let session = Arc::clone(&self.session);
             let (Some(at), Some(key)) = (session.file.find(&op.f), &op.key) else {
-                return Outcome::Fail(format!("{CLIENT_ERROR}: it needs the name of a request, and a key"));
+                return Outcome::Fail(OpError::new(
+                    ErrorKind::Client,
+                    "it needs the name of a request, and a key",
+                ));
             };
             let key = key.to_string();
             let request = &session.file.requests[at];
@@ -93,7 +96,7 @@ impl RequestClient {
     }
 
     /// The status and the beginning of the body, without secrets.
-    fn quote(&self, answer: &Answer, key: &str) -> String {
+    fn quote(&self, answer: &Answer, key: &str) -> OpError {
         let text = match self.masked(answer, key) {
             Value::Null => String::new(),
             other => without_markup(&exact::unquoted(&other)),
@@ -148,9 +151,8 @@ impl RequestClient {
         let requests = session.file.of_kind(Kind::Once);
         for &at in &requests {
             let once = &session.file.requests[at];
-            let unsent = |why| {
-                Failure::NotDone(HttpError::NotSent(format!("`{}` has failed: {why}", once.name)).to_string())
-            };
+            let unsent =
+                |why| Failure::from(HttpError::NotSent(format!("`{}` has failed: {why}", once.name)));
             let key = &session.own_key;
             let filling =
                 Filling { file: &session.file, request: once, key, n: 0, values: &login, is_stranger: false };
@@ -169,11 +171,8 @@ impl RequestClient {
                 status if !is_decision(status) => return Err(unsent(self.quote(&answer, key))),
                 _ => {
                     let Request { name, line, .. } = once;
-                    let why = format!(
-                        "{CLIENT_ERROR}: `{name}` in line {line} was refused: {}",
-                        self.quote(&answer, key)
-                    );
-                    return Err(Failure::NotDone(why));
+                    let why = format!("`{name}` in line {line} was refused: {}", self.quote(&answer, key));
+                    return Err(Failure::NotDone(OpError::new(ErrorKind::Client, why)));
                 }
             }
         }
@@ -182,15 +181,11 @@ impl RequestClient {
     }
 
     async fn send(&mut self, filling: &Filling<'_>) -> Result<Answer, Failure> {
-        let unsendable = |why| Failure::NotDone(format!("{CLIENT_ERROR}: {why}"));
+        let unsendable = |why| Failure::NotDone(OpError::new(ErrorKind::Client, why));
         let url = filling.url().map_err(unsendable)?;
         let built = build(filling, &url).map_err(unsendable)?;
-        let (Reply { status, body }, headers) =
-            self.http.exchange(built).await.map_err(|error| match error {
-                HttpError::NotSent(_) => Failure::NotDone(error.to_string()),
-                HttpError::NoAnswer(_) => Failure::Unknown(error.to_string()),
-            })?;
-        let unreadable = |why| Failure::Unknown(HttpError::NoAnswer(why).to_string());
+        let (Reply { status, body }, headers) = self.http.exchange(built).await?;
+        let unreadable = |why| Failure::from(HttpError::NoAnswer(why));
         let body = unpacked(body, &headers).map_err(unreadable)?;
         let text = String::from_utf8_lossy(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&body));
         let bytes = text.len();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{CLIENT_ERROR, HttpStatus, Plan, Rng, URL_TARGET};
+use ordeal_core::{ErrorKind, Plan, Rng, URL_TARGET};
 use ordeal_os::mutex::lock;
 
 use super::jobs::{Action, Batch, BatchSource, Job, Jobs, reads};
@@ -201,7 +201,8 @@ impl Learning {
         let session = &self.replays.session;
         let file = &session.file;
         let is_lasting = last.error.as_ref().is_none_or(|(_, error)| {
-            error.starts_with(CLIENT_ERROR) || HttpStatus::of_error(error).is_some_and(|it| it.0 < 500)
+            let error = ErrorKind::of(error);
+            error.is_client_error() || error.status().is_some_and(|it| it.0 < 500)
         });
         if attempts < SPARE_ATTEMPTS || (!is_lasting && Instant::now() < self.replays.patient_until) {
             return Ok(());

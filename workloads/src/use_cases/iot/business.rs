@@ -88,6 +88,6 @@ async fn ask(http: &mut HttpClient, op: IotOp) -> Outcome {
         IotOp::Read { machine } => {
             outcome(Effect::Read, http.get(&format!("/machines/{machine}")).await, kept::<Response>)
         }
-        _ => Outcome::Fail("the business core has neither log nor events".to_owned()),
+        _ => Outcome::Fail("the business core has neither log nor events".into()),
     }
 }

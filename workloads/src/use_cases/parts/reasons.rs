@@ -1,19 +1,18 @@
 //! Why a rule was not tested. Advice follows from what the history has recorded.
 
 use ordeal_core::rules::CheckerRules;
-use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, HttpStatus, Operation, Timeline};
+use ordeal_core::{Effect, ErrorKind, Finding, History, HttpStatus, Operation, Timeline};
 
 /// Why no operation of this function has succeeded. `remedy` is only given if a response shows that the system lacks
 /// this `request`.
 pub(crate) fn never_succeeded(operations: &[Operation<'_>], f: &str, request: &str, remedy: &str) -> String {
     let sent = || operations.iter().filter(|op| op.f() == f);
-    let is_lacking = |error: &str| {
-        error.starts_with(CLIENT_ERROR)
-            || HttpStatus::of_error(error).is_some_and(HttpStatus::suggests_unknown_request)
+    let is_lacking = |error: ErrorKind| {
+        error.is_client_error() || error.status().is_some_and(HttpStatus::suggests_unknown_request)
     };
     if sent().next().is_none() {
         format!("the run ended before `{request}` was sent")
-    } else if sent().filter_map(|op| op.complete?.error.as_deref()).any(is_lacking) {
+    } else if sent().filter_map(|op| Some(op.complete?.error_kind())).any(is_lacking) {
         format!("`{request}` never succeeded; {remedy}")
     } else {
         format!("every `{request}` failed or timed out")

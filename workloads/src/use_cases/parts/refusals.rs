@@ -7,11 +7,10 @@ use std::collections::HashMap;
 
 use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
-use ordeal_core::{Checker, EarlyAnomaly, EventKind, Finding, HttpStatus, Intake, Key, Operation};
+use ordeal_core::{Checker, EarlyAnomaly, ErrorKind, EventKind, Finding, HttpStatus, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, which};
-use crate::http::by_contract::is_plain_conflict;
 
 pub(crate) const NAME: &str = ordeal_core::finding_names::REFUSALS;
 
@@ -58,7 +57,7 @@ pub(crate) fn unused_id<'h>() -> Unfounded<'h> {
 
 /// Whether the operation has definitely failed, with this status.
 pub(crate) fn is_refused_with(op: &Operation<'_>, status: HttpStatus) -> bool {
-    let found = op.complete.and_then(|end| HttpStatus::of_error(end.error.as_deref()?));
+    let found = op.complete.and_then(|end| end.error_kind().status());
     op.kind() == EventKind::Fail && found == Some(status)
 }
 
@@ -77,7 +76,7 @@ pub(crate) struct WithoutReason {
 
 impl WithoutReason {
     pub(crate) fn add(&mut self, refusal: &Operation<'_>, Unfounded { why, shown_by }: Unfounded<'_>) {
-        if refusal.complete.and_then(|end| end.error.as_deref()).is_some_and(is_plain_conflict) {
+        if refusal.complete.is_some_and(|end| end.error_kind() == ErrorKind::PlainConflict) {
             self.plain += 1;
             return;
         }
@@ -221,7 +220,10 @@ mod tests {
         let Outcome::Fail(error) = outcome(r#"{"detail":"conflict"}"#) else { panic!("it is no refusal") };
         let refused = Line::new(0, "move", json!([5, 1]), json!(5)).on("m0").refused(409);
         let mut history = history(&[refused], Vec::new());
-        history.events.iter_mut().for_each(|event| event.error = event.error.take().and(Some(error.clone())));
+        history
+            .events
+            .iter_mut()
+            .for_each(|event| event.error = event.error.take().and(Some(error.text.clone())));
         let finding = checked(&*Refusals::of_reused_ids(&["move"]), &history);
         assert!(finding.anomalies.is_empty());
         assert_eq!(outcomes(&finding, &RULES), ["not tested"]);

@@ -18,7 +18,7 @@ use std::ops::Range;
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::rules::Rule;
 use ordeal_core::{
-    Anomaly, AvailabilityRequirement, Disruption, HttpStatus, Operation, Plan, Promise, RequestKind, Workload,
+    Anomaly, AvailabilityRequirement, Disruption, ErrorKind, Operation, Plan, Promise, RequestKind, Workload,
 };
 
 use crate::checking::report::{anomaly, ended_ns};
@@ -160,7 +160,7 @@ impl Gap<'_> {
             ))
             .time_bound();
         let error = self.overdue.complete.and_then(|end| end.error.as_deref());
-        if error.is_some_and(|error| HttpStatus::of_error(error).is_none()) {
+        if error.is_some_and(|error| ErrorKind::of(error).status().is_none()) {
             found
                 .alternatives
                 .push("If the system answers, but later than clients wait, raise `--op-timeout`.".into());

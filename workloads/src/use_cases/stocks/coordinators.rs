@@ -68,7 +68,7 @@ pub(super) struct Undeclared {
 impl Undeclared {
     pub(super) fn observe(&mut self, event: &Event) {
         let Some(node) = event.node.as_deref() else { return };
-        let status = event.error.as_deref().and_then(HttpStatus::of_error);
+        let status = event.error_kind().status();
         if event.kind == EventKind::Ok && event.f != "lookup" {
             self.is_coordinator.insert(node.to_owned(), false);
         } else if event.f == "read-local" && status == Some(HttpStatus(421)) {

@@ -145,7 +145,7 @@ impl Generator for Load {
         let known = self.known.entry(symbol.clone()).or_default();
         let token = event.value.as_u64().or_else(|| two_numbers(&event.value).map(|(token, _)| token));
         let Some(token) = token else { return };
-        let status = event.error.as_deref().and_then(HttpStatus::of_error);
+        let status = event.error_kind().status();
         let is_rejected = matches!(status, Some(HttpStatus(409 | 421)));
         let used = known.grants.get_mut(&node).filter(|grant| grant.token == token);
         let ended = match (&*event.f, event.kind, used) {

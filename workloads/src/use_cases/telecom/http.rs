@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ordeal_core::{CLIENT_ERROR, Client, Outcome};
+use ordeal_core::{Client, Outcome};
 use serde::Deserialize;
 use serde::de::Error;
 use serde_json::{Value, json};
@@ -129,7 +129,7 @@ fn routing_table(body: &[u8]) -> Result<Value, serde_json::Error> {
 
 /// Whether a read was answered, but the response could not be parsed.
 fn is_client_error(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Fail(why) if why.starts_with(CLIENT_ERROR))
+    matches!(outcome, Outcome::Fail(why) if why.kind.is_client_error())
 }
 
 /// The destination of a request: the node, and the epoch to name.
@@ -236,11 +236,11 @@ impl TelecomClient {
         self.operations += 1;
         let without_table = !self.has_shards || self.operations.is_multiple_of(WITHOUT_TABLE_ONE_IN);
         let mut to = if without_table { (self.base, None) } else { self.owner(name).await };
-        let mut last = Failure::NotDone("no attempt was made".to_owned());
+        let mut last = Failure::NotDone("no attempt was made".into());
         for _ in 0..ATTEMPTS_MAX {
             let reply = self.send(to, name, &body).await;
             if let Some(owner) = reply.as_ref().ok().and_then(location) {
-                last = Failure::NotDone(format!("redirected to {}", owner.0));
+                last = Failure::NotDone(format!("redirected to {}", owner.0).into());
                 to = owner;
                 continue;
             }

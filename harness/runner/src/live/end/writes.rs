@@ -29,10 +29,11 @@ pub(crate) async fn final_write(
         let mut client = clients.connect(place)?;
         let error = match answer(&mut *client, &op, clients.op_timeout).await {
             Some(Outcome::Ok(_)) => None,
-            Some(Outcome::Fail(why) | Outcome::Info(why)) => Some(shortened(why)),
+            Some(Outcome::Fail(why) | Outcome::Info(why)) => Some(why),
             None => Some(no_answer(clients.op_timeout)),
         };
-        clients.unimplemented.observe(&op.f, error.as_deref());
+        clients.unimplemented.observe(&op.f, error.as_ref().map(|error| error.kind));
+        let error = error.map(|error| shortened(error.text));
         if clients.unimplemented.contains(&op.f) {
             break;
         }
@@ -91,9 +92,9 @@ fn places_in_turn(clients: &Clients) -> impl Iterator<Item = usize> + Send {
 /// Sends a write that may have arrived before. Returns its error, unless it is made or refused for a reason.
 pub async fn send_again(client: &mut dyn Client, write: &Op, timeout: Duration) -> Option<String> {
     match answer(client, write, timeout).await {
-        Some(Outcome::Fail(why)) if is_unanswered(&why, true) => Some(why),
-        Some(Outcome::Info(why)) if is_unanswered(&why, false) => Some(why),
+        Some(Outcome::Fail(why)) if is_unanswered(why.kind, true) => Some(why.text),
+        Some(Outcome::Info(why)) if is_unanswered(why.kind, false) => Some(why.text),
         Some(_) => None,
-        None => Some(no_answer(timeout)),
+        None => Some(no_answer(timeout).text),
     }
 }

@@ -1,11 +1,11 @@
 mod account;
 
+use ordeal_core::Remark;
 use ordeal_core::rules::{RuleOutcome, rule_results};
 use ordeal_core::suite::{
     Call, CallFault, CallResult, Difference, Examination, InconclusiveReason, InjectedFault, OnError,
     Placement, Point, Purpose, Quote, Reconnection, Repetition, SuiteEvent, UnusualAnswer,
 };
-use ordeal_core::Remark;
 
 use super::doubt::{Doubt, PartialWrite};
 use super::*;

@@ -74,7 +74,7 @@ async fn ask(http: &mut HttpClient, op: ClaimOp) -> Outcome {
                 Ok(json!(parse_nullable::<WithPolicy<Option<Policy>>>(body, "policy")?))
             }),
         },
-        ClaimOp::ReadCopy(..) => Outcome::Fail("`read-copy` belongs to the pattern".to_owned()),
+        ClaimOp::ReadCopy(..) => Outcome::Fail("`read-copy` belongs to the pattern".into()),
         ClaimOp::AddDocument(policy, Document { document, .. }) => {
             let body = json!({ "request_id": document, "text": text_of(document) });
             let answer = http.json(Method::POST, &format!("/policies/{policy}/documents"), &body).await;

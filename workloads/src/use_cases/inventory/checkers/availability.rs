@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::{count, seconds};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
-use ordeal_core::{CLIENT_ERROR, Effect, Finding, History, Injection, Operation, Timeline};
+use ordeal_core::{Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::checking::report::{Report, anomaly, ended_ns, left_out, node};
 use crate::checking::whole_history::Batch;
@@ -162,8 +162,7 @@ fn gaps<'o, 'h: 'o>(
 ) -> Vec<Gap<'h>> {
     // A response that the client could not parse may have been an acceptance.
     let may_be_accepted = |op: &Operation<'_>| {
-        let error = op.complete.and_then(|end| end.error.as_ref());
-        op.output().is_some() || error.is_some_and(|why| why.starts_with(CLIENT_ERROR))
+        op.output().is_some() || op.complete.is_some_and(|end| end.error_kind().is_client_error())
     };
     let mut ends_ns: Vec<u64> =
         updates.clone().filter(|op| may_be_accepted(op)).map(ended_ns).chain([healing_ns]).collect();

@@ -53,6 +53,6 @@ async fn ask(http: &mut HttpClient, op: OrderOp) -> Outcome {
             outcome(Effect::Read, http.get(&format!("/orders/{id}")).await, kept::<Order>)
         }
         OrderOp::Stock(sku) => outcome(Effect::Read, http.get(&format!("/stock/{sku}")).await, kept::<Stock>),
-        _ => Outcome::Fail("the business core has neither `/processed` nor `/status`".to_owned()),
+        _ => Outcome::Fail("the business core has neither `/processed` nor `/status`".into()),
     }
 }

@@ -220,7 +220,7 @@ impl Workload for Raw {
                     Some(Err(HttpError::NoAnswer(_))) => {
                         Outcome::Ok(json!(Response { is_closed: true, ..Response::default() }))
                     }
-                    Some(Err(HttpError::NotSent(_))) | None => Outcome::Info("no response".to_owned()),
+                    Some(Err(HttpError::NotSent(_))) | None => Outcome::Info("no response".into()),
                 }
             })
         }))

@@ -1,6 +1,6 @@
 use std::ops::Range;
 
-use ordeal_core::{Checker, Event, Finding, History, NO_ANSWER, Plan, Workload};
+use ordeal_core::{Checker, Event, Finding, History, Plan, Workload};
 use serde_json::{Value, json};
 
 use super::absences::RULES;
@@ -181,17 +181,19 @@ fn an_aborted_transaction_or_a_failed_client_is_no_evidence() {
         object_outcome(&Append, &[], &without_n3(&lines))
     };
     assert_eq!(outcome("could not serialize access"), "not tested");
-    assert_eq!(outcome(NO_ANSWER), BROKEN, "transactions that only read do not make up for it");
-    let exits = failing_with("write", &json!(1), ordeal_core::CLIENT_EXITED);
+    assert_eq!(outcome("no answer within 1 s"), BROKEN, "transactions that only read do not make up for it");
+    let exits = failing_with("write", &json!(1), "client exited");
     assert_eq!(object_outcome(&Register, &[], &without_n3(&exits)), "not tested");
 }
 
 #[test]
 fn operations_that_wait_for_other_clients_are_not_judged() {
-    let lines =
-        [at_others("enqueue", "q", &Value::Null, &(0..0)), failing_with("dequeue", &Value::Null, NO_ANSWER)];
+    let lines = [
+        at_others("enqueue", "q", &Value::Null, &(0..0)),
+        failing_with("dequeue", &Value::Null, "no answer within 1 s"),
+    ];
     assert_eq!(object_outcome(&Queues, &[], &without_n3(&lines.concat())), HELD);
-    let acquisitions = failing_with("acquire", &Value::Null, NO_ANSWER);
+    let acquisitions = failing_with("acquire", &Value::Null, "no answer within 1 s");
     assert_eq!(object_outcome(&Locks, &[], &without_n3(&acquisitions)), "not tested");
 }
 
@@ -230,6 +232,6 @@ fn an_own_operation_is_not_a_lock_because_of_its_name() {
     assert!(custom.properties(&object_plan(&[])).must_answer_again("release"));
     let outcome =
         |error| object_outcome(&custom, &[], &without_n3(&failing_with("release", &json!(1), error)));
-    assert_eq!(outcome(NO_ANSWER), BROKEN);
+    assert_eq!(outcome("no answer within 1 s"), BROKEN);
     assert_eq!(outcome("nothing to release"), "not tested");
 }

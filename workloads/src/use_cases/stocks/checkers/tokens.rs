@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_numbers;
-use ordeal_core::{EventKind, Finding, History, HttpStatus, Key, Operation, names};
+use ordeal_core::{EventKind, Finding, History, Key, Operation, names};
 
 use crate::checking::real_time::{went_back, with_greatest_before};
 use crate::checking::report::{Report, anomaly, answered, node, which};
@@ -125,7 +125,7 @@ fn check(_: &History, operations: &[Operation<'_>]) -> Finding {
 
 /// Whether a node has answered that it does not act on the token of this request.
 fn is_refusal(op: &Operation<'_>) -> bool {
-    let status = op.complete.and_then(|end| HttpStatus::of_error(end.error.as_deref()?));
+    let status = op.complete.and_then(|end| end.error_kind().status());
     matches!(op.f(), "update" | "renew") && op.kind() == EventKind::Fail && status.is_some()
 }
 
