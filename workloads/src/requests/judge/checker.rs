@@ -15,13 +15,14 @@ use serde_json::Value;
 use super::analysis::{Analysis, Flaw, Proof, Suspect, Violation};
 use super::case::{Case, Fit};
 use super::pairs::{Outcome, Pairs};
+use super::resets::Field;
 use super::script::{Address, Script};
 use super::spec::Specification;
 use super::words::{self, NAMED_MAX};
 use crate::http::local_host;
 use crate::requests::file::template::written_path;
 use crate::requests::file::{Kind, RequestFile};
-use crate::requests::trial::{Exchange, Invocation, Purpose, Received, Silence, Trials};
+use crate::requests::trial::{Exchange, Invocation, Purpose, Received, Silence, Trial, Trials};
 
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
@@ -163,6 +164,20 @@ struct Report<'a, 't> {
     silence: Option<&'a Silence>,
 }
 
+/// Why a run without a violation is not valid. A number is the place of a request in its file.
+#[derive(Clone, Copy)]
+enum Doubt<'a, 't> {
+    NotAnswering(&'a Silence),
+    UnstableStatus { request: usize, statuses: [u16; 2] },
+    UnstableRead(usize),
+    InvisibleWrite(usize),
+    ResetNumber(&'a Field),
+    Unconfirmed(&'a Suspect<'t>),
+    Unread(&'a Trial),
+    Unreplayed,
+    FewRaces { races: usize, pairs: usize },
+}
+
 impl<'t> Report<'_, 't> {
     fn cases(&self) -> impl Iterator<Item = &Case<'t>> {
         let all = self.analysis.explained.iter().chain(self.analysis.suspects.iter().map(|it| &it.case));
@@ -170,7 +185,7 @@ impl<'t> Report<'_, 't> {
     }
 
     fn finding(&self) -> Finding {
-        let doubt = self.doubt();
+        let doubt = self.doubt().map(|doubt| self.describe(doubt));
         let mut finding = match (&self.violations[..], &doubt) {
             ([], Some(doubt)) => Finding::new(NAME, Verdict::Unknown, doubt),
             ([], None) => {
@@ -195,92 +210,111 @@ impl<'t> Report<'_, 't> {
     }
 
     /// The first reason why the run cannot be valid.
-    fn doubt(&self) -> Option<String> {
+    fn doubt(&self) -> Option<Doubt<'_, 't>> {
+        let Analysis { spec, unread, unreplayed, .. } = self.analysis;
+        if let Some(silence) = self.silence {
+            return Some(Doubt::NotAnswering(silence));
+        }
+        if let Some((&request, &statuses)) = spec.unstable.first_key_value() {
+            return Some(Doubt::UnstableStatus { request, statuses });
+        }
+        if let Some(write) = spec.file.of_kind(Kind::Write).into_iter().find(|&write| !spec.is_visible(write))
+        {
+            let masked =
+                spec.file.of_kind(Kind::Read).into_iter().find(|&it| spec.masked_paths(it).contains("$"));
+            return Some(masked.map_or(Doubt::InvisibleWrite(write), Doubt::UnstableRead));
+        }
+        if let Some(field) = spec.resets.first() {
+            return Some(Doubt::ResetNumber(field));
+        }
+        if let Some(suspect) = self.unconfirmed.first() {
+            return Some(Doubt::Unconfirmed(suspect));
+        }
+        if let Some(trial) = unread.first() {
+            return Some(Doubt::Unread(trial));
+        }
+        if *unreplayed > 0 {
+            return Some(Doubt::Unreplayed);
+        }
+        let raced = Vec::from_iter(self.cases().filter(|case| case.has_raced()).map(Case::pair));
+        let pairs = BTreeSet::from_iter(&raced).len();
+        (raced.len() < pairs * RACES_PER_PAIR_MIN).then_some(Doubt::FewRaces { races: raced.len(), pairs })
+    }
+
+    /// The doubt in words, with its remedy.
+    fn describe(&self, doubt: Doubt<'_, 't>) -> String {
         let Analysis { spec, unread, unreplayed, .. } = self.analysis;
         let file = spec.file;
-        if let Some(Silence { request, attempts, error, .. }) = self.silence {
-            return Some(format!(
+        match doubt {
+            Doubt::NotAnswering(Silence { request, attempts, error, .. }) => format!(
                 "the service has stopped answering: `{}` failed {attempts} times in a row ({error}). See its log",
                 file.requests[*request].name
-            ));
-        }
-        if let Some((request, [one, other])) = spec.unstable.first_key_value() {
-            return Some(format!(
+            ),
+            Doubt::UnstableStatus { request, statuses: [one, other] } => format!(
                 "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
                  what keys share or what expires, such as a quota, or add `# @settle`",
-                file.requests[*request].name
-            ));
-        }
-        if let Some(write) = file.of_kind(Kind::Write).into_iter().find(|&write| !spec.is_visible(write)) {
-            if let Some(read) =
-                file.of_kind(Kind::Read).into_iter().find(|&it| spec.masked_paths(it).contains("$"))
-            {
-                return Some(format!(
-                    "`{}` answers differently after the same requests, even one at a time, so nothing of it is compared. \
-                     Writes may be answered before they are stored; if that is intended, add `# @settle`",
-                    file.requests[read].name
-                ));
-            }
-            return Some(format!(
+                file.requests[request].name
+            ),
+            Doubt::UnstableRead(read) => format!(
+                "`{}` answers differently after the same requests, even one at a time, so nothing of it is compared. \
+                 Writes may be answered before they are stored; if that is intended, add `# @settle`",
+                file.requests[read].name
+            ),
+            Doubt::InvisibleWrite(write) => format!(
                 "`{}` had no effect that is compared; add a read that shows it, a `# @setup` that it needs, or `# @settle` \
                  if it comes late, or mark it `# @read`",
                 file.requests[write].name
-            ));
-        }
-        if let Some((read, path)) = spec.resets.first() {
-            return Some(format!(
+            ),
+            Doubt::ResetNumber((read, path)) => format!(
                 "in `{}`, the number {path} has gone back on many keys. If it only counts until a restart, add \
                  `# @ignore {path}`; otherwise the service loses it",
                 file.requests[*read].name,
                 path = written_path(path)
-            ));
-        }
-        if let Some(Suspect { case, is_late, .. }) = self.unconfirmed.first() {
-            let paths = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
-            let paths = Vec::from_iter(paths.iter().map(|(_, path)| written_path(path)));
-            let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
-            let remedy = if !case.trial.writes.iter().all(Exchange::is_decided) {
-                "A write was interrupted, and may be half applied; to see that again, give `--faults kill --for 2m`"
-            } else if *is_late && self.checker.has_faults {
-                "It was only wrong after the faults; to see that again, give `--faults kill --for 2m`"
-            } else {
-                "Run longer, or add `# @ignore` if that varies by itself"
-            };
-            return Some(format!(
-                "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. {remedy}",
-                count(self.unconfirmed.len(), "key"),
-                case.trial.key,
-                words::pair(file, case.pair())
-            ));
-        }
-        if let Some(trial) = unread.first() {
-            let answer = trial
-                .late
-                .last()
-                .and_then(|it| it.status)
-                .map_or("no answer".to_owned(), |it| format!("the status {it}"));
-            let keys = count(unread.len(), "key");
-            return Some(format!(
-                "{keys} could not be read after the load; key {} got {answer}. See the service's log",
-                trial.key
-            ));
-        }
-        if *unreplayed > 0 {
-            return Some(format!(
+            ),
+            Doubt::Unconfirmed(suspect) => self.describe_unconfirmed(suspect),
+            Doubt::Unread(trial) => {
+                let answer = trial
+                    .late
+                    .last()
+                    .and_then(|it| it.status)
+                    .map_or("no answer".to_owned(), |it| format!("the status {it}"));
+                let keys = count(unread.len(), "key");
+                format!(
+                    "{keys} could not be read after the load; key {} got {answer}. See the service's log",
+                    trial.key
+                )
+            }
+            Doubt::Unreplayed => format!(
                 "the replays for {} have failed, or the time for them ran out; see the service's log, or use a shorter `--for`",
                 count(*unreplayed, "key")
-            ));
-        }
-        let raced = Vec::from_iter(self.cases().filter(|case| case.has_raced()).map(Case::pair));
-        let pairs = BTreeSet::from_iter(&raced).len();
-        (raced.len() < pairs * RACES_PER_PAIR_MIN).then(|| {
-            format!(
+            ),
+            Doubt::FewRaces { races, pairs } => format!(
                 "the load had only {} of {}, which would miss most bugs; give a longer `--for`, or a longer \
                  `--op-timeout` if many requests got no answer",
-                count(raced.len(), "race"),
+                count(races, "race"),
                 count(pairs, "pair")
-            )
-        })
+            ),
+        }
+    }
+
+    fn describe_unconfirmed(&self, Suspect { case, is_late, .. }: &Suspect<'t>) -> String {
+        let spec = self.analysis.spec;
+        let paths = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
+        let paths = Vec::from_iter(paths.iter().map(|(_, path)| written_path(path)));
+        let place = if paths.is_empty() { "its answers".to_owned() } else { listed(&paths, 3, ", ") };
+        let remedy = if !case.trial.writes.iter().all(Exchange::is_decided) {
+            "A write was interrupted, and may be half applied; to see that again, give `--faults kill --for 2m`"
+        } else if *is_late && self.checker.has_faults {
+            "It was only wrong after the faults; to see that again, give `--faults kill --for 2m`"
+        } else {
+            "Run longer, or add `# @ignore` if that varies by itself"
+        };
+        format!(
+            "no order explains {}, but that was not confirmed; key {} ({}) differs in {place}. {remedy}",
+            count(self.unconfirmed.len(), "key"),
+            case.trial.key,
+            words::pair(spec.file, case.pair())
+        )
     }
 
     fn anomaly(&self, violation: &Violation<'_, 't>) -> Anomaly {
