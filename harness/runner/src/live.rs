@@ -47,7 +47,6 @@ const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
 pub struct LiveCluster {
     pub(crate) config: RunConfig,
-    pub(crate) plan: Plan,
     /// The limit of each wait for the healed system.
     recovery_limit: TimeLimit,
     topology: Topology,
@@ -136,11 +135,11 @@ impl LiveCluster {
                 }
             }
             let shared = SharedState::of(&spec);
-            let plan = config.plan.clone();
+            let plan = &config.plan;
             let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
             let generator = config.workload.generator(&clients.plan);
             let source = Arc::new(Source::new(generator, config.plan.rate, config.plan.seed));
-            let driver = lifecycle::build(&config, &plan, &clients, &source)?;
+            let driver = lifecycle::build(&config, plan, &clients, &source)?;
             clients.recall(&past);
             for event in past {
                 journal.record(event).await?;
@@ -164,7 +163,6 @@ impl LiveCluster {
                     Some(_) => TimeLimit::promised(plan.ready_timeout()),
                     None => TimeLimit::chosen(plan.ready_timeout()),
                 },
-                plan,
                 topology,
                 journal,
                 recording: Mutex::new(Some((recorder, tasks))),
@@ -223,7 +221,7 @@ impl LiveCluster {
 
     /// No promise is about the first start.
     fn first_start_limit(&self) -> TimeLimit {
-        TimeLimit::chosen(self.plan.ready_timeout())
+        TimeLimit::chosen(self.config.plan.ready_timeout())
     }
 
     fn start_with<'a>(&'a self, limit: TimeLimit, setup: AtSetup<'a>) -> BoxFuture<'a, Result<(), RunError>> {
@@ -315,7 +313,7 @@ impl LiveCluster {
     /// Runs the user's checks for this stage, concurrently, until they exit or `stop` becomes true. Those that only have
     /// to hold eventually are not among them, because their time runs from the healing.
     pub async fn run_checks(&self, when: CheckTime, stop: &watch::Receiver<bool>) {
-        let plan = &self.plan;
+        let plan = &self.config.plan;
         let is_due = |check: &Check| {
             check.when == when && Some(check) != plan.load_command() && plan.within_ms(check).is_none()
         };
@@ -324,7 +322,7 @@ impl LiveCluster {
 
     /// Runs the user's checks that only have to hold eventually.
     async fn run_eventual_checks(&self) {
-        self.run_those(|check| self.plan.within_ms(check).is_some(), &self.config.interrupt).await;
+        self.run_those(|check| self.config.plan.within_ms(check).is_some(), &self.config.interrupt).await;
     }
 
     async fn run_those(&self, is_due: impl Fn(&Check) -> bool, stop: &watch::Receiver<bool>) {
@@ -332,7 +330,7 @@ impl LiveCluster {
         let due = plan.checks.iter().filter(|check| is_due(check));
         let mut running = JoinSet::new();
         for check in due {
-            let limit = self.plan.within_ms(check).map_or(checks::CHECK_TIMEOUT, Duration::from_millis);
+            let limit = self.config.plan.within_ms(check).map_or(checks::CHECK_TIMEOUT, Duration::from_millis);
             let wait = (check.when != CheckTime::Load)
                 .then(|| self.config.progress.waits.begin(format!("the check `{}`", check.name), limit));
             let (check, plan, dir, stop) = (check.clone(), plan.clone(), dir.clone(), stop.clone());
@@ -393,11 +391,6 @@ impl LiveCluster {
     /// The members that have exited for good.
     fn exited(&self) -> Vec<usize> {
         self.driver.as_ref().map(|driver| driver.cluster.0.exited()).unwrap_or_default()
-    }
-
-    /// The plan of a cluster.
-    pub fn typed_plan(&self) -> &Plan {
-        &self.plan
     }
 }
 

@@ -98,7 +98,7 @@ async fn follow_plan(
     let _server =
         endpoint.map(|endpoint| Server::start(endpoint, Arc::clone(&cluster), faults, false)).transpose()?;
     let RunConfig { plan, dir, .. } = cluster.config();
-    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(cluster.typed_plan())).await {
+    match ordeal_runner::run_on(&cluster, &mut *scheduler_for(&cluster.config().plan)).await {
         // The verdict names the cause and its remedy.
         Err(RunError::NoContact(_)) if ordeal_judge::has_misaddressed_messages(dir, plan) => {
             return Ok(following);

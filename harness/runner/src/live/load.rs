@@ -217,6 +217,6 @@ impl LiveCluster {
     }
 
     fn contact_deadline(&self) -> Instant {
-        Instant::now() + self.plan.ready_timeout()
+        Instant::now() + self.config.plan.ready_timeout()
     }
 }

@@ -77,7 +77,7 @@ fn names_stand_for_the_nodes_that_were_hit() {
         chain.ordered(0);
         chain.observe(Observation::Begun { tag: 0, nodes: &[2] });
         chain.next(0);
-        chain.ordered(50).args
+        chain.ordered(50).marked_args()
     };
     let (same, besides) = (|| json!({ "name": "a" }), || json!({ "name": "b", "besides": ["a"] }));
     assert_eq!(second("slow-disk", json!({ "nodes": "primary" }), same())["nodes"], json!([2]));

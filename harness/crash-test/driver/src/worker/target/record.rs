@@ -198,7 +198,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
     let loading = async {
         if has_scenarios {
             *ready_ns = Some(cluster.journal().now());
-            return run_load(cluster, &mut *scheduler_for(cluster.typed_plan())).await;
+            return run_load(cluster, &mut *scheduler_for(&cluster.config().plan)).await;
         }
         cluster.enter(Phase::WarmUp).await?;
         *ready_ns = Some(cluster.journal().now());
