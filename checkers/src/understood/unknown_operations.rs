@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::rules::CheckerRules;
+use ordeal_core::stored::IDLE_OPERATION;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation, Verdict};
 
 use crate::finding::format::{count, listed};
@@ -13,8 +14,6 @@ const NAME: &str = "operations";
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]);
 /// The measurement that counts answers which may have another meaning in histories of other tools.
 const AMBIGUOUS: &str = "answers_doubtful";
-/// Runs of earlier versions record this where clients had nothing to do.
-const WAIT: &str = "wait";
 
 /// Reports operations that a workload does not support.
 #[derive(Clone, Debug)]
@@ -72,7 +71,7 @@ impl Intake for OperationCounts<'_> {
             ("write" | "add" | "enqueue", Some(answer)) => answer != op.input() && !answer.is_null(),
             _ => false,
         });
-        if op.kind() != EventKind::Fail && f != WAIT && !self.checker.known.contains(&f) {
+        if op.kind() != EventKind::Fail && f != IDLE_OPERATION && !self.checker.known.contains(&f) {
             *self.unknown.entry(f.to_owned()).or_default() += 1;
         }
     }

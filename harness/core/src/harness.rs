@@ -97,7 +97,7 @@ pub enum HarnessEvent {
     NodeStopped {
         /// The node.
         node: String,
-        /// The exit status; older runs did not record it.
+        /// The exit status, if it is recorded.
         status: Option<String>,
     },
     /// A node's process ended unexpectedly.

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{Event, EventKind, Key, Process};
 
-/// The format version of `history.jsonl`. In version 1, harness events number nodes from 0; later versions name them.
+/// The format version of `history.jsonl`.
 pub const HISTORY_VERSION: u32 = 2;
 
 /// Why a history cannot be used.
@@ -142,7 +142,7 @@ impl History {
     /// [`HistoryError::Line`] for any other line that is not an event, and for a history of a later version.
     pub fn parse(text: &str) -> Result<History, HistoryError> {
         let mut history = History::default();
-        check_version(text)?;
+        crate::stored::check_version(text)?;
         for (i, line) in text.split_inclusive('\n').enumerate() {
             let complete = line.ends_with('\n');
             let line = line.trim();
@@ -226,21 +226,6 @@ impl History {
             rank[i] = position as u64;
         }
         rank
-    }
-}
-
-/// Rejects a history of a later version, according to its first line.
-fn check_version(text: &str) -> Result<(), HistoryError> {
-    #[derive(serde::Deserialize)]
-    struct First {
-        version: u64,
-    }
-    let first = text.lines().next().and_then(|line| serde_json::from_str::<First>(line).ok());
-    match first.filter(|first| first.version > u64::from(HISTORY_VERSION)) {
-        None => Ok(()),
-        Some(First { version }) => {
-            Err(HistoryError::Line { line: 1, why: crate::newer("history", version, HISTORY_VERSION) })
-        }
     }
 }
 

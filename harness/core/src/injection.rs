@@ -28,7 +28,7 @@ impl InjectionId {
         InjectionId(number)
     }
 
-    /// The id in an event that injects or heals a fault. Histories of earlier versions have none; there, at most one
+    /// The id in an event that injects or heals a fault. In a history without ids, at most one
     /// injection of a kind is active at a time.
     pub fn of(event: &Event) -> Option<Self> {
         event.value["id"].as_u64().map(InjectionId)

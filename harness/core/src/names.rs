@@ -1,7 +1,7 @@
 //! Node names: `n1`, `n2` and so on, in plans, histories and messages.
 //!
 //! In the code of faults, arguments and results use indices from 0. [`named`] and [`numbered`] convert the fields that
-//! contain nodes. Version 1 of plans and histories contains indices; both functions accept either form.
+//! contain nodes. Both accept either form.
 
 use serde_json::Value;
 

@@ -76,7 +76,7 @@ pub enum RunEvent {
         node: String,
         /// When it began, in the times of the history.
         from_ns: u64,
-        /// The calls by which the node has changed or synced files since. Older histories lack them.
+        /// The calls by which the node has changed or synced files since.
         #[serde(default)]
         sequence: CallSequence,
     },

@@ -195,7 +195,7 @@ pub struct Repetition {
     /// The test, or the file of tests, that was run in place of the whole suite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selection: Option<String>,
-    /// In a run of version 0.3.0: the number of the other stack on which it ran, if it did.
+    /// The number of the stack on which it ran, if that is not the history's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stack: Option<u32>,
     /// When it began, in the history's time.

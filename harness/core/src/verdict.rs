@@ -53,7 +53,7 @@ pub struct VerdictFile {
     /// The verdict and all findings.
     #[serde(flatten)]
     pub judgement: Judgement,
-    /// The size of the history; missing in files of the first releases.
+    /// The size of the history, if it is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub totals: Option<Totals>,
     /// An incomplete last line of the history, which was ignored.

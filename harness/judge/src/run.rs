@@ -256,7 +256,7 @@ impl<'a> RunCheckers<'a> {
         if !kinds.is_empty() || plan.stages.is_some() {
             checkers.push((Subject::Other, coverage::checker(plan, workload)));
         }
-        // Runs from before the stages arranged no races.
+        // Only a plan with stages promises that its load arranges races.
         if plan.stages.is_some() && plan.load_command().is_none() {
             checkers.extend(unraced_writes(workload, &workload_plan).map(|it| (Subject::Other, it)));
         }

@@ -19,7 +19,7 @@ const TIME_BOUND: &[&str] = &[
 ];
 
 /// Whether an anomaly of this name means that something did not happen in time. For anomalies that do not say so
-/// in their details: those of earlier releases, and of users' own checks.
+/// themselves, such as those of users' own checks.
 pub fn is_time_bound(anomaly: &str) -> bool {
     TIME_BOUND.contains(&anomaly)
 }

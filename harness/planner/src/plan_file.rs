@@ -45,7 +45,7 @@ pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
     let text = decode(&bytes).map_err(|e| wrong(e.to_string()))?;
     let mut plan = ordeal_core::stored::plan(&text).map_err(|why| wrong(explained(why, &text)))?;
     check_ranges(&plan).map_err(wrong)?;
-    // Plans of earlier releases lack them.
+    // A plan may leave out the options that have their default.
     ordeal_targets::record_stated_options(&mut plan);
     Ok(plan)
 }

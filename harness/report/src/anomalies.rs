@@ -56,7 +56,6 @@ pub(crate) fn commands(anomaly: &Anomaly) -> Markup {
 fn order(anomaly: &Anomaly, names: &NodeNames) -> Markup {
     let order = &anomaly.details["longest_order"];
     let last: Vec<&Value> = order["last"].as_array().into_iter().flatten().collect();
-    // Verdicts of earlier versions lack the states.
     if last.iter().any(|op| op["state"].is_null()) || last.is_empty() {
         return html! {};
     }

@@ -330,7 +330,8 @@ impl LiveCluster {
         let due = plan.checks.iter().filter(|check| is_due(check));
         let mut running = JoinSet::new();
         for check in due {
-            let limit = self.config.plan.within_ms(check).map_or(checks::CHECK_TIMEOUT, Duration::from_millis);
+            let limit =
+                self.config.plan.within_ms(check).map_or(checks::CHECK_TIMEOUT, Duration::from_millis);
             let wait = (check.when != CheckTime::Load)
                 .then(|| self.config.progress.waits.begin(format!("the check `{}`", check.name), limit));
             let (check, plan, dir, stop) = (check.clone(), plan.clone(), dir.clone(), stop.clone());

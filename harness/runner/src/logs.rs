@@ -103,7 +103,7 @@ fn append(dir: &RunDir, lines: &str) -> std::io::Result<()> {
 }
 
 /// Passes each line of the nodes' logs to `take`, with its node and its time in nanoseconds since the start of the run.
-/// Runs of earlier versions have no recorded times, and so yield no lines.
+/// A run without recorded times yields no lines.
 pub fn log_lines(dir: &RunDir, take: &mut dyn FnMut(&str, u64, &str)) {
     for ((node, log), lengths) in lengths(dir) {
         let Ok(file) = beneath::open(dir.path(), &dir.node(&node).join(log)) else { continue };
@@ -120,7 +120,7 @@ pub fn log_lines(dir: &RunDir, take: &mut dyn FnMut(&str, u64, &str)) {
     }
 }
 
-/// How long each log of a node was at what time. Empty for runs of earlier versions, which did not record it.
+/// How long each log of a node was at what time. Empty if the run has not recorded it.
 pub struct LogTimes(Lengths);
 
 /// For each node and log, the recorded times and lengths.

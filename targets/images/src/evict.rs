@@ -41,7 +41,7 @@ fn is_unused(storage: &Storage, digest: &Digest, keys: &[Key]) -> bool {
     let last_use = storage.last_use(digest);
     let is_expendable = match has(Key::is_name) {
         true => has(Key::is_state) && last_use.is_some_and(|time| time.age() > IDLE_MAX),
-        // Earlier releases have recorded neither uses nor that an image was added.
+        // Without any record, it may be one that the user has added.
         false => has(Key::is_state) || last_use.is_some(),
     };
     is_expendable && !has(Key::is_added) && !storage.is_in_use(digest)

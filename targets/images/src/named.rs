@@ -126,10 +126,6 @@ impl Lookup<'_> {
                 found.extend(storage.remembered(&key)?.map(|image| (spelling.clone(), image)));
             }
         }
-        // Earlier releases have stored podman's names without their prefix.
-        if let Some(short) = name.without_local().filter(|_| found.is_empty()) {
-            found.extend(storage.remembered(&short.full)?.map(|image| (short, image)));
-        }
         let Some((spelling, image)) = found.into_iter().rev().max_by_key(|(_, image)| created(image)) else {
             return Ok(None);
         };

@@ -86,7 +86,7 @@ fn is_zero(number: &usize) -> bool {
 pub(crate) enum Conclusion {
     /// They are about to start.
     Planned,
-    /// The same in a run of 0.4.0, whose violations do not say whether a limit is technical.
+    /// They are about to start, and a service may accept what they send.
     IfValidating,
     /// The promise `probes` leaves them out.
     TurnedOff,

@@ -16,7 +16,7 @@ pub(super) struct Declaration {
     pub(super) has_model: bool,
     /// The pairs of functions that the load races.
     pub(super) races: Vec<[String; 2]>,
-    /// `None` in the runs of earlier versions.
+    /// `None` if the run has not recorded them.
     finals: Option<Vec<String>>,
     keyless: Vec<String>,
     /// JSON pointers to the keys in the values of each function.

@@ -137,7 +137,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Counts the operations of an older run, whose verdict lacks the totals.
+/// Counts the operations of a run whose verdict has no totals.
 fn count(dir: &RunDir) -> anyhow::Result<(Totals, Option<String>)> {
     let path = dir.history();
     let summary = file::or_usage(&path, file::open(&path, &OPTIONS, &events())?.0.events(&mut |_| {}))?;

@@ -264,6 +264,25 @@ fn no_todos_are_left() {
     }
 }
 
+#[test]
+fn only_the_readers_of_stored_data_know_of_earlier_releases() {
+    for folder in ["harness", "nemesis", "checkers", "workloads", "targets"] {
+        for (path, text) in sources(folder) {
+            let path = path.strip_prefix(repository()).unwrap().display().to_string();
+            if path.contains("/stored") || path.contains("tests") {
+                continue;
+            }
+            let code = text.split("#[cfg(test)]").next().unwrap().to_lowercase();
+            for comment in code.lines().filter(|line| line.trim_start().starts_with("//")) {
+                assert!(
+                    !comment.contains("earlier release") && !comment.contains("earlier version"),
+                    "{path}: {comment}"
+                );
+            }
+        }
+    }
+}
+
 /// The compiler silently drops tests of Rust's own runner from a program with `harness = false`.
 #[test]
 fn programs_with_our_test_runner_have_no_tests_of_tokio() {

@@ -27,8 +27,7 @@ pub(crate) struct Audited {
     request: AuditRequest,
     #[serde(default, with = "ordeal_engine::campaign::shard")]
     shard: Option<Shard>,
-    /// `None` in audits of earlier versions.
-    finished: Option<bool>,
+    finished: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     known: BTreeSet<KnownCause>,
     #[serde(skip)]
@@ -42,7 +41,7 @@ impl Audited {
         Audited {
             request: AuditRequest { for_ms: request.load_ms(), ..request.clone() },
             shard: None,
-            finished: Some(false),
+            finished: false,
             known: BTreeSet::new(),
             rows: Vec::new(),
             left_out: BTreeSet::new(),
@@ -82,14 +81,14 @@ impl Format for Audited {
             what: json!(self.request).to_string(),
             shard: self.shard,
             seconds: 0,
-            is_finished: self.finished.unwrap_or(true),
+            is_finished: self.finished,
             known: self.known.clone(),
         }
     }
 
     fn set_header(&mut self, header: Header) {
         self.shard = header.shard;
-        self.finished = Some(header.is_finished);
+        self.finished = header.is_finished;
         self.known = header.known;
     }
 
@@ -110,9 +109,6 @@ impl Format for Audited {
                 "{dir} holds runs of other settings ({}): use another --out",
                 earlier.settings()
             ));
-        }
-        if earlier.finished.is_none() {
-            return usage(format!("{dir} holds runs of another build of ordeal: use another --out"));
         }
         Ok(self)
     }

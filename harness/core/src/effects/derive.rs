@@ -1,5 +1,5 @@
-//! Reads effects from histories. Those of earlier versions do not record them, so a table has them by the name of the
-//! fault. It is frozen: Ordeal itself asks the registry of the nemesis about the steps of a plan.
+//! Reads effects from histories. Where they are not recorded, and for crates without the registry of the nemesis, a table
+//! has them by the name of the fault.
 
 use std::collections::BTreeSet;
 

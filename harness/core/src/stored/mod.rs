@@ -1,7 +1,12 @@
 //! Reads what any release has stored, and turns it into today's types. No other code knows an earlier format.
 
+mod campaign;
 mod error;
+mod history;
 mod plan;
 pub(crate) mod verdict;
 
+pub use campaign::campaign;
+pub use history::IDLE_OPERATION;
+pub(crate) use history::check_version;
 pub use plan::plan;

@@ -128,7 +128,7 @@ pub enum CallResult {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_open: bool,
     },
-    /// The failure is a violation. In runs of earlier releases, it may also leave the run undecided.
+    /// The suite has failed. The verdict decides whether that is a violation.
     Failed,
     /// After this time, the request still waited for the call.
     NoTimeout { waited_ms: u64 },

@@ -32,7 +32,7 @@ use self::status::{TRIALS_PER_UNDECIDED_MIN, TrialStatus};
 use crate::layout;
 use crate::protocol::reply::Reply;
 
-/// The version of the whole folder. What version 1 lacks has a default.
+/// The version of the whole folder.
 const FORMAT: u64 = 2;
 /// How many last lines of the check are kept, and how many more that differ in more than numbers.
 const LAST_LINES_MAX: usize = 6;
@@ -191,13 +191,7 @@ impl Format for CrashResults {
 
 impl CrashResults {
     pub(crate) fn subject_kind(&self) -> SubjectKind {
-        // Format 1 tells it only by the arguments.
-        let begins_with_command = ["--setup ", "--load "].iter().any(|flag| self.what.starts_with(flag));
-        if self.loads_again.is_some() || begins_with_command {
-            SubjectKind::Commands
-        } else {
-            SubjectKind::Target
-        }
+        if self.loads_again.is_some() { SubjectKind::Commands } else { SubjectKind::Target }
     }
 
     /// How many distinct states have a result.

@@ -1,4 +1,4 @@
-//! Reads the rules and the examples of a run that a campaign has kept, also one of an earlier release.
+//! Reads the rules and the examples of a run that a campaign has kept.
 
 use std::path::{Path, PathBuf};
 

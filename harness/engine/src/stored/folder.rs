@@ -55,13 +55,14 @@ pub fn read(dir: &Path, name: &str) -> Result<Option<String>> {
 pub fn read_versioned<T: DeserializeOwned>(dir: &Path, name: &str, newest: u64) -> Result<Option<T>> {
     let Some(text) = read(dir, name)? else { return Ok(None) };
     let file = dir.join(name);
-    let value: serde_json::Value = serde_json::from_str(&text).map_err(|_| damaged(&file))?;
+    let mut value: serde_json::Value = serde_json::from_str(&text).map_err(|_| damaged(&file))?;
     if let Some(format) = value["format"].as_u64().filter(|format| *format > newest) {
         return usage(format!(
             "{} has format {format}, which needs a newer version of ordeal",
             file.display()
         ));
     }
+    ordeal_core::stored::campaign(name, &mut value);
     T::deserialize(&value).map(Some).map_err(|_| damaged(&file))
 }
 

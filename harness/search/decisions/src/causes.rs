@@ -24,7 +24,7 @@ pub struct Variant {
     /// How they fail.
     #[serde(flatten)]
     pub symptom: Symptom,
-    /// The impacts of the faults before the violation. It is `None` with a fatal line, and for runs of earlier versions.
+    /// The impacts of the faults before the violation. It is `None` with a fatal line, or if they are not known.
     pub impacts: Option<BTreeSet<Impact>>,
     /// The impacts that all of them had, if that is fewer, because runs with similar ones were counted with them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -183,7 +183,7 @@ impl Variants {
         }
     }
 
-    /// Adds the violations of an earlier version, which knew only their names.
+    /// Adds a variant for each violation of which only the name is known.
     pub fn complete(&mut self, violations: &Violations, failures: &Failures) {
         for violation in &violations.found {
             if self.0.iter().all(|known| known.symptom.anomaly != violation.anomaly) {

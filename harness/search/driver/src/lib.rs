@@ -29,6 +29,7 @@ mod results_file;
 mod runs;
 mod space;
 mod state;
+mod stored;
 mod stuck;
 #[cfg(test)]
 mod tests;

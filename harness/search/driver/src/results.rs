@@ -11,9 +11,10 @@ use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_search_decisions::{Cause, Failures, SweepProgress, Variant, Variants, Violations};
 use serde::{Deserialize, Serialize};
 
-use crate::coverage::{ManifestGaps, Scenarios};
+use crate::coverage::ManifestGaps;
 use crate::crash_turns::CrashTurns;
 use crate::repetitions::Repetition;
+use crate::stored::Scenarios;
 
 /// A kind of fault without any decided run counts as untested after so many undecided ones.
 const UNDECIDED_OF_ALL: u32 = 3;
@@ -21,15 +22,18 @@ const UNDECIDED_OF_ALL: u32 = 3;
 const UNDECIDED_OF_MOST: u32 = 5;
 
 /// The contents of `search.json`.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct SearchResults {
     /// The arguments of the search.
     pub(crate) what: String,
+    #[serde(default, with = "ordeal_engine::campaign::shard")]
     pub(crate) shard: Option<Shard>,
     /// How long the search took.
     pub(crate) seconds: u64,
     /// Whether it has used its budget, and was neither interrupted nor killed.
+    #[serde(rename = "finished")]
     pub(crate) is_finished: bool,
+    #[serde(rename = "found")]
     pub violations: Violations,
     pub(crate) explored: Exploration,
 }
@@ -78,7 +82,7 @@ pub(crate) struct Exploration {
     /// How many runs have left out each of these. It lacks what the search itself has left out.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) left_out_by: BTreeMap<String, u32>,
-    /// The number of runs that `left_out_by` and `rules` cover. Earlier releases counted neither.
+    /// The number of runs that `left_out_by` and `rules` cover.
     pub(crate) judged_runs: u32,
     /// How the rules have fared in those runs.
     pub(crate) rules: RuleTally,

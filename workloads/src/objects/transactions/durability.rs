@@ -151,7 +151,7 @@ struct Check {
     /// If lost updates are allowed: the positions at which the transaction of each element began and ended.
     appenders: HashMap<u64, (u64, u64)>,
     phases: Phases,
-    /// Whether the run waited for replicas to catch up. Earlier releases and other tools did not.
+    /// Whether the run waited for replicas to catch up. Other tools do not.
     settled: bool,
     committed: Committed,
     /// Each final transaction in words, its result and its events.

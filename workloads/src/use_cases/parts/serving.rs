@@ -4,7 +4,7 @@
 //! writes to one node. A stream breaks the requirement if none of its requests is served for longer than `serve-ms`, although
 //! they keep coming. A period that ends while a stream is still unserved decides nothing.
 //!
-//! Plans of earlier releases have no `serve-ms`, and so none of these rules.
+//! A plan without `serve-ms` has none of these rules.
 
 pub(crate) mod absences;
 pub(crate) mod derived;

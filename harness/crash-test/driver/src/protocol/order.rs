@@ -29,7 +29,7 @@ pub(crate) struct TrialOrder {
     pub(crate) timeout: Duration,
     /// Whether the trial gets all its time, because a hang will not be tried again.
     pub(crate) is_last_try: bool,
-    /// The least time that a target has on its last try, unless it promises one. Earlier releases had it in the plan.
+    /// The least time that a target has on its last try, unless it promises one. Without it, the plan's counts.
     pub(crate) hang_time_min: Option<Duration>,
     /// How long a store may lack data after it is ready, if it has no peer to get it from.
     pub(crate) catch_up_alone: Duration,

@@ -16,7 +16,7 @@ pub enum TrialStatus {
     Recorded,
     /// It has failed or hung, but that has not recurred.
     Flaky,
-    /// Only in format 1: it has failed, but only kills are tested, and it may lack stores to a mapped file.
+    /// It has failed, but only kills are tested, and it may lack stores to a mapped file.
     Mapped,
     Undecided,
 }

@@ -145,8 +145,8 @@ fn step_limit(settings: &Settings, order: &TrialOrder) -> TimeLimit {
     if let Some(promised_ms) = settings.recovery_ms {
         return TimeLimit::promised(order.timeout.max(Duration::from_millis(promised_ms)));
     }
-    let of_earlier_release = settings.hang_ms.map(Duration::from_millis);
-    let hang_time_min = order.hang_time_min.or(of_earlier_release).unwrap_or_default();
+    let of_plan = settings.hang_ms.map(Duration::from_millis);
+    let hang_time_min = order.hang_time_min.or(of_plan).unwrap_or_default();
     TimeLimit::chosen(order.timeout.max(hang_time_min))
 }
 
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_least_time_for_a_hang_comes_from_the_order_or_from_the_plan_of_an_earlier_release() {
+    fn the_least_time_for_a_hang_comes_from_the_order_or_from_the_plan() {
         let seconds = Duration::from_secs;
         let old_order = TrialOrder { timeout: seconds(10), is_last_try: true, ..TrialOrder::default() };
         let order = TrialOrder { hang_time_min: Some(seconds(30)), ..old_order.clone() };

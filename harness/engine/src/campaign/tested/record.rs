@@ -41,13 +41,13 @@ pub enum Compare {
 }
 
 impl Tested {
-    /// The record in the folder of a campaign; `None` if an earlier version has made that.
+    /// The record in the folder of a campaign; `None` if it has none.
     pub fn read(dir: &Path) -> Result<Option<Tested>> {
         let read = |text: String| serde_json::from_str(&text).map_err(|_| folder::damaged(&dir.join(FILE)));
         folder::read(dir, FILE)?.map(read).transpose()
     }
 
-    /// What stands for the record of an earlier version.
+    /// What stands for a missing record.
     pub fn unknown() -> Tested {
         Tested { has_older_runs: true, ..Tested::default() }
     }

@@ -128,7 +128,6 @@ impl SuiteHistory {
     }
 
     fn follow(&mut self, repetition: &Repetition) {
-        // Version 0.3.0 also recorded the trials of other stacks.
         let is_on_own_stack = repetition.stack.is_none();
         if is_on_own_stack && repetition.has_passed() {
             self.recoveries += std::mem::take(&mut self.awaiting_recovery);

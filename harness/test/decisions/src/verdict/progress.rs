@@ -65,7 +65,6 @@ impl<'a> Progress<'a> {
         let hit_calls = self.calls.tried_calls();
         let hit = (hit_calls.len() as u64).min(self.calls.listed());
         let mut phrase = format!("{} % of the calls", (100 * hit).checked_div(self.calls.listed())?);
-        // Runs of earlier releases have no classes.
         let classes = &self.classes.classes;
         if !classes.is_empty() {
             let tried = classes.values().filter(|calls| !calls.is_disjoint(hit_calls)).count();

@@ -37,7 +37,7 @@ fn step_with_placement(fault: &PlacedFault) -> FaultStep {
     step
 }
 
-/// Returns the steps by repetition. Runs of earlier releases have none, and a line that was cut off is ignored.
+/// Returns the steps by repetition. A missing file has none, and a line that was cut off is ignored.
 pub(crate) fn read(run: &Path) -> BTreeMap<u32, Vec<FaultStep>> {
     let text =
         beneath::read_to_string(run, &run.join(SUITE_FOLDER).join(FILE), STATE_BYTES_MAX).unwrap_or_default();

@@ -71,7 +71,7 @@ fn suspects_of_open_examination(record: &StackRecord) -> Vec<u32> {
     let mut suspects = Vec::new();
     let mut has_open_failure = false;
     let mut previous_purpose = None;
-    // Version 0.3.0 also recorded the trials of other stacks, which say nothing about this one.
+    // The trials of other stacks say nothing about this one.
     let of_further_stacks: BTreeSet<u32> =
         record.repetitions().filter(|it| it.stack.is_some()).map(|it| it.number).collect();
     for entry in &record.entries {

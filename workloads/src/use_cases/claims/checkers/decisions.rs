@@ -159,7 +159,6 @@ fn take<'a>(facts: &mut ClaimFacts<'a>, op: &'a Operation<'a>) -> Result<(), Str
     struct ClaimResponse {
         status: String,
         version: Option<u64>,
-        /// Older histories lack them.
         confirmations: Option<Verdicts>,
     }
     if op.f() == "confirm" {

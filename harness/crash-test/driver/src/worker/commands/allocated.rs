@@ -26,7 +26,6 @@ pub(super) fn save(recording: &Path) -> Result<()> {
 
 /// Gives these files their space again in the data of a trial.
 pub(super) fn restore(recording: &Path, trial: &Path) {
-    // Earlier releases have not written it.
     let allocated: BTreeSet<String> = layout::read(recording, FILE).unwrap_or_default();
     let data = data_dir(trial);
     for (path, metadata) in files_below(&data, Path::new("")) {

@@ -31,7 +31,7 @@ pub struct SweepProgress {
     pub overlaps: u64,
     /// The number of overlaps of the recorded phases that no run has tried.
     pub untried_overlaps: u64,
-    /// Whether the phases count classes of points. In the results of earlier versions, they count single points.
+    /// Whether the phases count classes of points, and not single points.
     pub counts_classes: bool,
 }
 

@@ -14,7 +14,7 @@ use crate::explore::events::Event;
 pub struct Trace {
     /// Each event, and how often it occurred.
     events: Vec<(Event, u64)>,
-    /// The classes of its calls. Searches before version 0.4.0 lack them.
+    /// The classes of its calls.
     #[serde(default)]
     pub(super) classes: BTreeSet<CallClass>,
     /// See [`CallSequence::renames`].
