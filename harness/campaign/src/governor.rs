@@ -19,7 +19,6 @@ const HOLD: usize = 8;
 
 /// What the runs used in the last few seconds, and what was left.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Usage {
     /// The number of runs.
     pub runs: usize,

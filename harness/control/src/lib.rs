@@ -22,7 +22,6 @@ pub use terminal::Terminal;
 
 /// Why a cluster cannot be controlled.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ControlError {
     /// The socket or its folder cannot be made.
     #[error("cannot create the control socket: {0}")]

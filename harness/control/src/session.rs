@@ -8,7 +8,6 @@ use crate::{Owner, Server};
 
 /// How a session ended.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SessionEnd {
     /// The exit code of its command or shell, if that exited by itself, or why it could not be started.
     pub owner: std::io::Result<Option<i32>>,

@@ -35,7 +35,6 @@ pub fn is_notice(line: &[u8]) -> bool {
 /// What an assertion demands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Demand {
     /// It is reached, and true every time.
     Always,
@@ -64,7 +63,6 @@ impl Demand {
 
 /// The declaration of an assertion, or one of its results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Assertion {
     /// What it demands.
     pub demand: Demand,

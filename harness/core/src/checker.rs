@@ -67,7 +67,6 @@ pub trait Intake {
 
 /// An anomaly in the beginning of a history.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct EarlyAnomaly {
     /// Its name.
     pub name: String,

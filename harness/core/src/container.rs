@@ -41,7 +41,6 @@ fn folder_and_program(args: &[String]) -> Option<(&str, &str)> {
 
 /// The files and the user that the programs in an image see, and when a node in it is ready.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Container {
     /// The digest of the image, as hexadecimal digits.
     pub digest: String,
@@ -177,7 +176,6 @@ impl ComposeService {
 
 /// A file or folder of this machine in a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Mount {
     /// Its path on this machine.
     pub source: PathBuf,

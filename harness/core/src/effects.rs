@@ -17,7 +17,6 @@ use crate::names;
 /// One thing that a fault does to a node or to a directed link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Effect {
     /// The node's processes are ended. It stays down until the healing, unless it is also [`Effect::Restarted`].
     Stopped,

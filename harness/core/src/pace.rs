@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// A state of the system for which a schedule waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Condition {
     /// Writes succeed.
     Writes,

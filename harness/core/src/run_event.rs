@@ -15,7 +15,6 @@ use crate::{
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", content = "value", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum RunEvent {
     /// The roles of the nodes. It directly follows the start of the run, if the target has roles or routing clients.
     Topology(Topology),

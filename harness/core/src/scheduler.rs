@@ -30,7 +30,6 @@ pub trait Scheduler: Send {
 
 /// What a scheduler wants.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Decision {
     /// To inject this fault as soon as its trigger has occurred and its nodes are free, and to heal it after its
     /// duration.
@@ -92,7 +91,6 @@ impl From<Wait> for Expectation {
 
 /// A wait for a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Wait {
     /// The condition.
     pub condition: Condition,
@@ -102,7 +100,6 @@ pub struct Wait {
 
 /// A fault to inject.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Order {
     /// The scheduler's own number, by which it learns of the end.
     pub tag: usize,
@@ -125,7 +122,6 @@ impl Order {
 
 /// What a scheduler learns.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Observation<'a> {
     /// An event was recorded, or derived from the operations. If the scheduler falls far behind, it misses the oldest ones.
     Event(&'a Event),

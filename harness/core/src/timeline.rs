@@ -40,7 +40,6 @@ pub struct FaultWindow {
 
 /// An injection in a history: its window, to which it dereferences, with its id and effects.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Injection {
     /// Its id. Injections without one are numbered from 1 in the order of their start.
     pub id: InjectionId,

@@ -21,7 +21,6 @@ pub struct Topology {
 
 /// Nodes that run the same programs and have the same job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Role {
     /// Its name in faults, host names and reports.
     pub name: String,
@@ -46,7 +45,6 @@ pub struct Role {
 /// When a node that has exited by itself is started again, as a supervisor would.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Restart {
     /// Never: the exit is a violation.
     #[default]

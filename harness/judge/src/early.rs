@@ -42,7 +42,6 @@ pub(crate) fn findings_so_far(config: &RunConfig) -> Result<Vec<Finding>, ReadEr
 
 /// Which runs end without final reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SkipFinalReads {
     /// None.
     Never,
@@ -54,7 +53,6 @@ pub enum SkipFinalReads {
 
 /// An anomaly that was found during the load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Found<'a> {
     /// Its name.
     pub anomaly: &'a str,

@@ -4,7 +4,6 @@ use ordeal_core::{SettingError, TargetError};
 
 /// Why settings or a file do not make a plan. Messages name settings by their flags, and say what to do.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PlanError {
     /// A setting, a fault or a plan is wrong, or impossible on this machine.
     #[error("{0}")]

@@ -8,7 +8,6 @@ use ordeal_core::DiskModel;
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the flags have the one description of each setting")]
 pub struct RunRequest {
     pub workload: Option<String>,
@@ -68,7 +67,6 @@ pub struct RunRequest {
 
 /// A number of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Concurrency {
     /// This many in all.
     Total(u16),

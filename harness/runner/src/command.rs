@@ -26,7 +26,6 @@ const DETACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How a command ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CommandOutput {
     /// Its exit code, or 128 plus the signal that ended it.
     pub exit_code: i32,

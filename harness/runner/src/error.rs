@@ -60,7 +60,6 @@ impl RunError {
 
 /// Why a live cluster did not do what was asked. Unless the error says otherwise, the cluster is as it was.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CallError {
     /// The cluster is being healed and stopped.
     #[error("the cluster is ending")]

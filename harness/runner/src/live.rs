@@ -24,7 +24,7 @@ use std::time::Duration;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, NodeNames, Obligation, Phase,
-    Plan, RunEvent, SetupStage, TimeLimit, Topology,
+    RunEvent, SetupStage, TimeLimit, Topology,
 };
 use ordeal_os::mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};
@@ -135,11 +135,10 @@ impl LiveCluster {
                 }
             }
             let shared = SharedState::of(&spec);
-            let plan = &config.plan;
             let clients = Arc::new(Clients::new(&config, spec.clone(), journal.clone(), shared));
             let generator = config.workload.generator(&clients.plan);
             let source = Arc::new(Source::new(generator, config.plan.rate, config.plan.seed));
-            let driver = lifecycle::build(&config, plan, &clients, &source)?;
+            let driver = lifecycle::build(&config, &clients, &source)?;
             clients.recall(&past);
             for event in past {
                 journal.record(event).await?;
@@ -158,11 +157,11 @@ impl LiveCluster {
             Ok(LiveCluster {
                 clients,
                 source,
-                config,
-                recovery_limit: match plan.settings.recovery_ms {
-                    Some(_) => TimeLimit::promised(plan.ready_timeout()),
-                    None => TimeLimit::chosen(plan.ready_timeout()),
+                recovery_limit: match config.plan.settings.recovery_ms {
+                    Some(_) => TimeLimit::promised(config.plan.ready_timeout()),
+                    None => TimeLimit::chosen(config.plan.ready_timeout()),
                 },
+                config,
                 topology,
                 journal,
                 recording: Mutex::new(Some((recorder, tasks))),

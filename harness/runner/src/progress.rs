@@ -35,7 +35,6 @@ pub struct Progress {
 
 /// What the checkers know about a run in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Checked {
     /// The time in the history up to which they have checked it.
     pub until_ns: u64,

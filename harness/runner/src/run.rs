@@ -43,7 +43,7 @@ pub fn run_on<'a>(
             }
             if !cluster.is_interrupted() {
                 // A scenario tries one thing only, on a load that may rest.
-                let probing = if cluster.plan.has_scenarios() { Probing::Off } else { Probing::On };
+                let probing = if cluster.config.plan.has_scenarios() { Probing::Off } else { Probing::On };
                 warm_up_and_load(cluster, scheduler, probing).await?;
             }
             cluster.finish().await
@@ -80,8 +80,8 @@ async fn prepare(
     cluster: &LiveCluster,
     probes: Option<Box<dyn Probes>>,
 ) -> Result<(Option<BoxFuture<'static, ()>>, Duration), RunError> {
-    let warmup = Duration::from_millis(cluster.plan.warmup_ms);
-    if probes.is_none() && cluster.plan.settings.burst_clients.unwrap_or(0) == 0 {
+    let warmup = Duration::from_millis(cluster.config.plan.warmup_ms);
+    if probes.is_none() && cluster.config.plan.settings.burst_clients.unwrap_or(0) == 0 {
         return Ok((None, warmup));
     }
     let mut interrupt = cluster.config.interrupt.clone();
@@ -109,7 +109,7 @@ async fn warm_up_and_load(
     scheduler: &mut dyn Scheduler,
     probing: Probing,
 ) -> Result<(), RunError> {
-    let plan = &cluster.plan;
+    let plan = &cluster.config.plan;
     let workload = &cluster.config.workload;
     if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.clients.plan).is_empty() {
         cluster.enter(Phase::WarmUp).await?;

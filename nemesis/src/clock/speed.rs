@@ -13,7 +13,6 @@ use super::tracee;
 
 /// Where [`speed_up`] has returned.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum SpedUp {
     /// In the child, whose clocks are faster.
     Inside,

@@ -25,7 +25,6 @@ pub struct Cache {
 
 /// An image of the cache, with the names and paths that refer to it.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Cached {
     /// The image.
     pub image: Image,
@@ -35,7 +34,6 @@ pub struct Cached {
 
 /// Whether an image that has a name may be downloaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Download<'a> {
     /// If neither a container engine nor the cache has it.
     IfMissing,

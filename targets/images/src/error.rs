@@ -2,7 +2,6 @@
 
 /// Why an image cannot be used. The message says what to do.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ImageError {
     /// It cannot be found, read or unpacked.
     #[error("the image {reference}: {why}")]

@@ -53,7 +53,6 @@ const REFUSALS_MAX: usize = 6;
 
 /// A Compose file as a manifest.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Imported {
     /// The text of the manifest.
     pub manifest: String,

@@ -5,7 +5,6 @@ use super::tables::{Millis, Rate};
 
 /// A manifest's defaults for its runs. `None`: that of the workload, or of Ordeal.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Defaults {
     /// The faults, in the syntax of `--faults`.
     pub faults: Option<String>,

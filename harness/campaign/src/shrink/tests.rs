@@ -11,7 +11,7 @@ const SETTINGS: Settings = Settings { bound: 0.8, measured: 10 };
 fn original() -> Plan {
     let kinds = ["kill", "partition", "pause", "partition", "kill", "partition"];
     let step = |(place, kind): (usize, &&str)| {
-        FaultStep::new(*kind, json!({ "nodes": [0, place % 5] }), 500 + 3_000 * place as u64, 2_000)
+        FaultStep::new(kind, json!({ "nodes": [0, place % 5] }), 500 + 3_000 * place as u64, 2_000)
     };
     Plan {
         nodes: 5,

@@ -149,7 +149,7 @@ async fn catch_up(
         Some(_) => own_timeout.unwrap_or(STALL_TIMEOUT) + deferred,
         None => Duration::ZERO,
     };
-    let timeout = own_timeout.unwrap_or(cluster.plan.ready_timeout()) + deferred;
+    let timeout = own_timeout.unwrap_or(cluster.config.plan.ready_timeout()) + deferred;
     let settling = read_until_settled(cluster, stall_timeout, TimeLimit::chosen(timeout), &round).await?;
     // Reads that were cut short, or that the server lacks, show nothing.
     if cluster.is_interrupted() || round.is_unimplemented(&cluster.clients) {
@@ -190,7 +190,7 @@ async fn final_reads(cluster: &LiveCluster, round: Round) -> Result<(), RunError
 
 fn write_deadline(cluster: &LiveCluster) -> Deadline {
     if nodes::have_most_exited(cluster) {
-        Deadline::fixed(LAST_ROUND.min(cluster.plan.ready_timeout()))
+        Deadline::fixed(LAST_ROUND.min(cluster.config.plan.ready_timeout()))
     } else {
         cluster.deadline()
     }

@@ -30,10 +30,10 @@ pub(super) type AtSetup<'a> = &'a (dyn Fn() -> Setup + Sync);
 /// Builds the network of a cluster whose nodes are all down. `None` for a target without processes.
 pub(super) fn build(
     config: &RunConfig,
-    plan: &Plan,
     clients: &Arc<Clients>,
     source: &Arc<Source>,
 ) -> Result<Option<Driver>, RunError> {
+    let plan = &config.plan;
     let Clients { spec, journal, shared, .. } = &**clients;
     let Some(first) = spec.nodes.first() else {
         return Err(RunError::Plan("a cluster needs at least one node".to_owned()));

@@ -128,7 +128,7 @@ impl Recovery {
 
     async fn end_of_start(&self, began: Instant, started: Result<u64, RunError>) -> Result<Start, RunError> {
         let cluster = &self.cluster;
-        let is_late = began.elapsed() >= cluster.plan.ready_timeout();
+        let is_late = began.elapsed() >= cluster.config.plan.ready_timeout();
         match started {
             Err(RunError::Start(why)) if is_late => {
                 let after = began.elapsed();

@@ -8,7 +8,6 @@ use serde_json::Value;
 
 /// A fault that has taken effect.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Injected {
     /// Its id in the history.
     pub id: InjectionId,
@@ -26,7 +25,6 @@ pub struct Injected {
 
 /// A fault that is gone.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Healed {
     /// Its id in the history.
     pub id: InjectionId,

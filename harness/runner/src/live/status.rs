@@ -12,7 +12,6 @@ use crate::{CallError, log_tail};
 
 /// A node at this moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NodeStatus {
     /// Whether it runs.
     pub state: NodeState,
@@ -22,7 +21,6 @@ pub struct NodeStatus {
 
 /// Whether a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeState {
     /// It has processes, which may be paused.
     Running {

@@ -25,7 +25,7 @@ pub(super) async fn compare(cluster: &LiveCluster, unready: &[usize]) -> Result<
         return Ok(());
     };
     let begun = Instant::now();
-    let timeout = cluster.plan.ready_timeout();
+    let timeout = cluster.config.plan.ready_timeout();
     let _wait = cluster.config.progress.waits.begin("the nodes' own copies to become equal", timeout);
     let mut copies = Copies::new();
     let mut changed_at = begun;

@@ -51,7 +51,8 @@ impl Absent {
         cluster: &LiveCluster,
         healing: &Deadline,
     ) -> Result<(), RunError> {
-        let LiveCluster { driver: Some(driver), plan, .. } = cluster else { return Ok(()) };
+        let LiveCluster { driver: Some(driver), config, .. } = cluster else { return Ok(()) };
+        let plan = &config.plan;
         let restarted = driver.cluster.0.start_nodes(&driver.cluster.0.started()).await;
         restarted.map_err(|why| RunError::Start(format!("when it was restarted after the faults: {why}")))?;
         let begun = Instant::now();
@@ -92,7 +93,8 @@ pub(super) fn have_most_exited(cluster: &LiveCluster) -> bool {
 }
 
 pub(super) async fn await_one_primary(cluster: &LiveCluster) -> Result<(), RunError> {
-    let LiveCluster { driver: Some(driver), plan, config, .. } = cluster else { return Ok(()) };
+    let LiveCluster { driver: Some(driver), config, .. } = cluster else { return Ok(()) };
+    let plan = &config.plan;
     Ok(driver.await_one_primary(plan.recovery_wait(), config.interrupt.clone()).await?)
 }
 

@@ -60,7 +60,8 @@ pub(super) async fn repeat_unanswered(cluster: &LiveCluster) -> Result<(), RunEr
     if cluster.driver.is_none() || !cluster.exited().is_empty() {
         return Ok(());
     }
-    let wait = config.progress.waits.begin("each key to accept writes again", cluster.plan.ready_timeout());
+    let wait =
+        config.progress.waits.begin("each key to accept writes again", cluster.config.plan.ready_timeout());
     for write in writes.into_iter().filter(|write| !clients.unimplemented.contains(&write.f)) {
         let deadline = cluster.deadline();
         let mut retry = Retry::new(&deadline, Awaited::System, &config.interrupt, &wait);

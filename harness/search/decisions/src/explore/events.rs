@@ -12,7 +12,6 @@ const MESSAGE_KEYS: [&str; 3] = [r#""msg":""#, r#""message":""#, r#"msg=""#];
 /// Something that a node does, and at which a fault can be aimed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Event {
     /// It logs a line with this text: see [`log_template`].
     Log(String),

@@ -28,7 +28,6 @@ const MINOR_DIVISOR: f64 = 5.0;
 
 /// A kind of fault that a search may inject.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct FaultKind {
     /// Its name.
     pub name: String,

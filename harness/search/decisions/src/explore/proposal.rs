@@ -15,7 +15,6 @@ use super::tactic::Tactic;
 
 /// The next run. Its caller plans it as usual with these kinds and settings, and passes the plan to [`Proposal::apply`].
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Proposal {
     /// Its seed.
     pub seed: u64,

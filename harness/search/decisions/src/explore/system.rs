@@ -15,7 +15,6 @@ pub type Choices = BTreeMap<String, Vec<String>>;
 
 /// What a search may vary.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Space {
     /// The kinds of fault that the system is meant to survive.
     pub kinds: Vec<FaultKind>,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// How a run arranges its faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Tactic {
     /// At random, in quick succession.
     Random,
