@@ -22,7 +22,7 @@ use serde_json::Value;
 
 use self::excuses::Excuses;
 pub use self::object::Shape;
-use self::object::{Action, Analysis, Flaw, Object, Problem, Step};
+use self::object::{Action, Analysis, ElementOp, Flaw, Object, Problem};
 use self::sessions::SessionChances;
 use crate::finding::format::count;
 use crate::history::recall::{Keyed, no_array};
@@ -127,7 +127,7 @@ impl Streaming for Eventual {
             }
         };
         let is_final = work.phases.is_final(op.invoke);
-        object.steps.push(Step {
+        object.steps.push(ElementOp {
             op: work.who.remember(op),
             action,
             kind: op.kind(),
@@ -182,7 +182,7 @@ impl Tally {
         if object.reads().any(|read| read.is_final) {
             self.count_chances_of_end(analysis);
         }
-        let lost = |(_, flaw): (&Step, Flaw<'_>)| Some(flaw.evidence.last()?.op.index());
+        let lost = |(_, flaw): (&ElementOp, Flaw<'_>)| Some(flaw.evidence.last()?.op.index());
         let mut lost = Vec::from_iter(found.extract_if(.., |(_, flaw)| flaw.is_excused).filter_map(lost));
         lost.sort_unstable();
         lost.dedup();

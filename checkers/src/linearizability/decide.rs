@@ -18,7 +18,7 @@ use ordeal_core::sorting::sort_by_number;
 /// The result for one object.
 #[derive(Debug)]
 pub(super) struct Found {
-    pub(super) result: Result<Ruling, Gap>,
+    pub(super) result: Result<DecidedResult, Gap>,
     /// The number of configurations that the search explored.
     pub(super) explored: u64,
     /// How the model's monitor did.
@@ -27,7 +27,7 @@ pub(super) struct Found {
 
 /// A decided result.
 #[derive(Debug)]
-pub(super) enum Ruling {
+pub(super) enum DecidedResult {
     /// An order by position; `None` if there was not enough memory to keep it.
     Legal(Option<Vec<u32>>),
     /// No order exists: shown by these calls if the monitor named some, or by the search.
@@ -112,10 +112,10 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
     let mut limits = *limits;
     match (answer, monitor) {
         (Some(Answer::Legal(order)), _) => {
-            return Found { result: Ok(Ruling::Legal(Some(order))), explored: 0, monitor };
+            return Found { result: Ok(DecidedResult::Legal(Some(order))), explored: 0, monitor };
         }
         (Some(Answer::Illegal(core)), Monitor::Proven) => {
-            let result = Ok(Ruling::Illegal { core: Some(core), refutation: None });
+            let result = Ok(DecidedResult::Illegal { core: Some(core), refutation: None });
             return Found { result, explored: 0, monitor };
         }
         (Some(Answer::Illegal(unproven)), _) => {
@@ -130,7 +130,7 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
                     Outcome::Illegal(refutation) => Some(refutation),
                     _ => None,
                 };
-                let result = Ok(Ruling::Illegal { core: Some(unproven), refutation });
+                let result = Ok(DecidedResult::Illegal { core: Some(unproven), refutation });
                 return Found { result, explored, monitor: Monitor::Proven };
             }
             core = Some(unproven);
@@ -141,7 +141,7 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
         && let Some(core) = unexplained(object)
     {
         return Found {
-            result: Ok(Ruling::Illegal { core: Some(core), refutation: None }),
+            result: Ok(DecidedResult::Illegal { core: Some(core), refutation: None }),
             explored: 0,
             monitor,
         };
@@ -152,11 +152,13 @@ fn try_decide(object: &dyn Object, limits: &Limits<'_>) -> Found {
             if core.is_some() {
                 monitor = Monitor::Rejected;
             }
-            verified(object, order).map(Ruling::Legal)
+            verified(object, order).map(DecidedResult::Legal)
         }
-        Outcome::Illegal(refutation) => Ok(Ruling::Illegal { core: None, refutation: Some(refutation) }),
+        Outcome::Illegal(refutation) => {
+            Ok(DecidedResult::Illegal { core: None, refutation: Some(refutation) })
+        }
         Outcome::Undecided { why, .. } if core.is_some() && why != Stop::Beaten => {
-            Ok(Ruling::Illegal { core, refutation: None })
+            Ok(DecidedResult::Illegal { core, refutation: None })
         }
         Outcome::Undecided { why, ended, of } => {
             Err(Gap { why: why.words().to_owned(), after: Some((ended, of)), stop: Some(why) })
@@ -296,8 +298,8 @@ pub fn judge_calls<M: Model>(model: &M, calls: &[Timed<M::Call>], budget: &Budge
     let named = |order: Vec<u32>| order.into_iter().map(|at| places[at as usize]).collect();
     let object = Typed::new(model, sorted);
     match decide_object(&object, &limits).result {
-        Ok(Ruling::Legal(order)) => Decision::Legal(order.map(named)),
-        Ok(Ruling::Illegal { core, refutation }) => {
+        Ok(DecidedResult::Legal(order)) => Decision::Legal(order.map(named)),
+        Ok(DecidedResult::Illegal { core, refutation }) => {
             let limits = Limits { deadline: from(budget.shrink_ms), ..limits };
             let violation = explain(&object, core.as_deref(), None, refutation.as_ref(), &limits);
             let kept = object.into_kept();

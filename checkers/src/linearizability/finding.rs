@@ -11,7 +11,7 @@ use super::budget::{Budget, Limits};
 use super::case::Case;
 use super::cause::{self, Cause};
 use super::cite::Cite;
-use super::decide::{Found, Gap, Monitor, Ruling, explain};
+use super::decide::{DecidedResult, Found, Gap, Monitor, explain};
 use super::object::Object;
 use super::rules::ONE_ORDER;
 use super::taken::{Subject, Taken};
@@ -162,7 +162,8 @@ impl Results<'_> {
         let reported = if self.settings.all { REPORTED } else { 1 };
         for (nth, &at) in violating.iter().take(reported).enumerate() {
             let subject = &self.subjects[at];
-            let Some(Ok(Ruling::Illegal { core, refutation })) = self.found[at].as_ref().map(|f| &f.result)
+            let Some(Ok(DecidedResult::Illegal { core, refutation })) =
+                self.found[at].as_ref().map(|f| &f.result)
             else {
                 continue;
             };
@@ -203,7 +204,9 @@ impl Results<'_> {
 
     /// When the check's own evidence against an object was complete.
     fn evident_at(&self, at: usize) -> Option<u64> {
-        let Ok(Ruling::Illegal { core, refutation }) = &self.found[at].as_ref()?.result else { return None };
+        let Ok(DecidedResult::Illegal { core, refutation }) = &self.found[at].as_ref()?.result else {
+            return None;
+        };
         let time = |call: u32| self.subjects[at].object.time(call);
         let of_core = || {
             core.iter().flatten().map(|&call| time(call)).filter(|it| !it.is_open()).map(|it| it.end).max()
@@ -222,8 +225,8 @@ impl Results<'_> {
             match found.as_ref().map(|found| &found.result) {
                 None if taken.unread.contains_key(&subject.key) => {}
                 None => verdicts.unjudged += 1,
-                Some(Ok(Ruling::Legal(_))) => {}
-                Some(Ok(Ruling::Illegal { .. })) => verdicts.violating.push(at),
+                Some(Ok(DecidedResult::Legal(_))) => {}
+                Some(Ok(DecidedResult::Illegal { .. })) => verdicts.violating.push(at),
                 Some(Err(Gap { why, after, .. })) => {
                     let key = of_key(taken.keys[subject.key as usize].as_ref());
                     let after = after.map_or_else(String::new, |(ended, of)| {
@@ -250,7 +253,7 @@ impl Results<'_> {
     /// The orders found, with operations identified by the index of their invocation.
     fn orders(&self) -> Value {
         let order = |(subject, found): (&Subject<'_>, &Option<Found>)| {
-            let Some(Ok(Ruling::Legal(order))) = found.as_ref().map(|found| &found.result) else {
+            let Some(Ok(DecidedResult::Legal(order))) = found.as_ref().map(|found| &found.result) else {
                 return None;
             };
             let order = order.as_ref().map(|order| {

@@ -7,7 +7,7 @@ mod open_calls;
 use ordeal_core::{Answer, Blind, Model, Open, Operation, Rng, Timed};
 
 use super::budget::{Budget, Limits};
-use super::decide::{Decision, Found, Monitor, Ruling, decide_object, judge_calls};
+use super::decide::{DecidedResult, Decision, Found, Monitor, decide_object, judge_calls};
 use super::object::{Object, Typed};
 use super::outcome::Outcome;
 use super::problem::Problem;

@@ -15,7 +15,7 @@ use ordeal_core::{Model, Operation, Timed};
 use super::budget::Limits;
 use super::chances::Answers;
 use super::cite::Calls;
-use super::decide::{Ruling, decide_object};
+use super::decide::{DecidedResult, decide_object};
 use super::object::Typed;
 use super::outcome::Outcome;
 use super::problem::Problem;
@@ -80,13 +80,13 @@ pub(super) fn check<M: Model>(
     let calls: Vec<Timed<M::Call>> = numbers.iter().map(|(_, number)| call(*number).clone()).collect();
     let state = past.as_ref().map(|past| &past.state);
     match (decide_object(&Typed::new(model, &calls).from(state), &limits).result, &*past) {
-        (Ok(Ruling::Legal(order)), _) => {
+        (Ok(DecidedResult::Legal(order)), _) => {
             let order = order.unwrap_or_default().into_iter().map(|at| numbers[at as usize].1);
             forget(model, past, ended, &order.collect::<Vec<_>>(), running.since);
             WindowVerdict::Legal
         }
-        (Ok(Ruling::Illegal { .. }), None) => WindowVerdict::Illegal,
-        (Ok(Ruling::Illegal { .. }), Some(past)) if is_illegal_anyway(model, past, calls, &limits) => {
+        (Ok(DecidedResult::Illegal { .. }), None) => WindowVerdict::Illegal,
+        (Ok(DecidedResult::Illegal { .. }), Some(past)) if is_illegal_anyway(model, past, calls, &limits) => {
             WindowVerdict::Illegal
         }
         _ => WindowVerdict::Unknown,

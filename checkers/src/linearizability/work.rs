@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use super::budget::{Limits, Stop};
-use super::decide::{Found, Gap, Monitor, Ruling, decide_object};
+use super::decide::{DecidedResult, Found, Gap, Monitor, decide_object};
 use super::object::Object;
 use ordeal_core::sorting::sort_by_number;
 
@@ -47,7 +47,8 @@ pub(super) fn check_all(objects: &[Option<&dyn Object>], plan: Plan) -> Vec<Opti
         _ => false,
     };
     let hard: Vec<usize> = order.into_iter().filter(is_hard).collect();
-    let violated = checked.iter().flatten().any(|found| matches!(found.result, Ok(Ruling::Illegal { .. })));
+    let violated =
+        checked.iter().flatten().any(|found| matches!(found.result, Ok(DecidedResult::Illegal { .. })));
     for &object in &hard {
         checked[object] = None;
     }
@@ -114,7 +115,7 @@ fn check_in_order(
                 unwanted: &unwanted,
             };
             let found = decide_object(object, &limits);
-            if !plan.all && matches!(found.result, Ok(Ruling::Illegal { .. })) {
+            if !plan.all && matches!(found.result, Ok(DecidedResult::Illegal { .. })) {
                 violation.fetch_min(place, Ordering::Relaxed);
             }
             done.push((place, found));

@@ -14,7 +14,7 @@ use ordeal_core::sorting::{sort_by, sort_by_numbers};
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, Intake, Operation, Verdict};
 use serde_json::json;
 
-use super::steps::{Step, Txn, steps};
+use super::steps::{StepFunction, Txn, steps};
 use crate::finding::about::About;
 use crate::finding::format::count;
 use crate::history::recall::MalformedOps;
@@ -85,7 +85,7 @@ impl Intake for GroupReads {
         let mut writes = false;
         let mut read: Vec<(Atom, Atom)> = Vec::new();
         let result = steps(op, &mut self.skipped, |step, key, value| {
-            if step != Step::Read {
+            if step != StepFunction::Read {
                 writes = true;
                 self.written.insert(key);
             }

@@ -13,7 +13,7 @@ use ordeal_core::{Anomaly, EventKind, Finding, Operation, Verdict, sorting};
 use serde_json::Value;
 
 use super::refuse_for_lists;
-use super::steps::{Step, Txn, steps};
+use super::steps::{StepFunction, Txn, steps};
 use super::versions::anomaly;
 use crate::finding::about::About;
 use crate::finding::format::{count, quoted};
@@ -67,14 +67,14 @@ impl Streaming for LostUpdate {
         let mut reads: HashMap<Atom, Option<&Value>> = HashMap::new();
         let mut appends = false;
         let result = steps(op, &mut work.malformed, |step, key, value| {
-            if step == Step::Read {
+            if step == StepFunction::Read {
                 reads.entry(key).or_insert(Some(value));
                 return Ok(());
             }
-            appends |= step == Step::Append;
+            appends |= step == StepFunction::Append;
             work.kept.entry((key, value.into())).or_default().writes += 1;
             if let Some(read) = reads.insert(key, None).flatten().filter(|_| op.kind() == EventKind::Ok) {
-                let version = match read.as_array().filter(|_| step == Step::Append) {
+                let version = match read.as_array().filter(|_| step == StepFunction::Append) {
                     Some(list) => list.last().map_or(Atom::NULL, Atom::from),
                     None => read.into(),
                 };

@@ -93,7 +93,7 @@ impl Txn {
 
 /// The function of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum StepFunction {
     /// Adds an element to the end of a list.
     Append,
     /// Writes a value.
@@ -113,16 +113,18 @@ pub(crate) enum Step {
 pub(crate) fn steps<'h>(
     op: &Operation<'h>,
     skipped: &mut MalformedOps,
-    mut visit: impl FnMut(Step, Atom, &'h Value) -> Result<(), String>,
+    mut visit: impl FnMut(StepFunction, Atom, &'h Value) -> Result<(), String>,
 ) -> Result<bool, String> {
     let wrong = |why: String| format!("event {}: {why}", op.index());
     let ok = op.kind() == EventKind::Ok;
     let one = key_of(op.key());
     match op.f() {
-        "write" | "w" | "put" => visit(Step::Write, one, op.input()).map_err(wrong)?,
-        "append" => visit(Step::Append, one, op.input()).map_err(wrong)?,
+        "write" | "w" | "put" => visit(StepFunction::Write, one, op.input()).map_err(wrong)?,
+        "append" => visit(StepFunction::Append, one, op.input()).map_err(wrong)?,
         "read" | "r" | "get" if !is_list_of_steps(op.input()) => match op.output() {
-            Some(output) => visit(Step::Read, one, output).unwrap_or_else(|why| skipped.skip(op, || why)),
+            Some(output) => {
+                visit(StepFunction::Read, one, output).unwrap_or_else(|why| skipped.skip(op, || why))
+            }
             None => return Ok(true),
         },
         "cas" if was_declined(op) => return Ok(false),
@@ -130,8 +132,8 @@ pub(crate) fn steps<'h>(
             let Some([from, to]) = op.input().as_array().map(Vec::as_slice) else {
                 return Err(wrong(format!("`cas` takes [from, to], not {}", op.input())));
             };
-            visit(Step::Read, one, from).map_err(wrong)?;
-            visit(Step::Write, one, to).map_err(wrong)?;
+            visit(StepFunction::Read, one, from).map_err(wrong)?;
+            visit(StepFunction::Write, one, to).map_err(wrong)?;
         }
         _ => {
             let mut output = op.output().filter(|value| !value.is_null());
@@ -150,7 +152,7 @@ pub(crate) fn steps<'h>(
                 && (asked.len() != list.len() || asked.iter().zip(list).any(|(a, b)| a.get(1) != b.get(1)))
             {
                 let why = "the answer has other steps than the request".to_owned();
-                let writes = |step| step_of(step).is_ok_and(|(step, ..)| step != Step::Read);
+                let writes = |step| step_of(step).is_ok_and(|(step, ..)| step != StepFunction::Read);
                 if !asked.iter().all(is_read) || list.iter().any(writes) {
                     return Err(wrong(why));
                 }
@@ -170,7 +172,7 @@ pub(crate) fn steps<'h>(
                     Err(why) => return Err(wrong(why)),
                 };
                 let asked = asked.and_then(|asked| asked.get(at)?.get(2)).filter(|asked| !asked.is_null());
-                if let Some(asked) = asked.filter(|asked| step != Step::Read && *asked != value) {
+                if let Some(asked) = asked.filter(|asked| step != StepFunction::Read && *asked != value) {
                     // Some clients return the whole list, or nothing.
                     let fits =
                         value.is_null() || value.as_array().is_some_and(|list| list.last() == Some(asked));
@@ -181,14 +183,14 @@ pub(crate) fn steps<'h>(
                     }
                     value = asked;
                 }
-                if step == Step::Read && output.is_none() {
+                if step == StepFunction::Read && output.is_none() {
                     if ok {
                         skipped.skip(op, || "a transaction that took effect lacks its results".to_owned());
                     }
                     continue;
                 }
                 match visit(step, key, value) {
-                    Err(why) if step == Step::Read => skipped.skip(op, || why),
+                    Err(why) if step == StepFunction::Read => skipped.skip(op, || why),
                     visited => visited.map_err(wrong)?,
                 }
             }
@@ -212,7 +214,7 @@ fn key_of(key: Option<&Key>) -> Atom {
 }
 
 fn is_read(step: &Value) -> bool {
-    matches!(step_of(step), Ok((Step::Read, ..)))
+    matches!(step_of(step), Ok((StepFunction::Read, ..)))
 }
 
 fn is_step(value: &Value) -> bool {
@@ -225,14 +227,14 @@ pub(crate) fn is_list_of_steps(value: &Value) -> bool {
 }
 
 #[inline(always)]
-fn step_of(step: &Value) -> Result<(Step, Atom, &Value), String> {
+fn step_of(step: &Value) -> Result<(StepFunction, Atom, &Value), String> {
     let Some([f, key, value]) = step.as_array().map(Vec::as_slice) else {
         return Err(format!("a step is [function, key, value], not {step}"));
     };
     let f = match f.as_str().map(|f| f.strip_prefix(':').unwrap_or(f)) {
-        Some("append") => Step::Append,
-        Some("w" | "write") => Step::Write,
-        Some("r" | "read") => Step::Read,
+        Some("append") => StepFunction::Append,
+        Some("w" | "write") => StepFunction::Write,
+        Some("r" | "read") => StepFunction::Read,
         _ => return Err(format!("a step appends, writes or reads; it does not {f}")),
     };
     Ok((f, Atom::from(key), value))

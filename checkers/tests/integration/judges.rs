@@ -24,7 +24,7 @@ const HISTORIES: u64 = 8_000;
 
 /// An operation of a simulated client.
 #[derive(Clone, Debug)]
-struct Step {
+struct DrawnOperation {
     process: u64,
     node: Option<&'static str>,
     f: &'static str,
@@ -37,11 +37,11 @@ struct Step {
     output: Value,
 }
 
-impl Step {
+impl DrawnOperation {
     /// A successful operation without values, which takes effect when it begins.
-    fn new(process: u64, f: &'static str, begin: u64, end: u64) -> Step {
+    fn new(process: u64, f: &'static str, begin: u64, end: u64) -> DrawnOperation {
         let kind = EventKind::Ok;
-        Step {
+        DrawnOperation {
             process,
             node: None,
             f,
@@ -61,7 +61,7 @@ impl Step {
 
 /// Clients that each run one operation at a time, in order of effect. With probability `p_info` the outcome of an
 /// operation stays unknown; its client continues as another process.
-fn steps(rng: &mut Rng, n: usize, p_info: f64) -> Vec<Step> {
+fn steps(rng: &mut Rng, n: usize, p_info: f64) -> Vec<DrawnOperation> {
     let clients = rng.between(1, 5);
     let mut steps = Vec::with_capacity(n);
     let mut free: Vec<(u64, u64)> = (0..clients).map(|p| (p, rng.between(1, 10))).collect();
@@ -79,19 +79,19 @@ fn steps(rng: &mut Rng, n: usize, p_info: f64) -> Vec<Step> {
             next_process += 1;
         }
         let kind = if info { EventKind::Info } else { EventKind::Ok };
-        steps.push(Step { effect, kind, ..Step::new(process, "", begin, end) });
+        steps.push(DrawnOperation { effect, kind, ..DrawnOperation::new(process, "", begin, end) });
     }
     steps.sort_by_key(|s| (s.effect, s.begin));
     steps
 }
 
 /// The time after the last operation.
-fn after(steps: &[Step]) -> u64 {
+fn after(steps: &[DrawnOperation]) -> u64 {
     steps.iter().map(|s| s.end.max(s.effect)).max().unwrap_or(0) + 5
 }
 
 /// The history that clients record, with the time at which the final reads begin.
-fn history(steps: &[Step], final_reads: Option<u64>) -> History {
+fn history(steps: &[DrawnOperation], final_reads: Option<u64>) -> History {
     let mut events: Vec<Event> = Vec::new();
     for step in steps {
         let result = if step.kind == EventKind::Ok { &step.output } else { &step.input };
@@ -119,9 +119,9 @@ fn names(finding: &Finding) -> Vec<&str> {
 /// must be valid, and at least as many must have a violation.
 fn trial(
     checker: &dyn Checker,
-    draw: impl Fn(&mut Rng) -> Vec<Step>,
+    draw: impl Fn(&mut Rng) -> Vec<DrawnOperation>,
     fault: &str,
-    plant: impl Fn(&mut Vec<Step>) -> Option<()>,
+    plant: impl Fn(&mut Vec<DrawnOperation>) -> Option<()>,
 ) {
     let (mut valid, mut planted) = (0, 0);
     for seed in 0..HISTORIES {
@@ -140,7 +140,7 @@ fn trial(
 }
 
 /// A set: additions and reads of all elements. Some additions fail.
-fn set(rng: &mut Rng) -> Vec<Step> {
+fn set(rng: &mut Rng) -> Vec<DrawnOperation> {
     let n = rng.between(4, 20) as usize;
     let mut steps = steps(rng, n, 0.1);
     let mut there: Vec<u64> = Vec::new();
@@ -162,7 +162,7 @@ fn set(rng: &mut Rng) -> Vec<Step> {
 }
 
 /// An acknowledged element of a set, and the position of a read that began after that.
-fn added_and_read(steps: &[Step]) -> Option<(Value, usize)> {
+fn added_and_read(steps: &[DrawnOperation]) -> Option<(Value, usize)> {
     let reads = || (0..steps.len()).rev().filter(|&r| steps[r].is("read"));
     let added = |r: usize| steps.iter().find(|a| a.is("add") && a.end < steps[r].begin);
     reads().find_map(|r| Some((added(r)?.input.clone(), r)))
@@ -239,7 +239,7 @@ fn a_set_in_a_field_of_the_answer() {
 }
 
 /// A queue that a separate client drains at the end.
-fn queue(rng: &mut Rng) -> Vec<Step> {
+fn queue(rng: &mut Rng) -> Vec<DrawnOperation> {
     let n = rng.between(4, 20) as usize;
     let p_info = if rng.chance(0.5) { 0.0 } else { 0.1 };
     let mut steps = steps(rng, n, p_info);
@@ -265,7 +265,7 @@ fn queue(rng: &mut Rng) -> Vec<Step> {
             (false, first) => ("dequeue", first.map_or(Value::Null, |v| json!(v))),
         };
         let last = at_once || output.is_null();
-        steps.push(Step { output, ..Step::new(1000, f, now, now + 1) });
+        steps.push(DrawnOperation { output, ..DrawnOperation::new(1000, f, now, now + 1) });
         now += 2;
         if last {
             return steps;
@@ -277,7 +277,7 @@ fn queue(rng: &mut Rng) -> Vec<Step> {
 #[ignore = "long"]
 fn queues() {
     let checker = TotalQueue::default().exactly_once(true);
-    let taken = |steps: &[Step]| {
+    let taken = |steps: &[DrawnOperation]| {
         let acknowledged = |v: &Value| steps.iter().any(|s| s.is("enqueue") && s.input == *v);
         (0..steps.len()).find(|&i| steps[i].is("dequeue") && acknowledged(&steps[i].output))
     };
@@ -302,7 +302,7 @@ fn queues() {
 }
 
 /// A counter with positive and negative additions.
-fn counter(rng: &mut Rng) -> Vec<Step> {
+fn counter(rng: &mut Rng) -> Vec<DrawnOperation> {
     let n = rng.between(4, 20) as usize;
     let mut steps = steps(rng, n, 0.1);
     let mut sum = 0;
@@ -356,7 +356,7 @@ fn identifiers() {
 }
 
 /// A lock with fencing tokens, held by one client after another.
-fn lock(rng: &mut Rng) -> Vec<Step> {
+fn lock(rng: &mut Rng) -> Vec<DrawnOperation> {
     let clients = rng.between(2, 5);
     let mut free: Vec<(u64, u64)> = (0..clients).map(|p| (p, 1)).collect();
     let (mut next_process, mut now, mut steps) = (clients, 10_u64, Vec::new());
@@ -366,13 +366,22 @@ fn lock(rng: &mut Rng) -> Vec<Step> {
         let begin = rng.between(from.max(now.saturating_sub(8)), from.max(now));
         let taken = now.max(begin) + rng.between(0, 3);
         let end = taken + rng.between(0, 3);
-        steps.push(Step { effect: taken, output: json!(token), ..Step::new(process, "acquire", begin, end) });
+        steps.push(DrawnOperation {
+            effect: taken,
+            output: json!(token),
+            ..DrawnOperation::new(process, "acquire", begin, end)
+        });
         let begin = end + rng.between(1, 8);
         let effect = begin + rng.between(0, 4);
         let end = effect + rng.between(0, 4);
         let info = rng.chance(0.1);
         let kind = if info { EventKind::Info } else { EventKind::Ok };
-        steps.push(Step { input: json!(token), effect, kind, ..Step::new(process, "release", begin, end) });
+        steps.push(DrawnOperation {
+            input: json!(token),
+            effect,
+            kind,
+            ..DrawnOperation::new(process, "release", begin, end)
+        });
         free[at] = (if info { next_process } else { process }, end + 1);
         next_process += u64::from(info);
         now = effect;
@@ -407,8 +416,10 @@ fn locks() {
 fn a_lease_ends_a_holding() {
     let checker = |lease_ms| LockExclusivity::default().lease_ms(lease_ms);
     // In microseconds: the second holder acquires the lock 50 ms after the first one began to.
-    let history =
-        history(&[Step::new(0, "acquire", 0, 1_000), Step::new(1, "acquire", 49_000, 50_000)], None);
+    let history = history(
+        &[DrawnOperation::new(0, "acquire", 0, 1_000), DrawnOperation::new(1, "acquire", 49_000, 50_000)],
+        None,
+    );
     assert_eq!(checker(None).check(&history).verdict, Verdict::Invalid);
     assert_eq!(checker(Some(51)).check(&history).verdict, Verdict::Invalid);
     assert_eq!(checker(Some(50)).check(&history).verdict, Verdict::Valid);

@@ -25,8 +25,8 @@ pub use order::{FaultShare, Order};
 pub use shard::Shard;
 pub use share::Share;
 pub use shrink::{
-    Candidate, Clues, Decided, Moment, Next, Outcome, Settings, Shrinker, Step, Trial, can_aim_at_a_write,
-    close_gaps, end_load, end_load_at,
+    AcceptedPlan, Candidate, Clues, Decided, Moment, Next, Outcome, Settings, Shrinker, Trial,
+    can_aim_at_a_write, close_gaps, end_load, end_load_at,
 };
 pub use symptom::{Impact, KEPT_RUNS, Symptom};
 pub use tally::Tally;

@@ -73,7 +73,7 @@ const RESTARTS_MAX: u32 = 3;
 
 /// An accepted plan.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct AcceptedPlan {
     /// The accepted candidate.
     pub candidate: Candidate,
     /// The reduction from the previous step, in words.
@@ -111,7 +111,7 @@ pub struct Shrinker {
     registry: Registry,
     settings: Settings,
     /// The accepted plans, the original first.
-    steps: Vec<Step>,
+    steps: Vec<AcceptedPlan>,
     /// Undecided proposals, made from the last step by the current reduction.
     open: Vec<Open>,
     /// The current reduction, and those that follow.
@@ -123,7 +123,7 @@ pub struct Shrinker {
     /// The runs in progress that measure the last step; `None` during the search.
     measuring: Option<Vec<u64>>,
     /// Steps that failed too rarely when measured.
-    poor: Vec<Step>,
+    poor: Vec<AcceptedPlan>,
     clues: Clues,
     restarts_left: u32,
     /// Whether a confirmed plan matters more than a smaller one.
@@ -156,7 +156,7 @@ impl Shrinker {
 
     /// Like [`Shrinker::new`], with what the violation says about its cause, and for the faults of this registry.
     pub fn with(plan: Plan, seen: Moment, clues: Clues, settings: Settings, registry: Registry) -> Self {
-        let first = Step {
+        let first = AcceptedPlan {
             candidate: Candidate { plan, whole: true },
             reduction: ORIGINAL.to_owned(),
             tally: Tally { failed: 1, held: 0 },
@@ -189,13 +189,13 @@ impl Shrinker {
     }
 
     /// The smallest plan so far; when the search is over, the result.
-    pub fn best(&self) -> &Step {
+    pub fn best(&self) -> &AcceptedPlan {
         // Never empty: the first step is the original plan.
         &self.steps[self.steps.len() - 1]
     }
 
     /// The accepted plans, the original first.
-    pub fn steps(&self) -> &[Step] {
+    pub fn steps(&self) -> &[AcceptedPlan] {
         &self.steps
     }
 
@@ -304,7 +304,7 @@ impl Shrinker {
         let Proposal { words: reduction, candidate, number } = proposal;
         if taken {
             let (reduction, measured) = (reduction.clone(), Tally::default());
-            self.steps.push(Step { candidate, reduction, tally, seen, measured });
+            self.steps.push(AcceptedPlan { candidate, reduction, tally, seen, measured });
             self.open.clear();
         } else {
             self.rejected.insert(candidate.key());
@@ -319,7 +319,7 @@ impl Shrinker {
 
     /// Makes new proposals from the best plan once all others are decided.
     fn propose(&mut self) {
-        let Step { candidate, seen, reduction, .. } = self.best().clone();
+        let AcceptedPlan { candidate, seen, reduction, .. } = self.best().clone();
         let best = Best {
             candidate,
             seen,
@@ -376,7 +376,7 @@ impl Shrinker {
     /// Undoes the last step, and more steps at each further attempt. If none is left, the plan that failed most often
     /// is the result.
     fn step_back(&mut self) {
-        let rate = |step: &Step| step.measured.share().rate();
+        let rate = |step: &AcceptedPlan| step.measured.share().rate();
         self.rejected.insert(self.best().candidate.key());
         self.poor.extend(self.steps.pop());
         // The first step has saved most, so it is not given up without being measured.

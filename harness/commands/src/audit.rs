@@ -63,11 +63,10 @@ pub fn audit(engine: &Engine, request: &AuditRequest, options: &Options) -> Resu
 /// The targets of these candidates, as far as they are installed.
 fn subject(engine: &Engine, candidates: &[Candidate]) -> Subject {
     let targets: BTreeSet<&str> = candidates.iter().map(|candidate| candidate.target.name).collect();
-    let request = |target: &str| {
-        let mut request = RunRequest::default();
-        request.target = Some(target.to_owned());
-        request.faults = Some("none".to_owned());
-        request
+    let request = |target: &str| RunRequest {
+        target: Some(target.to_owned()),
+        faults: Some("none".to_owned()),
+        ..RunRequest::default()
     };
     let requests =
         targets.into_iter().map(request).filter(|request| ordeal_planner::resolve(request).is_ok()).collect();

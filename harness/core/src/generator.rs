@@ -1,6 +1,6 @@
 //! Generators: sources of operations for clients. They are deterministic for a given seed, and combine as in Jepsen.
 
-use crate::{Event, Op, Rng, Turn};
+use crate::{Event, Op, Turn};
 
 /// The client that requests its next operation.
 #[derive(Clone, Copy, Debug, Default)]
@@ -80,43 +80,12 @@ pub trait Generator: Send {
     }
 }
 
-/// Draws from several functions by weight, endlessly.
-pub struct Mix {
-    rng: Rng,
-    total: u64,
-    choices: Vec<(u64, MakeOp)>,
-}
+/// Makes each operation with this function, endlessly.
+pub struct Endless<F>(pub F);
 
-type MakeOp = Box<dyn FnMut(&mut Rng, Ask) -> Op + Send>;
-
-impl Mix {
-    /// An empty mix; add choices with [`Mix::with`].
-    pub fn new(rng: Rng) -> Self {
-        Mix { rng, total: 0, choices: Vec::new() }
-    }
-
-    /// Adds a function that is drawn `weight` times as often as one of weight 1.
-    #[must_use]
-    pub fn with(mut self, weight: u64, make: impl FnMut(&mut Rng, Ask) -> Op + Send + 'static) -> Self {
-        self.total += weight;
-        self.choices.push((weight, Box::new(make)));
-        self
-    }
-}
-
-impl Generator for Mix {
-    fn next(&mut self, ask: Ask) -> Next {
-        if self.total == 0 {
-            return Next::Exhausted;
-        }
-        let mut draw = self.rng.below(self.total);
-        for (weight, make) in &mut self.choices {
-            if draw < *weight {
-                return Next::Op(make(&mut self.rng, ask));
-            }
-            draw -= *weight;
-        }
-        Next::Exhausted
+impl<F: FnMut() -> Op + Send> Generator for Endless<F> {
+    fn next(&mut self, _ask: Ask) -> Next {
+        Next::Op(self.0())
     }
 }
 
@@ -212,17 +181,6 @@ mod tests {
     }
 
     #[test]
-    fn mix_honours_weights_and_the_seed() {
-        let draw = || {
-            let mut mix = Mix::new(Rng::new(3)).with(3, |_, _| op("read")).with(1, |_, _| op("write"));
-            (0..1000).map(|_| mix.next(ask(0))).collect::<Vec<_>>()
-        };
-        let reads = draw().iter().filter(|n| matches!(n, Next::Op(o) if o.f == "read")).count();
-        assert!((700..800).contains(&reads), "{reads}");
-        assert_eq!(draw(), draw());
-    }
-
-    #[test]
     fn each_thread_does_everything_once() {
         let mut each = EachThread::new(|| Sequence::new(vec![op("read"), op("read")]));
         for thread in [0, 3] {
@@ -234,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_limit_ends_its_generator() {
-        let mut limited = Limit::new(2, Mix::new(Rng::new(1)).with(1, |_, _| op("read")));
+        let mut limited = Limit::new(2, Endless(|| op("read")));
         let n = std::iter::from_fn(|| matches!(limited.next(ask(0)), Next::Op(_)).then_some(())).count();
         assert_eq!(n, 2);
     }

@@ -101,15 +101,15 @@ pub use effects::{Effect, Effects};
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
 pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, Remark, RunFacts};
-pub use generator::{Ask, EachThread, Focus, Generator, Limit, Mix, Next, Sequence};
+pub use generator::{Ask, EachThread, Endless, Focus, Generator, Limit, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
 pub use http_status::HttpStatus;
 pub use injection::{InjectionId, Lock, Probe};
 pub use lines::Lines;
 pub use link::switch::{
-    ConnectionRule, Handling, HitSocket, Hits, Mishap, Openers, PROBE_PORTS, Party, RuleId, StreamTap,
-    SwitchControl, Wiretap,
+    ConnectionFailure, ConnectionRule, Handling, HitSocket, Hits, Openers, PROBE_PORTS, Party, RuleId,
+    StreamTap, SwitchControl, Wiretap,
 };
 pub use link::{Distribution, End, Fabric, LinkCounters, LinkRule};
 pub use machine::Machine;

@@ -1,8 +1,8 @@
-//! Do-nothing implementations of every trait. None of them ever claims to have checked anything.
+//! Do-nothing implementations of the traits that a run needs. None of them ever claims to have checked anything.
 
 use crate::{
-    Ask, BoxFuture, Checker, Client, ClusterSpec, Finding, Generator, History, Launch, Model, Next, NodeSpec,
-    Op, Operation, Outcome, Plan, Target, TargetError, Verdict, Workload,
+    Ask, BoxFuture, Checker, Client, ClusterSpec, Finding, Generator, History, Launch, Next, NodeSpec, Op,
+    Outcome, Plan, Target, TargetError, Verdict, Workload,
 };
 
 /// A target without processes that answers every operation with its own argument.
@@ -92,33 +92,5 @@ impl Checker for NullChecker {
 
     fn check(&self, _history: &History) -> Finding {
         Finding::new("null", Verdict::Vacuous, "checked nothing")
-    }
-}
-
-/// A model that allows every history.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NullModel;
-
-impl Model for NullModel {
-    type State = ();
-    type Call = ();
-    type Next = Option<()>;
-
-    fn name(&self) -> &'static str {
-        "null"
-    }
-
-    fn init(&self) {}
-
-    fn call(&self, _op: &Operation<'_>) -> Result<Option<()>, String> {
-        Ok(Some(()))
-    }
-
-    fn step(&self, _state: &(), _call: &()) -> Option<()> {
-        Some(())
-    }
-
-    fn describe(&self, _call: &()) -> String {
-        "anything".to_owned()
     }
 }

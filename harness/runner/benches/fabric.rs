@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns};
-use ordeal_core::{ConnectionRule, End, Fabric, LinkRule, Mishap};
+use ordeal_core::{ConnectionFailure, ConnectionRule, End, Fabric, LinkRule};
 use ordeal_runner::sandbox::{self, Entered, Network, Wiring, node_ip};
 
 const FABRICS: [&str; 6] = ["bridge", "switch", "link rule", "port rule", "following", "connection rule"];
@@ -94,7 +94,7 @@ fn set_rules(network: &Network, fabric: &str) {
             switch.follow_connections();
             switch.add(ConnectionRule {
                 request: Some("COMMIT".to_owned()),
-                ..ConnectionRule::new(Mishap::LoseResponse { is_silent: false }, links.into())
+                ..ConnectionRule::new(ConnectionFailure::LoseResponse { is_silent: false }, links.into())
             });
         }
         _ => {}

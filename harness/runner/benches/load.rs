@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::memory::MemoryTarget;
 use ordeal_core::{
-    BoxFuture, Checker, Client, ClusterSpec, Generator, Key, Launch, Limit, Mix, NodeSpec, Op, Plan, Rng,
+    BoxFuture, Checker, Client, ClusterSpec, Endless, Generator, Key, Launch, Limit, NodeSpec, Op, Plan,
     Target, TargetError, Workload,
 };
 use ordeal_runner::{Progress, RunConfig, RunDir, Summary, run};
@@ -154,7 +154,7 @@ impl Workload for Bounded {
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         if self.name == "patients" {
             let read = Op::new("read-summary", Key::Text("p1".to_owned()), serde_json::Value::Null);
-            return Box::new(Mix::new(Rng::new(1)).with(1, move |_, _| read.clone()));
+            return Box::new(Endless(move || read.clone()));
         }
         let workload = (ordeal_workloads::find(self.name).expect("a workload").build)();
         Box::new(Limit::new(self.limit, Boxed(workload.generator(plan))))

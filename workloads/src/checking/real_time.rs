@@ -4,7 +4,7 @@ use ordeal_core::Operation;
 use ordeal_core::sorting::sort_by_number;
 
 /// The invocation or the completion of an operation, with its response.
-pub(crate) enum Step<T> {
+pub(crate) enum Boundary<T> {
     Begun(T),
     Ended(T),
 }
@@ -13,11 +13,11 @@ pub(crate) enum Step<T> {
 pub(crate) fn in_real_time<T: Copy>(
     answers: impl IntoIterator<Item = T>,
     op: impl Fn(&T) -> &Operation<'_>,
-) -> Vec<Step<T>> {
+) -> Vec<Boundary<T>> {
     let mut steps = Vec::new();
     for answer in answers {
         let (call, ret) = (op(&answer).call, op(&answer).ret);
-        steps.extend([(call, Step::Begun(answer)), (ret, Step::Ended(answer))]);
+        steps.extend([(call, Boundary::Begun(answer)), (ret, Boundary::Ended(answer))]);
     }
     sort_by_number(&mut steps, |(at, _)| *at);
     steps.into_iter().map(|(_, step)| step).collect()
@@ -32,11 +32,11 @@ pub(crate) fn with_greatest_before<T: Copy, N: PartialOrd>(
 ) -> impl Iterator<Item = (T, T)> {
     let mut greatest: Option<T> = None;
     in_real_time(answers, op).into_iter().filter_map(move |step| match step {
-        Step::Ended(before) => {
+        Boundary::Ended(before) => {
             greatest = greatest.filter(|greatest| number(greatest) >= number(&before)).or(Some(before));
             None
         }
-        Step::Begun(answer) => Some((greatest?, answer)),
+        Boundary::Begun(answer) => Some((greatest?, answer)),
     })
 }
 

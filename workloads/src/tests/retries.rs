@@ -1,7 +1,7 @@
 //! Retries in the loads, and how checkers see them.
 
 use ordeal_core::{
-    Ask, Event, EventKind, Generator, History, Key, Mix, Next, Op, Process, Rng, Turn, Verdict,
+    Ask, Endless, Event, EventKind, Generator, History, Key, Next, Op, Process, Turn, Verdict,
 };
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ fn writes(retries: Retries) -> Box<dyn Generator> {
     let mut value = 0;
     retries.around(
         &ordeal_core::Plan::nothing("patients", ""),
-        Mix::new(Rng::new(1)).with(1, move |_, _| {
+        Endless(move || {
             value += 1;
             Op::new("write", Key::Int(0), json!(value))
         }),

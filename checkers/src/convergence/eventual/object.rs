@@ -54,7 +54,7 @@ pub(super) enum Action {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
+pub(super) struct ElementOp {
     pub(super) op: OpRecord,
     pub(super) action: Action,
     pub(super) kind: EventKind,
@@ -63,7 +63,7 @@ pub(super) struct Step {
     pub(super) shown_by: Option<OpRecord>,
 }
 
-impl Step {
+impl ElementOp {
     fn is_read(&self) -> bool {
         matches!(self.action, Action::Read(..))
     }
@@ -76,7 +76,7 @@ impl Step {
 /// The changes and the successful reads of one key.
 #[derive(Default)]
 pub(super) struct Object {
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<ElementOp>,
     /// The answers of all reads, each sorted.
     pub(super) values: Vec<Atom>,
 }
@@ -98,7 +98,7 @@ pub(super) struct Flaw<'o> {
     pub(super) problem: Problem,
     pub(super) value: Atom,
     /// The operations that show it, with the one that the answer contradicts last.
-    pub(super) evidence: Vec<&'o Step>,
+    pub(super) evidence: Vec<&'o ElementOp>,
     /// Whether clocks that tie or are wrong explain it.
     pub(super) is_excused: bool,
 }
@@ -106,8 +106,8 @@ pub(super) struct Flaw<'o> {
 /// An acknowledged change, and the read that it follows.
 #[derive(Clone, Copy)]
 struct Successor<'o> {
-    read: &'o Step,
-    change: &'o Step,
+    read: &'o ElementOp,
+    change: &'o ElementOp,
 }
 
 /// What the operations of an object imply.
@@ -117,18 +117,18 @@ pub(super) struct Analysis<'o> {
     pub(super) who: &'o Witnesses,
     pub(super) excuses: &'o Excuses,
     /// The first attempt to store each value, and all of them.
-    puts: AtomMap<(&'o Step, Attempts)>,
+    puts: AtomMap<(&'o ElementOp, Attempts)>,
     /// Those that were acknowledged before the final reads.
-    acknowledged: Vec<(Atom, &'o Step)>,
+    acknowledged: Vec<(Atom, &'o ElementOp)>,
     /// Those that may have had an effect.
-    pub(super) removals: Vec<(Atom, &'o Step)>,
+    pub(super) removals: Vec<(Atom, &'o ElementOp)>,
     /// The values that were read, and then overwritten or removed.
     replaced: Vec<(Atom, Successor<'o>)>,
     /// The writes that follow a read of an empty register, or of a set without their element, in the order of their
     /// beginning.
     refills: Vec<Successor<'o>>,
     /// The changes of each element that may have had an effect, if the set takes elements again.
-    changes: AtomMap<Vec<&'o Step>>,
+    changes: AtomMap<Vec<&'o ElementOp>>,
 }
 
 impl Object {
@@ -159,7 +159,7 @@ impl Object {
             for put in shown {
                 let put = &mut self.steps[put];
                 if !read.op.precedes(&put.op) {
-                    *put = Step {
+                    *put = ElementOp {
                         op: put.op.shown_by(&read.op),
                         kind: EventKind::Ok,
                         shown_by: Some(read.op),
@@ -170,14 +170,14 @@ impl Object {
         }
     }
 
-    pub(super) fn answer(&self, read: &Step) -> &[Atom] {
+    pub(super) fn answer(&self, read: &ElementOp) -> &[Atom] {
         match read.action {
             Action::Read(from, to) => &self.values[from as usize..to as usize],
             Action::Put(_) | Action::Remove(_) => &[],
         }
     }
 
-    pub(super) fn reads(&self) -> impl Iterator<Item = &Step> {
+    pub(super) fn reads(&self) -> impl Iterator<Item = &ElementOp> {
         self.steps.iter().filter(|step| step.is_read())
     }
 }
@@ -205,8 +205,8 @@ impl<'o> Analysis<'o> {
         };
         let finals = object.reads().filter(|read| read.is_final);
         let end = finals.map(|read| read.op.call).min().unwrap_or(Operation::OPEN);
-        let mut of_client: FastMap<u64, &Step> = FastMap::default();
-        let mut of_node: FastMap<Option<u32>, &Step> = FastMap::default();
+        let mut of_client: FastMap<u64, &ElementOp> = FastMap::default();
+        let mut of_node: FastMap<Option<u32>, &ElementOp> = FastMap::default();
         for step in &object.steps {
             let is_acknowledged = step.kind == EventKind::Ok && step.op.ret < end;
             let client = who.process(&step.op);
@@ -243,16 +243,16 @@ impl<'o> Analysis<'o> {
     }
 
     /// The opposite changes of an element, if there are any and this change follows them all.
-    fn undone(&self, value: Atom, Successor { read, change }: &Successor<'_>) -> Option<Vec<&'o Step>> {
+    fn undone(&self, value: Atom, Successor { read, change }: &Successor<'_>) -> Option<Vec<&'o ElementOp>> {
         let mut opposite = self.changes.get(&value)?.clone();
         opposite.retain(|it| it.is_put() != change.is_put());
-        let is_known = |it: &&Step| {
+        let is_known = |it: &&ElementOp| {
             it.op.precedes(&read.op) && self.excuses.are_at_one_replica(self.who, &it.op, &change.op)
         };
         (!opposite.is_empty() && opposite.iter().all(is_known)).then_some(opposite)
     }
 
-    fn take_put(&mut self, value: Atom, step: &'o Step, is_acknowledged: bool) {
+    fn take_put(&mut self, value: Atom, step: &'o ElementOp, is_acknowledged: bool) {
         let first = (step, Attempts::new(step.op, step.kind));
         self.puts.entry(value).and_modify(|(_, all)| all.add(step.op, step.kind)).or_insert(first);
         if is_acknowledged {
@@ -283,7 +283,7 @@ impl<'o> Analysis<'o> {
     }
 
     /// Each value that was overwritten or removed, with that change, and whether clocks may undo it.
-    pub(super) fn replacements(&self) -> impl Iterator<Item = (Atom, &'o Step, bool)> {
+    pub(super) fn replacements(&self) -> impl Iterator<Item = (Atom, &'o ElementOp, bool)> {
         self.replaced.iter().map(|(old, it)| (*old, it.change, self.clocks_may_keep(*old, it)))
     }
 
@@ -293,7 +293,7 @@ impl<'o> Analysis<'o> {
     }
 
     /// What is wrong with the answer of any read.
-    pub(super) fn flaws_of_read(&self, read: &Step, flaws: &mut Vec<Flaw<'o>>) {
+    pub(super) fn flaws_of_read(&self, read: &ElementOp, flaws: &mut Vec<Flaw<'o>>) {
         let answer = self.object.answer(read);
         for (place, &value) in answer.iter().enumerate() {
             let put = self.puts.get(&value);
@@ -344,8 +344,8 @@ impl<'o> Analysis<'o> {
     }
 
     /// The acknowledged elements of a set that no removal can have taken.
-    pub(super) fn kept(&self) -> impl Iterator<Item = (Atom, &'o Step)> {
-        let removed: AtomMap<&Step> = self.removals.iter().copied().collect();
+    pub(super) fn kept(&self) -> impl Iterator<Item = (Atom, &'o ElementOp)> {
+        let removed: AtomMap<&ElementOp> = self.removals.iter().copied().collect();
         self.acknowledged.iter().copied().filter(move |(value, _)| !removed.contains_key(value))
     }
 

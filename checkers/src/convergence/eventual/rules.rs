@@ -4,7 +4,7 @@ use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Key};
 use serde_json::json;
 
-use super::object::{Action, Analysis, Flaw, Problem, Shape, Step};
+use super::object::{Action, Analysis, ElementOp, Flaw, Problem, Shape};
 use crate::finding::about::About;
 use crate::finding::format::quoted;
 use crate::history::recall::anomaly_of;
@@ -82,7 +82,7 @@ pub(super) fn rule(shape: Shape, problem: Problem) -> &'static Rule {
 }
 
 /// `write 7`, `delete` or `read 7`.
-fn text(analysis: &Analysis<'_>, step: &Step) -> String {
+fn text(analysis: &Analysis<'_>, step: &ElementOp) -> String {
     let (f, value) = match step.action {
         Action::Put(value) => (analysis.shape.put(), Some(value)),
         Action::Remove(value) if value.is_null() => (analysis.shape.removal(), None),
@@ -93,7 +93,12 @@ fn text(analysis: &Analysis<'_>, step: &Step) -> String {
 }
 
 /// The anomaly of a read with this flaw.
-pub(super) fn anomaly(analysis: &Analysis<'_>, key: Option<&Key>, read: &Step, flaw: &Flaw<'_>) -> Anomaly {
+pub(super) fn anomaly(
+    analysis: &Analysis<'_>,
+    key: Option<&Key>,
+    read: &ElementOp,
+    flaw: &Flaw<'_>,
+) -> Anomaly {
     let Flaw { problem, value, evidence, .. } = flaw;
     let reader = analysis.who.asked(&read.op);
     let shown = quoted(value);

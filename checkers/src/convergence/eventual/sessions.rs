@@ -8,7 +8,7 @@
 use ordeal_core::EventKind;
 use ordeal_core::sorting::sort_by_numbers;
 
-use super::object::{Action, Analysis, Flaw, Problem, Step};
+use super::object::{Action, Analysis, ElementOp, Flaw, Problem};
 use crate::history::hashing::FastMap;
 use crate::history::recall::AtomMap;
 use crate::history::value::Atom;
@@ -23,15 +23,18 @@ pub(super) struct SessionChances {
 #[derive(Default)]
 struct Session<'o> {
     /// Its latest operation, with the value that this has left or seen.
-    latest: Option<(Atom, &'o Step)>,
+    latest: Option<(Atom, &'o ElementOp)>,
     /// The values that it has left behind, each with the operation that did so.
-    past: AtomMap<&'o Step>,
+    past: AtomMap<&'o ElementOp>,
     has_written: bool,
     has_read: bool,
 }
 
 /// Each read that goes back, with its flaw.
-pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -> Vec<(&'o Step, Flaw<'o>)> {
+pub(super) fn flaws<'o>(
+    analysis: &Analysis<'o>,
+    chances: &mut SessionChances,
+) -> Vec<(&'o ElementOp, Flaw<'o>)> {
     let Analysis { object, who, excuses, .. } = *analysis;
     let mut steps = Vec::from_iter(object.steps.iter().filter(|step| step.kind == EventKind::Ok));
     sort_by_numbers(&mut steps, |step| (who.process(&step.op), step.op.index()));
@@ -45,7 +48,7 @@ pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -
     let mut flaws = Vec::new();
     let mut session = Session::default();
     for step in steps {
-        let continues = |(_, latest): (Atom, &Step)| {
+        let continues = |(_, latest): (Atom, &ElementOp)| {
             who.process(&latest.op) == who.process(&step.op)
                 && excuses.are_at_one_replica(who, &latest.op, &step.op)
         };
@@ -63,7 +66,7 @@ pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -
                 (!known.is_null() && step.op.ret < first_deletion).then_some((latest, false))
             } else if let Some(put) = analysis.only_put(value) {
                 let is_replaced = |by: &Atom| overwritten.get(&(value, *by)) == Some(&false);
-                let is_excused = |left: &Step| match left.action {
+                let is_excused = |left: &ElementOp| match left.action {
                     Action::Read(..) => {
                         !session.past.keys().chain([&known]).any(is_replaced)
                             && may_have_lost_sibling(analysis, value, left, step)
@@ -92,7 +95,7 @@ pub(super) fn flaws<'o>(analysis: &Analysis<'o>, chances: &mut SessionChances) -
 }
 
 /// Whether the read `left` may have shown a sibling of this value, which a third change had replaced by `read`.
-fn may_have_lost_sibling(analysis: &Analysis<'_>, value: Atom, left: &Step, read: &Step) -> bool {
+fn may_have_lost_sibling(analysis: &Analysis<'_>, value: Atom, left: &ElementOp, read: &ElementOp) -> bool {
     let Some(&sibling) = analysis.object.answer(left).first() else { return false };
     let Some(put) = analysis.only_put(sibling) else { return true };
     analysis.object.steps.iter().any(|step| {
@@ -106,7 +109,7 @@ fn may_have_lost_sibling(analysis: &Analysis<'_>, value: Atom, left: &Step, read
 }
 
 impl<'o> Session<'o> {
-    fn advance(&mut self, value: Atom, step: &'o Step) {
+    fn advance(&mut self, value: Atom, step: &'o ElementOp) {
         if let Some((known, _)) = self.latest.replace((value, step)) {
             self.past.insert(known, step);
         }

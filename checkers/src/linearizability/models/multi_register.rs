@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::finding::about::About;
 use crate::history::value::Atom;
-use crate::linearizability::monitors::multi_register::{self, Step};
+use crate::linearizability::monitors::multi_register::{self, RegisterAccess};
 
 /// Registry entry.
 pub const ABOUT: About =
@@ -156,8 +156,8 @@ impl Model for MultiRegister {
 
     fn monitor_until(&self, calls: &[Timed<Vec<RegisterStep>>], enough: &dyn Fn() -> bool) -> Option<Answer> {
         let step = |step: &RegisterStep| match *step {
-            RegisterStep::Read(register, value) => value.map(|value| Step::Read(register, value)),
-            RegisterStep::Write(register, value) => Some(Step::Write(register, value)),
+            RegisterStep::Read(register, value) => value.map(|value| RegisterAccess::Read(register, value)),
+            RegisterStep::Write(register, value) => Some(RegisterAccess::Write(register, value)),
         };
         multi_register::monitor(calls, |steps| steps.iter().filter_map(step).collect(), &self.initial, enough)
     }

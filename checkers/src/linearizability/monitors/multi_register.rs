@@ -21,7 +21,7 @@ use crate::history::value::Atom;
 
 /// A step of a transaction.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Step {
+pub(crate) enum RegisterAccess {
     /// The register has this value.
     Read(Atom, Atom),
     /// The register gets this value.
@@ -99,7 +99,7 @@ const NOTHING: u32 = u32::MAX;
 /// by begin time; `steps` returns the steps of each.
 pub(crate) fn monitor<C>(
     calls: &[Timed<C>],
-    steps: impl Fn(&C) -> Vec<Step>,
+    steps: impl Fn(&C) -> Vec<RegisterAccess>,
     initial: &[(Atom, Atom)],
     enough: &dyn Fn() -> bool,
 ) -> Option<Answer> {
@@ -164,11 +164,11 @@ impl Codes {
     }
 
     /// The registers that a transaction reads and writes; `None` if something does not fit.
-    fn access(&mut self, steps: &[Step]) -> Option<Result<Access, Contradiction>> {
+    fn access(&mut self, steps: &[RegisterAccess]) -> Option<Result<Access, Contradiction>> {
         let mut access = Access::default();
         for step in steps {
             match *step {
-                Step::Read(register, value) => {
+                RegisterAccess::Read(register, value) => {
                     let (bits, held) = self.place(register, value)?;
                     let known = if access.leaves.0 & bits != 0 { access.leaves } else { access.needs };
                     if known.0 & bits == 0 {
@@ -177,7 +177,7 @@ impl Codes {
                         return Some(Err(Contradiction));
                     }
                 }
-                Step::Write(register, value) => {
+                RegisterAccess::Write(register, value) => {
                     let (bits, held) = self.place(register, value)?;
                     access.leaves = (access.leaves.0 | bits, access.leaves.1 & !bits | held);
                 }

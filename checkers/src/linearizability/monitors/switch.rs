@@ -77,7 +77,7 @@ struct Config<const W: usize> {
 }
 
 /// A turn, when it was placed, and the previous one.
-struct Step {
+struct PlacedTurn {
     call: u32,
     time: u64,
     before: u32,
@@ -107,7 +107,7 @@ struct Run<'c, const W: usize> {
     configs: Vec<Config<W>>,
     /// The configurations of the next moment, under construction.
     spare: Vec<Config<W>>,
-    trail: Vec<Step>,
+    trail: Vec<PlacedTurn>,
     now: u64,
 }
 
@@ -284,7 +284,7 @@ impl<'c, const W: usize> Run<'c, W> {
             }
         };
         config.seen = config.seen.or(&self.content[side]);
-        self.trail.push(Step { call, time: self.now, before: config.trail });
+        self.trail.push(PlacedTurn { call, time: self.now, before: config.trail });
         config.trail = self.trail.len() as u32 - 1;
         config
     }

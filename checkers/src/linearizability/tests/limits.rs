@@ -61,12 +61,12 @@ fn wrong_answers_of_a_monitor_are_rejected() {
         let found = decide_object(&Typed::new(&model, &right), &LIMITS);
         assert_eq!(found.monitor, Monitor::Rejected, "{model:?}");
         assert!(
-            matches!(found.result, Ok(Ruling::Legal(Some(ref order))) if *order == [0, 2, 1]),
+            matches!(found.result, Ok(DecidedResult::Legal(Some(ref order))) if *order == [0, 2, 1]),
             "{found:?}"
         );
         let found = decide_object(&Typed::new(&model, &wrong), &LIMITS);
         assert_eq!(found.monitor, Monitor::Rejected, "{model:?}");
-        assert!(matches!(found.result, Ok(Ruling::Illegal { .. })), "{found:?}");
+        assert!(matches!(found.result, Ok(DecidedResult::Illegal { .. })), "{found:?}");
     }
     // A right answer is accepted, and shrunk.
     let model = Stubborn { says: Some(Answer::Illegal(vec![0, 1, 2])) };
@@ -136,7 +136,7 @@ fn the_first_violation_ends_the_check_unless_all_are_requested() {
     let checked = |all| {
         let plan = Plan { deadline: None, memory_bytes: 1 << 28, all };
         let found = check_all(&objects, plan);
-        let violates = |found: &Found| matches!(found.result, Ok(Ruling::Illegal { .. }));
+        let violates = |found: &Found| matches!(found.result, Ok(DecidedResult::Illegal { .. }));
         found.iter().map(|found| found.as_ref().map(violates)).collect::<Vec<_>>()
     };
     let (yes, no) = (Some(true), Some(false));
@@ -157,7 +157,7 @@ fn a_hard_object_leaves_time_for_the_others() {
     let plan = Plan { deadline: None, memory_bytes: 1 << 26, all: false };
     let found = check_all(&[Some(&Typed::new(&model, &hard)), Some(&Typed::new(&model, &easy))], plan);
     assert!(found[0].is_none(), "skipped");
-    assert!(matches!(found[1].as_ref().map(|f| &f.result), Some(Ok(Ruling::Illegal { .. }))));
+    assert!(matches!(found[1].as_ref().map(|f| &f.result), Some(Ok(DecidedResult::Illegal { .. }))));
 }
 
 #[test]

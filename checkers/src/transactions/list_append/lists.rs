@@ -10,7 +10,7 @@ use crate::history::hashing::FastMap;
 use crate::history::recall::MalformedOps;
 use crate::history::value::Atom;
 use crate::transactions::chances::{Access, Chances};
-use crate::transactions::steps::{Step, Txn, steps};
+use crate::transactions::steps::{StepFunction, Txn, steps};
 
 /// No transaction, or no place.
 pub(super) const NONE: u32 = u32::MAX;
@@ -87,19 +87,21 @@ impl Lists {
         let result = steps(op, &mut skipped, |step, key, value| {
             let key = self.key(key);
             match (step, kind) {
-                (Step::Append, EventKind::Fail) => {
+                (StepFunction::Append, EventKind::Fail) => {
                     self.failed.insert((key, Atom::from(value)), txn);
                 }
-                (Step::Append, _) => {
+                (StepFunction::Append, _) => {
                     self.steps.push(ListStep { key, what: StepEffect::Append(Atom::from(value)) });
                 }
-                (Step::Read, EventKind::Ok) => {
+                (StepFunction::Read, EventKind::Ok) => {
                     let what = self.read(number, key, value)?;
                     self.reads += 1;
                     self.steps.push(ListStep { key, what });
                 }
-                (Step::Read, _) => {}
-                (Step::Write, _) => return Err("a list supports append and read, not write".to_owned()),
+                (StepFunction::Read, _) => {}
+                (StepFunction::Write, _) => {
+                    return Err("a list supports append and read, not write".to_owned());
+                }
             }
             if self.steps.len() >= UNCLEAR as usize {
                 return Err("more than four billion steps".to_owned());

@@ -6,7 +6,7 @@ use crate::history::hashing::FastMap;
 use crate::history::recall::MalformedOps;
 use crate::history::value::Atom;
 use crate::transactions::chances::{Access, Chances};
-use crate::transactions::steps::{Step, Txn, UNTIMED, steps};
+use crate::transactions::steps::{StepFunction, Txn, UNTIMED, steps};
 
 /// The limit that keeps all numbers derived from steps within 32 bits.
 const STEPS_MAX: usize = u32::MAX as usize / 4;
@@ -64,13 +64,15 @@ impl Raw {
         let result = steps(op, &mut skipped, |step, key, value| {
             let (key, value) = (self.key(key), Atom::from(value));
             match (step, kind) {
-                (Step::Append, _) => return Err("a register supports read and write, not append".to_owned()),
-                (Step::Write, EventKind::Fail) => {
+                (StepFunction::Append, _) => {
+                    return Err("a register supports read and write, not append".to_owned());
+                }
+                (StepFunction::Write, EventKind::Fail) => {
                     self.failed.insert((key, value), txn);
                 }
-                (Step::Read, EventKind::Fail) => {}
+                (StepFunction::Read, EventKind::Fail) => {}
                 _ => {
-                    let writes = step == Step::Write;
+                    let writes = step == StepFunction::Write;
                     self.reads += usize::from(!writes && kind == EventKind::Ok);
                     self.steps.push(RawStep { key, writes, value });
                 }

@@ -5,7 +5,7 @@ use ordeal_core::{Checker, Finding, Intake, Limits, Operation, Verdict};
 use super::{Isolation, WeakIsolation};
 use crate::history::recall::MalformedOps;
 use crate::options::Options;
-use crate::transactions::steps::{Step, steps};
+use crate::transactions::steps::{StepFunction, steps};
 use crate::transactions::{ListAppend, refuse_for_lists};
 
 /// Checks a weak level on registers or on lists, whichever the history writes first.
@@ -48,7 +48,7 @@ struct Both<'c> {
     checker: &'c RegistersOrLists,
     registers: Box<dyn Intake + 'c>,
     lists: Box<dyn Intake + 'c>,
-    first_write: Option<Step>,
+    first_write: Option<StepFunction>,
 }
 
 impl Intake for Both<'_> {
@@ -56,20 +56,20 @@ impl Intake for Both<'_> {
         if self.first_write.is_none() {
             // The checkers report malformed steps.
             let _ = steps(op, &mut MalformedOps::default(), |step, _, _| {
-                self.first_write = self.first_write.or((step != Step::Read).then_some(step));
+                self.first_write = self.first_write.or((step != StepFunction::Read).then_some(step));
                 Ok(())
             });
         }
-        if self.first_write != Some(Step::Append) {
+        if self.first_write != Some(StepFunction::Append) {
             self.registers.take(op);
         }
-        if self.first_write != Some(Step::Write) {
+        if self.first_write != Some(StepFunction::Write) {
             self.lists.take(op);
         }
     }
 
     fn finish(self: Box<Self>) -> Finding {
-        if self.first_write != Some(Step::Append) {
+        if self.first_write != Some(StepFunction::Append) {
             return self.registers.finish();
         }
         match refuse_for_lists(self.checker.registers.initial) {

@@ -3,7 +3,7 @@
 use super::*;
 
 /// A replicated log: nodes follow at their own pace.
-fn log(rng: &mut Rng) -> Vec<Step> {
+fn log(rng: &mut Rng) -> Vec<DrawnOperation> {
     let n = rng.between(4, 24) as usize;
     let mut steps = steps(rng, n, 0.1);
     let mut entries: Vec<Value> = Vec::new();
@@ -30,7 +30,7 @@ fn log(rng: &mut Rng) -> Vec<Step> {
 #[ignore = "long"]
 fn logs() {
     let checker = LogPrefix::default();
-    let long = |steps: &[Step], least: usize| {
+    let long = |steps: &[DrawnOperation], least: usize| {
         let length = |i: &usize| steps[*i].output.as_array().map_or(0, Vec::len);
         let reads = (0..steps.len()).filter(|&i| steps[i].is("read"));
         reads.filter(|i| length(i) >= least).collect::<Vec<_>>()
@@ -71,8 +71,8 @@ fn final_reads_of_logs() {
             .collect::<Vec<_>>();
         let now = after(&steps);
         for (node, process) in NODES.iter().zip(5000..) {
-            let read = Step::new(process, "read", now + 1, now + 2);
-            steps.push(Step { node: Some(node), output: json!(longest), ..read });
+            let read = DrawnOperation::new(process, "read", now + 1, now + 2);
+            steps.push(DrawnOperation { node: Some(node), output: json!(longest), ..read });
         }
         let checked = checker.check(&history(&steps, Some(now)));
         assert_ne!(checked.verdict, Verdict::Invalid, "seed {seed}: {checked:#?}\n{steps:#?}");
@@ -83,7 +83,9 @@ fn final_reads_of_logs() {
         // Now the final log of n3 lacks the last entry. If n3 had shown it before, that would be another violation.
         let last = steps.len() - 1;
         steps[last].output.as_array_mut().unwrap().pop();
-        let shown = |s: &Step| s.node == Some("n3") && s.output.as_array().is_some_and(|o| o.contains(entry));
+        let shown = |s: &DrawnOperation| {
+            s.node == Some("n3") && s.output.as_array().is_some_and(|o| o.contains(entry))
+        };
         if steps.iter().any(shown) {
             continue;
         }
@@ -98,7 +100,7 @@ fn final_reads_of_logs() {
 }
 
 /// A register whose reads return a value that was current `lag` earlier, or `behind` versions ago.
-fn register(rng: &mut Rng, behind: u64, lag: u64) -> Vec<Step> {
+fn register(rng: &mut Rng, behind: u64, lag: u64) -> Vec<DrawnOperation> {
     let n = rng.between(4, 20) as usize;
     let mut steps = steps(rng, n, 0.1);
     let mut values: Vec<(u64, Value)> = vec![(0, Value::Null)];
@@ -128,7 +130,7 @@ fn registers() {
         Some(())
     });
     trial(&strict, fresh, "too-stale", |steps| {
-        let writes: Vec<Step> = steps.iter().filter(|s| s.is("write")).cloned().collect();
+        let writes: Vec<DrawnOperation> = steps.iter().filter(|s| s.is("write")).cloned().collect();
         let apart = writes.windows(2).find(|pair| pair[0].end < pair[1].begin)?;
         let read = steps.iter_mut().find(|s| s.is("read") && s.begin > apart[1].end)?;
         read.output = apart[0].input.clone();
@@ -162,8 +164,11 @@ fn a_register_within_its_bounds_causes_no_false_positive() {
 
 #[test]
 fn a_replica_that_differs_is_named_with_the_difference() {
-    let step =
-        |at: usize, output| Step { node: Some(NODES[at]), output, ..Step::new(at as u64, "read", 10, 11) };
+    let step = |at: usize, output| DrawnOperation {
+        node: Some(NODES[at]),
+        output,
+        ..DrawnOperation::new(at as u64, "read", 10, 11)
+    };
     let many: Vec<u64> = (0..100).collect();
     let mut accounts: serde_json::Map<String, Value> =
         many.iter().map(|i| (format!("a{i}"), json!(i))).collect();
@@ -179,15 +184,18 @@ fn a_replica_that_differs_is_named_with_the_difference() {
 /// A write of unknown outcome may take effect between two final reads: then it is not known whether nodes differ.
 #[test]
 fn a_write_that_may_take_effect_late_is_no_false_positive() {
-    let step = |node, f, begin| Step { node: Some(node), ..Step::new(begin, f, begin, begin + 1) };
+    let step = |node, f, begin| DrawnOperation {
+        node: Some(node),
+        ..DrawnOperation::new(begin, f, begin, begin + 1)
+    };
     let late = json!([2, 1, "g2"]);
     let stream = |last: &Value| json!([[1, [1, 1, "g1"], "g1"], [2, last, last[2]]]);
     let before = json!([[1, [1, 1, "g1"], "g1"]]);
     let verdict = |longer: Value, written: &Value| {
         let steps = [
-            Step { kind: EventKind::Info, input: written.clone(), ..step("n1", "goal", 1) },
-            Step { output: before.clone(), ..step("n1", "events", 10) },
-            Step { output: longer, ..step("n2", "events", 12) },
+            DrawnOperation { kind: EventKind::Info, input: written.clone(), ..step("n1", "goal", 1) },
+            DrawnOperation { output: before.clone(), ..step("n1", "events", 10) },
+            DrawnOperation { output: longer, ..step("n2", "events", 12) },
         ];
         Convergence::new(["events"]).check(&history(&steps, Some(5))).verdict
     };

@@ -23,10 +23,11 @@ pub(crate) struct Without {
 impl StackArgs {
     /// A request for the system that these values of `--target` name.
     pub(super) fn request(&self, targets: &[String]) -> RunRequest {
-        let mut request = RunRequest::default();
-        request.target = targets.first().cloned();
-        request.more_files = targets.iter().skip(1).cloned().collect();
-        request.without = self.without.services.clone();
-        request
+        RunRequest {
+            target: targets.first().cloned(),
+            more_files: targets.iter().skip(1).cloned().collect(),
+            without: self.without.services.clone(),
+            ..RunRequest::default()
+        }
     }
 }

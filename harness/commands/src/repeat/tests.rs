@@ -41,9 +41,7 @@ impl SimulatedBackend for ThirdFails {
 
 /// Repeats a plan four times, one run after another.
 fn repeat_in(dir: &Path, options: Options, interrupt_after: Duration) -> Conclusion {
-    let mut run = RunRequest::default();
-    run.target = Some("memory".to_owned());
-    run.seed = Some(1);
+    let run = RunRequest { target: Some("memory".to_owned()), seed: Some(1), ..RunRequest::default() };
     let plan = ordeal_planner::resolve(&run).unwrap().plan;
     let source = dir.join("repeated.json");
     fs::write(&source, plan.to_json()).unwrap();

@@ -13,7 +13,7 @@ pub const PROBE_PORTS: Range<u16> = 0xf400..0xf600;
 
 /// What happens to a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mishap {
+pub enum ConnectionFailure {
     /// If it exists when the rule is added, both ends get a reset.
     End,
     /// Both ends get a reset once it has carried this many more bytes, in both directions together.
@@ -36,11 +36,11 @@ pub trait Openers: Debug + Send + Sync {
     fn have_port(&self, port: u16) -> bool;
 }
 
-/// A mishap, and the connections that it is for.
+/// A failure, and the connections that it is for.
 #[derive(Clone, Debug)]
 pub struct ConnectionRule {
     /// What happens.
-    pub mishap: Mishap,
+    pub failure: ConnectionFailure,
     /// Pairs of the end that has opened a connection, and the one that has accepted it.
     pub links: BTreeSet<(End, End)>,
     /// The port of either end. `None`: any connection, except those of [`PROBE_PORTS`].
@@ -57,8 +57,8 @@ pub struct ConnectionRule {
 
 impl ConnectionRule {
     /// A rule for all connections over these links.
-    pub fn new(mishap: Mishap, links: BTreeSet<(End, End)>) -> Self {
-        ConnectionRule { mishap, links, port: None, request: None, share: 1.0, times: None, openers: None }
+    pub fn new(failure: ConnectionFailure, links: BTreeSet<(End, End)>) -> Self {
+        ConnectionRule { failure, links, port: None, request: None, share: 1.0, times: None, openers: None }
     }
 }
 

@@ -43,12 +43,13 @@ impl Meter {
         let before = std::mem::replace(self, next);
         let cores =
             |now: u64, before: u64| now.saturating_sub(before) as f64 / TICKS_PER_S / window.as_secs_f64();
-        let mut usage = Usage::default();
-        usage.runs = runs;
-        usage.used_bytes = used_bytes;
-        usage.available_bytes = available_bytes(used_bytes)?;
-        usage.idle_cores = cores(self.idle_ticks, before.idle_ticks);
-        usage.used_cores = cores(used_ticks, before.used_ticks);
+        let usage = Usage {
+            runs,
+            used_bytes,
+            available_bytes: available_bytes(used_bytes)?,
+            idle_cores: cores(self.idle_ticks, before.idle_ticks),
+            used_cores: cores(used_ticks, before.used_ticks),
+        };
         // The time of a killed node's processes may be added to no parent.
         if used_ticks < before.used_ticks { None } else { Some(usage) }
     }

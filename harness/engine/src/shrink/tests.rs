@@ -51,11 +51,13 @@ fn write_target(folder: &Path) -> String {
 #[test]
 fn it_continues_after_an_interruption_and_keeps_only_the_fault_that_matters() {
     let dir = tempfile::tempdir().unwrap();
-    let mut run = RunRequest::default();
-    run.target = Some(write_target(&dir.path().join("target")));
-    run.faults = Some("kill at 1s for 1s; pause at 3s for 1s; kill at 5s for 1s".to_owned());
-    run.duration = Some(Duration::from_secs(8));
-    run.seed = Some(1);
+    let run = RunRequest {
+        target: Some(write_target(&dir.path().join("target"))),
+        faults: Some("kill at 1s for 1s; pause at 3s for 1s; kill at 5s for 1s".to_owned()),
+        duration: Some(Duration::from_secs(8)),
+        seed: Some(1),
+        ..RunRequest::default()
+    };
     let plan = ordeal_planner::resolve(&run).unwrap().plan;
     let original = SimulatedJob { arguments: Vec::new(), out: dir.path().join("original") };
     original.write_run(&plan, &[], judgement(&plan)).unwrap();

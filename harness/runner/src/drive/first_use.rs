@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_core::{Cluster, ConnectionRule, End, FirstUse, Mishap};
+use ordeal_core::{Cluster, ConnectionFailure, ConnectionRule, End, FirstUse};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -22,7 +22,7 @@ pub(super) async fn wait(first_use: &FirstUse, cluster: &dyn Cluster, stop: &mut
     }
     // Only rules count connections, so the first data is held back until the next look.
     let links = to.iter().map(|&store| (End::Node(node), End::Node(store))).collect();
-    let rule = ConnectionRule { times: Some(1), ..ConnectionRule::new(Mishap::Hold, links) };
+    let rule = ConnectionRule { times: Some(1), ..ConnectionRule::new(ConnectionFailure::Hold, links) };
     let watch = cluster.fabric().switch().map(|switch| {
         switch.follow_connections();
         (switch.add(rule), switch)

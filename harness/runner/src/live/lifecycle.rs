@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordeal_core::{
-    Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Plan, Regions, Rng, Role, SetupStage, TimeLimit,
+    Cluster, ClusterSpec, Fabric, LinkRule, Nemesis, Regions, Rng, Role, SetupStage, TimeLimit,
 };
 use tokio::task::JoinSet;
 

@@ -37,7 +37,7 @@ use super::SandboxError;
 use super::enter::map_user;
 use super::places::{HOSTS, RESOLV_CONF, SHARED_MEMORY, bind};
 use super::read_only::set_read_only;
-use super::remedy::Step;
+use super::remedy::SetupCall;
 
 /// The environment variable that passes a [`Container`] as JSON to a node's init process.
 pub(crate) const CONTAINER: &str = "ORDEAL_NODE_CONTAINER";
@@ -60,7 +60,7 @@ const DEVICE_LINKS: [(&str, &str); 5] = [
 pub fn enter_container(container: &Container) -> io::Result<()> {
     let outside = (geteuid().as_raw(), getegid().as_raw());
     unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS).map_err(|e| {
-        io::Error::other(SandboxError::at(Step::CreateNamespaces, "create namespaces for the image", e))
+        io::Error::other(SandboxError::at(SetupCall::CreateNamespaces, "create namespaces for the image", e))
     })?;
     map_user(container.user, outside).map_err(io::Error::other)?;
     super::enter::make_mounts_private().map_err(io::Error::other)?;
@@ -97,7 +97,7 @@ pub fn enter_container(container: &Container) -> io::Result<()> {
     let host = PathBuf::from(format!(".host-{:x}", RandomState::new().hash_one(())));
     fs::create_dir(root.join(&host)).map_err(cannot("write to", &root))?;
     pivot_root(&root, &root.join(&host)).map_err(|e| {
-        io::Error::other(SandboxError::at(Step::ChangeRoot, "change the root to the image", e))
+        io::Error::other(SandboxError::at(SetupCall::ChangeRoot, "change the root to the image", e))
     })?;
     std::env::set_current_dir("/")?;
 

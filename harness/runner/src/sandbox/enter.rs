@@ -16,7 +16,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, getegid, geteuid, pipe, setpgid};
 
 use super::SandboxError;
-use super::remedy::Step;
+use super::remedy::SetupCall;
 
 /// The side of the sandbox on which [`enter`] returned.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub fn enter() -> Result<Entered, SandboxError> {
     let own_user = !root || !has(Capability::CAP_NET_ADMIN) || unshare(rest).is_err();
     if own_user {
         unshare_with_user(rest)
-            .map_err(|e| SandboxError::at(Step::CreateNamespaces, "create namespaces", e))?;
+            .map_err(|e| SandboxError::at(SetupCall::CreateNamespaces, "create namespaces", e))?;
         // Users are mapped to themselves: some servers refuse to run as root.
         map_user(ids, ids)?;
     }
@@ -183,7 +183,7 @@ pub(super) fn make_mounts_private() -> Result<(), SandboxError> {
 pub(super) fn mount_proc() -> Result<(), SandboxError> {
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)
-        .map_err(|e| SandboxError::at(Step::MountProc, "mount /proc inside the sandbox", e))
+        .map_err(|e| SandboxError::at(SetupCall::MountProc, "mount /proc inside the sandbox", e))
 }
 
 fn waited_signals() -> SigSet {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use nix::errno::Errno;
 
-use super::remedy::{Step, remedy};
+use super::remedy::{SetupCall, remedy};
 
 /// Why the sandbox is unavailable. The message names the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -31,10 +31,10 @@ pub enum SandboxError {
 
 impl SandboxError {
     pub(super) fn new(action: &'static str, errno: Errno) -> Self {
-        SandboxError::at(Step::Other, action, errno)
+        SandboxError::at(SetupCall::Other, action, errno)
     }
 
-    pub(super) fn at(step: Step, action: &'static str, errno: Errno) -> Self {
+    pub(super) fn at(step: SetupCall, action: &'static str, errno: Errno) -> Self {
         SandboxError::Refused { action, errno, remedy: remedy(step, errno) }
     }
 

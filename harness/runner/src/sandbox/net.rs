@@ -27,7 +27,7 @@ use ordeal_os::threads;
 use super::SandboxError;
 use super::netlink::{Netlink, Veth};
 use super::offload::segment_in_software;
-use super::remedy::Step;
+use super::remedy::SetupCall;
 use super::switch::{CLIENTS_NUMBER, MAC_PREFIX, Port, Switch};
 
 /// The address from which clients send requests to nodes.
@@ -90,8 +90,8 @@ impl Network {
     pub fn build(nodes: usize, wiring: &Wiring) -> Result<Self, SandboxError> {
         let namespaces = (0..nodes).map(|_| new_namespace()).collect::<nix::Result<Vec<_>>>();
         let nodes = namespaces
-            .map_err(|e| SandboxError::at(Step::CreateNamespaces, "create a network namespace", e))?;
-        let unlinked = |e| SandboxError::at(Step::Link, "link the nodes' network namespaces", e);
+            .map_err(|e| SandboxError::at(SetupCall::CreateNamespaces, "create a network namespace", e))?;
+        let unlinked = |e| SandboxError::at(SetupCall::Link, "link the nodes' network namespaces", e);
         let switch = match wiring {
             Wiring::Bridge => {
                 bridge(&nodes).map_err(unlinked)?;

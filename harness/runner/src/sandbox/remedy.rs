@@ -16,7 +16,7 @@ const CAPABILITIES: &str = "--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SY
 
 /// The steps that fail for reasons of their own.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum SetupCall {
     CreateNamespaces,
     MountProc,
     Link,
@@ -25,7 +25,7 @@ pub(super) enum Step {
 }
 
 /// The most likely remedy on this machine.
-pub(super) fn remedy(step: Step, errno: Errno) -> String {
+pub(super) fn remedy(step: SetupCall, errno: Errno) -> String {
     let read = |file: &str| {
         let bytes = std::fs::read(format!("/proc/{file}")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).trim().to_owned()
@@ -46,7 +46,7 @@ pub(super) fn for_other_user(errno: Errno) -> String {
 }
 
 struct Refusal<'a> {
-    step: Step,
+    step: SetupCall,
     errno: Errno,
     is_root: bool,
     /// Reads a file below `/proc`. A missing one is empty.
@@ -57,11 +57,11 @@ impl Refusal<'_> {
     fn remedy(&self) -> String {
         match (self.step, self.errno) {
             (_, Errno::EPERM | Errno::EACCES | Errno::ENOSYS) => self.for_denial(),
-            (Step::CreateNamespaces, Errno::ENOSPC) => self.for_limits(),
-            (Step::Link, Errno::EOPNOTSUPP) => {
+            (SetupCall::CreateNamespaces, Errno::ENOSPC) => self.for_limits(),
+            (SetupCall::Link, Errno::EOPNOTSUPP) => {
                 "The kernel lacks virtual network devices: try `sudo modprobe -a bridge veth`".to_owned()
             }
-            (Step::ChangeRoot, Errno::EINVAL) => {
+            (SetupCall::ChangeRoot, Errno::EINVAL) => {
                 "That is impossible on an initial RAM disk: run Ordeal on another root file system".to_owned()
             }
             _ => "`ordeal doctor` shows whether the cause is this machine or only this run".to_owned(),
@@ -114,9 +114,9 @@ impl Refusal<'_> {
 
     fn for_container(&self) -> Option<String> {
         let is_masked =
-            matches!(self.step, Step::CreateNamespaces | Step::MountProc) && self.is_proc_masked();
+            matches!(self.step, SetupCall::CreateNamespaces | SetupCall::MountProc) && self.is_proc_masked();
         // Other mounts have succeeded before that of `/proc`.
-        let is_filtered = self.step != Step::MountProc
+        let is_filtered = self.step != SetupCall::MountProc
             && self.errno != Errno::EACCES
             && (self.read)("self/status").contains("Seccomp:\t2");
         let is_confined = self.profile().ends_with("(enforce)") && !self.needs_profile();
@@ -168,7 +168,7 @@ mod tests {
     const FILTERED: (&str, &str) = ("status", "Seccomp:\t2");
 
     /// The remedy for an ordinary user, if the files whose names end like this have these contents.
-    fn with(step: Step, errno: Errno, files: &[(&str, &str)]) -> String {
+    fn with(step: SetupCall, errno: Errno, files: &[(&str, &str)]) -> String {
         let read = |path: &str| {
             let found = files.iter().find(|(end, _)| path.ends_with(end));
             found.map_or_else(String::new, |(_, text)| (*text).to_owned())
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_profile_is_advised_only_to_a_program_without_one() {
-        let under = |profile| with(Step::Other, Errno::EACCES, &[UBUNTU, ("current", profile)]);
+        let under = |profile| with(SetupCall::Other, Errno::EACCES, &[UBUNTU, ("current", profile)]);
         for remedy in ["unconfined", "unprivileged_userns (enforce)"].map(under) {
             assert!(remedy.contains(APPARMOR_COMMAND), "{remedy}");
             assert!(!remedy.contains("sysctl") && !remedy.contains("container"), "{remedy}");
@@ -190,14 +190,14 @@ mod tests {
     #[test]
     fn containers_are_mentioned_only_if_something_of_theirs_has_refused() {
         let host = ("mountinfo", "1 0 0:1 / /proc rw\n2 1 0:2 / /proc/sys/fs/binfmt_misc rw");
-        assert!(!with(Step::MountProc, Errno::EPERM, &[host]).contains("container"));
-        assert!(!with(Step::Other, Errno::ENOENT, &[FILTERED]).contains("container"));
-        assert!(with(Step::Other, Errno::EPERM, &[FILTERED]).contains("container"));
+        assert!(!with(SetupCall::MountProc, Errno::EPERM, &[host]).contains("container"));
+        assert!(!with(SetupCall::Other, Errno::ENOENT, &[FILTERED]).contains("container"));
+        assert!(with(SetupCall::Other, Errno::EPERM, &[FILTERED]).contains("container"));
     }
 
     #[test]
     fn a_limit_on_namespaces_is_named() {
-        let full = |limits: &[(&str, &str)]| with(Step::CreateNamespaces, Errno::ENOSPC, limits);
+        let full = |limits: &[(&str, &str)]| with(SetupCall::CreateNamespaces, Errno::ENOSPC, limits);
         let networks = full(&[("max_user_namespaces", "9"), ("max_net_namespaces", "0")]);
         assert!(networks.contains("(max_net_namespaces is 0)"), "{networks}");
         assert!(networks.ends_with("`sudo sysctl -w user.max_net_namespaces=10000`"), "{networks}");
@@ -205,6 +205,6 @@ mod tests {
         assert!(users.contains("run as root, or `sudo sysctl -w user.max_user_namespaces"), "{users}");
         let some = full(&[("max_user_namespaces", "9"), ("max_pid_namespaces", "7")]);
         assert!(some.contains("user_namespaces is 9") && some.contains("pid_namespaces is 7"), "{some}");
-        assert!(!with(Step::Other, Errno::ENOSPC, &[]).contains("namespaces"), "that is a full disk");
+        assert!(!with(SetupCall::Other, Errno::ENOSPC, &[]).contains("namespaces"), "that is a full disk");
     }
 }

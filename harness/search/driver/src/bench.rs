@@ -85,10 +85,12 @@ fn command(target: &Entry, bug: &Bug, is_blind: bool) -> Result<RunCommand> {
     let clauses = ordeal_nemesis::parse(bug.faults).map_err(Error::Aborted)?;
     let kinds: BTreeSet<&str> = clauses.iter().map(|clause| clause.kind.name).collect();
     let workload = target.workload_for(Some(bug.name));
-    let mut request = RunRequest::default();
-    request.workload = Some(workload.to_owned());
-    request.target = Some(target.name.to_owned());
-    request.bug = Some(bug.name.to_owned());
+    let mut request = RunRequest {
+        workload: Some(workload.to_owned()),
+        target: Some(target.name.to_owned()),
+        bug: Some(bug.name.to_owned()),
+        ..RunRequest::default()
+    };
     let mut words = [workload, "--target", target.name, "--bug", bug.name].map(str::to_owned).to_vec();
     if !is_blind {
         let faults = Vec::from_iter(kinds).join(",");

@@ -1,7 +1,5 @@
 //! What the result of a search says about how much was tried, and about what its target lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ordeal_planner::Resolved;
 use ordeal_report::count;
 use ordeal_search_decisions::explore::Space;

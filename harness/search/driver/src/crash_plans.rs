@@ -95,9 +95,11 @@ mod tests {
     fn the_phases_come_between_plain_loads_and_have_only_the_given_faults() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("target.toml"), MANIFEST).unwrap();
-        let mut request = RunRequest::default();
-        request.target = Some(dir.path().display().to_string());
-        request.faults = Some("all, action, wipe, bit-rot".to_owned());
+        let request = RunRequest {
+            target: Some(dir.path().display().to_string()),
+            faults: Some("all, action, wipe, bit-rot".to_owned()),
+            ..RunRequest::default()
+        };
         let kinds = ["action", "kill", "partition"].map(String::from);
         let recording = |number| scenarios(request.clone(), &kinds, number, 1).unwrap();
 

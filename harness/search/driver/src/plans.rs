@@ -216,7 +216,7 @@ fn opening_request(request: &RunRequest) -> RunRequest {
 }
 
 fn has_long_faults(plan: &Plan) -> bool {
-    plan.faults.iter().cloned().any(|step| step.marks.until.is_some() || step.is_long())
+    plan.faults.iter().any(|step| step.marks.until.is_some() || step.is_long())
 }
 
 /// The request for a run in which every kind of fault gets a step.
@@ -262,10 +262,12 @@ mod tests {
 
     fn plans(dir: &Path, nodes: u8, faults: Option<&str>) -> Plans {
         std::fs::write(dir.join("target.toml"), MANIFEST).unwrap();
-        let mut request = RunRequest::default();
-        request.target = Some(dir.display().to_string());
-        request.nodes = Some(nodes);
-        request.faults = faults.map(str::to_owned);
+        let request = RunRequest {
+            target: Some(dir.display().to_string()),
+            nodes: Some(nodes),
+            faults: faults.map(str::to_owned),
+            ..RunRequest::default()
+        };
         Plans::new(request, None, &Events::new(|_| {})).unwrap()
     }
 
@@ -284,8 +286,7 @@ mod tests {
     fn every_plan_of_a_search_is_accepted_by_its_run() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("plan.json");
-        let mut stored = RunRequest::default();
-        stored.plan = Some(file.clone());
+        let stored = RunRequest { plan: Some(file.clone()), ..RunRequest::default() };
         for (nodes, faults) in [
             (1, None),
             (2, None),

@@ -2,21 +2,15 @@
 
 use std::path::Path;
 
-use ordeal_core::Plan;
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header, portable};
-use ordeal_engine::campaign::{journal, shard};
+use ordeal_engine::campaign::shard;
 use ordeal_engine::error::{Result, usage};
-use ordeal_engine::stored::{folder, saved};
-use ordeal_runner::RunDir;
-use ordeal_search_decisions::Violations;
-use ordeal_workloads::has_pattern;
-use serde::{Deserialize, Serialize, Serializer};
-use serde_json::{Value, json};
+use ordeal_engine::stored::folder;
 
 use crate::journal::JournalEntry;
 use crate::repetitions::Repetition;
-use crate::results::{Exploration, SearchResults};
+use crate::results::SearchResults;
 
 impl Format for SearchResults {
     const KIND: Kind = Kind { command: "search", noun: "search", file: "search.json", subfolder: None };

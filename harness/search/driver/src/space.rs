@@ -58,8 +58,7 @@ impl<'a> Scope<'a> {
 
     pub(crate) fn space(&self) -> Space {
         let Resolved { plan, target, .. } = self.sample;
-        let mut space = Space::default();
-        space.kinds = self.kinds();
+        let mut space = Space { kinds: self.kinds(), ..Space::default() };
         let has_fixed_times = !plan.is_paced() && !space.kinds.is_empty();
         let has_fixed_change = self.request.upgrade.is_some() || self.request.join.is_some();
         space.is_fixed = has_fixed_times || has_fixed_change;

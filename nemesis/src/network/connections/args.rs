@@ -1,7 +1,7 @@
 //! The kinds of faults on connections, and their arguments.
 
 use ordeal_core::arguments::{log_between, share, time_us};
-use ordeal_core::{ConnectionRule, Mishap, Trigger, Words, names};
+use ordeal_core::{ConnectionFailure, ConnectionRule, Trigger, Words, names};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -196,19 +196,19 @@ impl Args {
 
     /// The rule for these links, which are those that it selects.
     pub(super) fn rule(&self, kind: ConnectionFault, links: Links) -> ConnectionRule {
-        let mishap = match kind {
-            ConnectionFault::End => self.bytes.map_or(Mishap::End, Mishap::EndAfter),
-            ConnectionFault::Silence => Mishap::Silence,
-            ConnectionFault::LoseResponse => Mishap::LoseResponse { is_silent: self.silent },
-            ConnectionFault::Hold => Mishap::Hold,
+        let failure = match kind {
+            ConnectionFault::End => self.bytes.map_or(ConnectionFailure::End, ConnectionFailure::EndAfter),
+            ConnectionFault::Silence => ConnectionFailure::Silence,
+            ConnectionFault::LoseResponse => ConnectionFailure::LoseResponse { is_silent: self.silent },
+            ConnectionFault::Hold => ConnectionFailure::Hold,
         };
         ConnectionRule {
-            mishap,
+            failure,
             links,
             port: self.port.map(Port::get),
             request: self.request.clone(),
             share: self.share.unwrap_or(1.0),
-            times: self.times.or((mishap == Mishap::Hold).then_some(1)),
+            times: self.times.or((failure == ConnectionFailure::Hold).then_some(1)),
             openers: None,
         }
     }

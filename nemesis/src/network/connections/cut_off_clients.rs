@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use ordeal_core::{ConnectionRule, Effect, End, Mishap, Openers, Words};
+use ordeal_core::{ConnectionFailure, ConnectionRule, Effect, End, Openers, Words};
 use ordeal_os::tcp;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -70,7 +70,8 @@ impl TypedFault for CutOffClients {
         let links = Links::from_iter((0..site.cluster.joined()).map(|node| (End::Clients, End::Node(node))));
         let installed = json!({ "programs": pids.len(), "links": names(&links) });
         let openers: Arc<dyn Openers> = Arc::new(Programs(pids));
-        let rule = ConnectionRule { openers: Some(openers), ..ConnectionRule::new(Mishap::Hold, links) };
+        let rule =
+            ConnectionRule { openers: Some(openers), ..ConnectionRule::new(ConnectionFailure::Hold, links) };
         let begun = injection.begin(site, rule, None);
         site.cluster.release_clients();
         begun?;

@@ -3,7 +3,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{BoxFuture, Cluster, ConnectionRule, Mishap, Probe, Reach, RuleId, SwitchControl, Trigger};
+use ordeal_core::{
+    BoxFuture, Cluster, ConnectionFailure, ConnectionRule, Probe, Reach, RuleId, SwitchControl, Trigger,
+};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -70,7 +72,7 @@ impl SystemRule {
             let hits = switch.hits(*id);
             let confirmed = hits.first.into_iter().find_map(|ends| {
                 let described = || json!({ "link": name((ends[0].end, ends[1].end)), "ports": ends.map(|end| end.address.port()) });
-                table::confirms(&self.sockets, self.rule.mishap, ends).map(|is_so| is_so.then(described)).transpose()
+                table::confirms(&self.sockets, self.rule.failure, ends).map(|is_so| is_so.then(described)).transpose()
             });
             switch.remove(*id);
             Outcome { count: hits.count, confirmed: confirmed.transpose(), in_force: self.since.elapsed(), is_triggered }
@@ -107,7 +109,7 @@ impl SystemRule {
 
     /// Why it has tested nothing, if so.
     fn missed(&self, outcome: &Outcome, cluster: &dyn Cluster) -> Option<String> {
-        let ConnectionRule { mishap, links, port, request, .. } = &self.rule;
+        let ConnectionRule { failure, links, port, request, .. } = &self.rule;
         match &outcome.confirmed {
             Ok(Some(_)) => return None,
             Ok(None) if outcome.count > 0 => {
@@ -116,13 +118,13 @@ impl SystemRule {
             Ok(None) => {}
             Err(why) => return Some(why.clone()),
         }
-        let what = match (mishap, request) {
-            (Mishap::End | Mishap::Silence, _) => "was open".to_owned(),
-            (Mishap::EndAfter(bytes), _) => format!("carried {} bytes", bytes.max(&1)),
-            (Mishap::Hold, None) => "carried data".to_owned(),
-            (Mishap::Hold, Some(text)) => format!("carried a request with `{text}`"),
-            (Mishap::LoseResponse { .. }, None) => "lost a response".to_owned(),
-            (Mishap::LoseResponse { .. }, Some(text)) => {
+        let what = match (failure, request) {
+            (ConnectionFailure::End | ConnectionFailure::Silence, _) => "was open".to_owned(),
+            (ConnectionFailure::EndAfter(bytes), _) => format!("carried {} bytes", bytes.max(&1)),
+            (ConnectionFailure::Hold, None) => "carried data".to_owned(),
+            (ConnectionFailure::Hold, Some(text)) => format!("carried a request with `{text}`"),
+            (ConnectionFailure::LoseResponse { .. }, None) => "lost a response".to_owned(),
+            (ConnectionFailure::LoseResponse { .. }, Some(text)) => {
                 format!("lost the response to a request with `{text}`")
             }
         };
@@ -204,11 +206,11 @@ impl Injection for HitConnections {
     }
 
     fn awaits_traffic(&self) -> bool {
-        self.strike.as_ref().is_some_and(|strike| match strike.rule.mishap {
-            Mishap::End | Mishap::Silence => false,
+        self.strike.as_ref().is_some_and(|strike| match strike.rule.failure {
+            ConnectionFailure::End | ConnectionFailure::Silence => false,
             // The second is often the one that replaces the first.
-            Mishap::EndAfter(_) => strike.hit_count() < 2,
-            Mishap::Hold | Mishap::LoseResponse { .. } => strike.hit_count() == 0,
+            ConnectionFailure::EndAfter(_) => strike.hit_count() < 2,
+            ConnectionFailure::Hold | ConnectionFailure::LoseResponse { .. } => strike.hit_count() == 0,
         })
     }
 
@@ -218,7 +220,8 @@ impl Injection for HitConnections {
         };
         self.witness = None;
         let is_cut = Route::best(&strike.rule.links, site.in_force).is_none_or(|route| route.is_cut);
-        self.is_behind_cut = is_cut && strike.rule.mishap == Mishap::End && strike.hit_count() > 0;
+        self.is_behind_cut =
+            is_cut && strike.rule.failure == ConnectionFailure::End && strike.hit_count() > 0;
         if self.is_behind_cut {
             return Probe { proved: true, seen: json!({ "ended_behind_a_cut": strike.hit_count() }) };
         }
@@ -249,7 +252,7 @@ impl Injection for HitConnections {
         let in_force = site.in_force.clone();
         let looked = blocking(move || {
             if let Some(witness) = witness.filter(|it| !Route::over(it.route.link, &in_force).is_disturbed) {
-                witness.is_let_go(strike.rule.mishap)?;
+                witness.is_let_go(strike.rule.failure)?;
             }
             strike.over_best_link(&in_force, |route| {
                 Witness::open(&strike.sockets, route, &strike.rule)?.works()

@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::SockProtocol;
-use ordeal_core::{HitSocket, Mishap};
+use ordeal_core::{ConnectionFailure, HitSocket};
 use ordeal_os::netlink::{Message, Socket};
 
 use crate::network::sockets::Sockets;
@@ -24,10 +24,15 @@ const ANSWER_BYTES: usize = 72;
 /// Whether the sockets of a connection are gone or, unless it was ended, have received no more than was let through.
 pub(super) fn confirms(
     sockets: &Sockets,
-    mishap: Mishap,
+    failure: ConnectionFailure,
     [opener, acceptor]: [HitSocket; 2],
 ) -> Result<bool, String> {
-    let stays = matches!(mishap, Mishap::Silence | Mishap::Hold | Mishap::LoseResponse { is_silent: true });
+    let stays = matches!(
+        failure,
+        ConnectionFailure::Silence
+            | ConnectionFailure::Hold
+            | ConnectionFailure::LoseResponse { is_silent: true }
+    );
     for (own, peer) in [(opener, acceptor), (acceptor, opener)] {
         let interface = sockets.interface(own.end).index;
         let received =
@@ -135,11 +140,11 @@ mod tests {
         let addresses = [&opener, &acceptor].map(|stream| stream.local_addr().unwrap());
         let hit =
             |passed_bytes| addresses.map(|address| HitSocket { end: End::Clients, address, passed_bytes });
-        assert_eq!(confirms(&sockets, Mishap::Silence, hit(100)), Ok(true));
-        assert_eq!(confirms(&sockets, Mishap::Silence, hit(90)), Ok(false));
-        assert_eq!(confirms(&sockets, Mishap::End, hit(100)), Ok(false));
+        assert_eq!(confirms(&sockets, ConnectionFailure::Silence, hit(100)), Ok(true));
+        assert_eq!(confirms(&sockets, ConnectionFailure::Silence, hit(90)), Ok(false));
+        assert_eq!(confirms(&sockets, ConnectionFailure::End, hit(100)), Ok(false));
         socket2::Socket::from(opener).set_linger(Some(std::time::Duration::ZERO)).unwrap();
         acceptor.read(&mut [0]).unwrap_err();
-        assert_eq!(confirms(&sockets, Mishap::End, hit(100)), Ok(true));
+        assert_eq!(confirms(&sockets, ConnectionFailure::End, hit(100)), Ok(true));
     }
 }

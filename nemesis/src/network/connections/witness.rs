@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::poll::PollFlags;
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{ConnectionRule, Mishap};
+use ordeal_core::{ConnectionFailure, ConnectionRule};
 
 use super::table;
 use crate::fault::in_force::{InForce, add, delay_us_max, only_delays};
@@ -63,12 +63,14 @@ const RESET: Received = Received { bytes: 0, is_reset: true };
 
 /// The copy of a rule for the witnesses on these sockets.
 pub(super) fn copy_of(rule: &ConnectionRule, sockets: &Sockets) -> ConnectionRule {
-    let mishap = match rule.mishap {
-        Mishap::EndAfter(bytes) => Mishap::EndAfter(bytes.min(MESSAGE_BYTES as u32 - 1)),
+    let failure = match rule.failure {
+        ConnectionFailure::EndAfter(bytes) => {
+            ConnectionFailure::EndAfter(bytes.min(MESSAGE_BYTES as u32 - 1))
+        }
         other => other,
     };
-    let times = (mishap == Mishap::Hold).then_some(1);
-    ConnectionRule { mishap, port: Some(sockets.port()), share: 1.0, times, openers: None, ..rule.clone() }
+    let times = (failure == ConnectionFailure::Hold).then_some(1);
+    ConnectionRule { failure, port: Some(sockets.port()), share: 1.0, times, openers: None, ..rule.clone() }
 }
 
 pub(super) struct Witness {
@@ -102,20 +104,22 @@ impl Witness {
 
     /// Checks that this rule, which was added after the connection was opened, has its effect.
     pub(super) fn suffers(&self, sockets: &Sockets, rule: &ConnectionRule) -> Result<(), String> {
-        let [at_opener, at_acceptor] = match rule.mishap {
-            Mishap::End => [RESET; 2],
-            Mishap::EndAfter(bytes) => {
+        let [at_opener, at_acceptor] = match rule.failure {
+            ConnectionFailure::End => [RESET; 2],
+            ConnectionFailure::EndAfter(bytes) => {
                 self.send(&self.opener)?;
                 [RESET, Received { bytes: bytes as usize, ..RESET }]
             }
-            Mishap::Silence | Mishap::Hold => self.send(&self.opener).map(|()| [NOTHING; 2])?,
-            Mishap::LoseResponse { is_silent } => {
+            ConnectionFailure::Silence | ConnectionFailure::Hold => {
+                self.send(&self.opener).map(|()| [NOTHING; 2])?
+            }
+            ConnectionFailure::LoseResponse { is_silent } => {
                 self.delivers_a_request()?;
                 self.send(&self.acceptor)?;
                 [if is_silent { NOTHING } else { RESET }; 2]
             }
         };
-        if !matches!(rule.mishap, Mishap::EndAfter(_)) {
+        if !matches!(rule.failure, ConnectionFailure::EndAfter(_)) {
             // New connections work. And what has not arrived before their data, which was sent later, is not just late.
             Witness::open(sockets, self.route, rule)?.delivers_a_request()?;
         }
@@ -124,10 +128,10 @@ impl Witness {
     }
 
     /// Checks what follows when the rule that it has suffered is removed. Other faults may have reset it meanwhile.
-    pub(super) fn is_let_go(&self, mishap: Mishap) -> Result<(), String> {
-        let is_stuck = match mishap {
-            Mishap::Hold => receive(&self.acceptor, self.route.timeout) == NOTHING,
-            Mishap::Silence => {
+    pub(super) fn is_let_go(&self, failure: ConnectionFailure) -> Result<(), String> {
+        let is_stuck = match failure {
+            ConnectionFailure::Hold => receive(&self.acceptor, self.route.timeout) == NOTHING,
+            ConnectionFailure::Silence => {
                 self.send(&self.acceptor).is_ok() && !receive(&self.acceptor, self.route.timeout).is_reset
             }
             _ => false,

@@ -6,7 +6,7 @@ use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Checker, Finding, History, Operation};
 
-use crate::checking::real_time::{Step, in_real_time};
+use crate::checking::real_time::{Boundary, in_real_time};
 use crate::checking::report::{Report, acknowledged, anomaly};
 use crate::checking::whole_history::Batch;
 
@@ -38,11 +38,11 @@ fn check(_: &History, operations: &[Operation<'_>], per_key: bool) -> Finding {
     let sequence = |op: &Operation<'_>| op.key().filter(|_| per_key).cloned();
     for step in in_real_time(changes.iter().copied(), |(_, op)| op) {
         match step {
-            Step::Ended(change) => {
+            Boundary::Ended(change) => {
                 let highest = highest.entry(sequence(change.1)).or_insert(change);
                 *highest = if change.0 > highest.0 { change } else { *highest };
             }
-            Step::Begun((revision, op)) => {
+            Boundary::Begun((revision, op)) => {
                 let Some(&(before, earlier)) = highest.get(&sequence(op)) else { continue };
                 compared += 1;
                 if revision <= before {

@@ -163,7 +163,7 @@ pub(super) struct Stock {
 
 /// A processed event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Step {
+pub(super) struct ProcessedEvent {
     pub(super) position: u64,
     pub(super) event: Event,
     pub(super) outcome: Outcome,
@@ -174,7 +174,7 @@ pub(super) struct Step {
 pub(super) struct Steps {
     pub(super) node: String,
     #[serde(deserialize_with = "or_empty")]
-    pub(super) events: Vec<Step>,
+    pub(super) events: Vec<ProcessedEvent>,
 }
 
 /// The status of a node.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use ordeal_core::{Client, Outcome};
 use serde::Deserialize;
 
-use super::event::{Answer, NodeStatus, Order, Step, Steps, Stock};
+use super::event::{Answer, NodeStatus, Order, ProcessedEvent, Steps, Stock};
 use super::op::OrderOp;
 use crate::checking::mismatch::Fields;
 use crate::http::body::{or_empty, parse};
@@ -27,7 +27,7 @@ pub fn client(base: SocketAddr) -> Box<dyn Client> {
 struct Page {
     node: String,
     #[serde(deserialize_with = "or_empty")]
-    events: Vec<Step>,
+    events: Vec<ProcessedEvent>,
     from: u64,
     next: Option<u64>,
 }

@@ -44,7 +44,7 @@ pub(super) struct Config<const W: usize> {
 }
 
 /// An addition, when it was placed, and the previous one.
-pub(super) struct Step {
+pub(super) struct PlacedAddition {
     call: u32,
     time: u64,
     before: u32,
@@ -82,7 +82,7 @@ pub(super) struct Run<'c, const W: usize> {
     call_of: Vec<u32>,
     slot_of: Vec<u32>,
     pub(super) configs: Vec<Config<W>>,
-    pub(super) trail: Vec<Step>,
+    pub(super) trail: Vec<PlacedAddition>,
     now: u64,
     ways: usize,
 }
@@ -313,7 +313,7 @@ impl<'c, const W: usize> Run<'c, W> {
         while self.classes.get(config.class as usize).is_some_and(|class| class.value < config.sum) {
             config.class += 1;
         }
-        self.trail.push(Step { call, time: self.now, before: config.trail });
+        self.trail.push(PlacedAddition { call, time: self.now, before: config.trail });
         config.trail = self.trail.len() as u32 - 1;
         true
     }

@@ -167,8 +167,7 @@ fn enter_run<'a>(
 ) -> Result<Option<(Recording<'a>, Resolved)>> {
     let run = Recording { dir: RunDir::create(dir).at(dir)?, files, events };
     std::fs::write(run.dir.plan(), plan.to_json()).at(&run.dir.plan())?;
-    let mut request = RunRequest::default();
-    request.plan = Some(run.dir.plan());
+    let request = RunRequest { plan: Some(run.dir.plan()), ..RunRequest::default() };
     let resolved = ordeal_planner::resolve(&request)?;
     let is_inside = run.enter_sandbox(&resolved)?.is_none();
     Ok(if is_inside { Some((run, resolved)) } else { None })

@@ -66,9 +66,11 @@ impl Fixture {
     }
 
     fn watch(&self, has_runs: bool) -> Result<Watch> {
-        let mut request = RunRequest::default();
-        request.target = Some(self.0.path().join("mine").display().to_string());
-        request.faults = Some("none".to_owned());
+        let request = RunRequest {
+            target: Some(self.0.path().join("mine").display().to_string()),
+            faults: Some("none".to_owned()),
+            ..RunRequest::default()
+        };
         let subject = Subject {
             requests: vec![request],
             settings: BTreeMap::new(),

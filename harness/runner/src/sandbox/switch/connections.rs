@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::{ConnectionRule, End, Handling, Hits, Mishap, PROBE_PORTS, Party, Rng, RuleId, Wiretap};
+use ordeal_core::{
+    ConnectionFailure, ConnectionRule, End, Handling, Hits, PROBE_PORTS, Party, Rng, RuleId, Wiretap,
+};
 
 use super::connection::{ACCEPTOR, Connection, OPENER, Outgoing, State};
 use super::frame::Tcp;
@@ -68,21 +70,23 @@ impl ActiveRule {
         let has_text =
             |text: &str| side == OPENER && memchr::memmem::find(tcp.payload, text.as_bytes()).is_some();
         let request = self.rule.request.as_deref();
-        let is_opportunity = match self.rule.mishap {
-            Mishap::End | Mishap::Silence => false,
-            Mishap::EndAfter(bytes) => {
+        let is_opportunity = match self.rule.failure {
+            ConnectionFailure::End | ConnectionFailure::Silence => false,
+            ConnectionFailure::EndAfter(bytes) => {
                 let counted = connection.marks.entry(self.id).or_default();
                 let left = bytes.saturating_sub(*counted);
                 *counted = counted.saturating_add(new_bytes);
                 return (new_bytes >= left).then_some(left);
             }
-            Mishap::Hold => request.is_none_or(has_text),
-            Mishap::LoseResponse { .. } if side == OPENER => {
+            ConnectionFailure::Hold => request.is_none_or(has_text),
+            ConnectionFailure::LoseResponse { .. } if side == OPENER => {
                 connection.marks.extend(request.is_some_and(has_text).then_some((self.id, 0)));
                 false
             }
-            Mishap::LoseResponse { .. } if request.is_some() => connection.marks.remove(&self.id).is_some(),
-            Mishap::LoseResponse { .. } => connection.awaits_response,
+            ConnectionFailure::LoseResponse { .. } if request.is_some() => {
+                connection.marks.remove(&self.id).is_some()
+            }
+            ConnectionFailure::LoseResponse { .. } => connection.awaits_response,
         };
         (is_opportunity && self.rng.chance(self.rule.share)).then_some(0)
     }
@@ -92,12 +96,14 @@ impl ActiveRule {
         if self.hits.first.len() < LISTED_MAX {
             self.hits.first.push(connection.sockets());
         }
-        match self.rule.mishap {
-            Mishap::Hold => connection.state = State::Held(self.id, Vec::new()),
-            Mishap::Silence | Mishap::LoseResponse { is_silent: true } => {
+        match self.rule.failure {
+            ConnectionFailure::Hold => connection.state = State::Held(self.id, Vec::new()),
+            ConnectionFailure::Silence | ConnectionFailure::LoseResponse { is_silent: true } => {
                 connection.state = State::Silent(self.id);
             }
-            Mishap::End | Mishap::EndAfter(_) | Mishap::LoseResponse { is_silent: false } => {
+            ConnectionFailure::End
+            | ConnectionFailure::EndAfter(_)
+            | ConnectionFailure::LoseResponse { is_silent: false } => {
                 connection.end(outbox);
             }
         }
@@ -134,7 +140,7 @@ impl Connections {
         self.last_id.0 += 1;
         let mut active =
             ActiveRule { id: self.last_id, rule, hits: Hits::default(), rng: Rng::new(self.rng.next_u64()) };
-        if matches!(active.rule.mishap, Mishap::End | Mishap::Silence) {
+        if matches!(active.rule.failure, ConnectionFailure::End | ConnectionFailure::Silence) {
             let open =
                 self.known.values_mut().filter(|it| it.is_established && matches!(it.state, State::Passing));
             for connection in open {

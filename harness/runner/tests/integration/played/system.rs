@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use ordeal_core::null::{NullClient, NullWorkload};
 use ordeal_core::{
-    BoxFuture, Client, ClusterSpec, Launch, Membership, NodeSpec, Plan, Primary, Rng, Target, TargetError,
+    BoxFuture, Client, ClusterSpec, Launch, Membership, NodeSpec, Plan, Primary, Target, TargetError,
 };
 use ordeal_runner::sandbox::INIT_COMMAND;
 
@@ -31,7 +31,7 @@ impl ordeal_core::Workload for Idle {
 
     fn generator(&self, _plan: &Plan) -> Box<dyn ordeal_core::Generator> {
         let ping = ordeal_core::Op::new("ping", ordeal_core::Key::Int(0), serde_json::Value::Null);
-        Box::new(ordeal_core::Mix::new(Rng::new(1)).with(1, move |_, _| ping.clone()))
+        Box::new(ordeal_core::Endless(move || ping.clone()))
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn ordeal_core::Generator> {

@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV6, TcpListener, TcpStream, UdpSocket};
 use std::sync::Arc;
 
-use ordeal_core::{ConnectionRule, End, Fabric, LinkRule, Mishap, SwitchControl};
+use ordeal_core::{ConnectionFailure, ConnectionRule, End, Fabric, LinkRule, SwitchControl};
 use ordeal_runner::sandbox::node_ip;
 use ordeal_testing::BOUND;
 
@@ -19,8 +19,8 @@ fn followed() -> (Net, Arc<dyn SwitchControl>) {
 }
 
 /// A rule for the connections that A or the clients open to B.
-fn rule(mishap: Mishap) -> ConnectionRule {
-    ConnectionRule::new(mishap, [(A, B), (CLIENTS, B)].into())
+fn rule(failure: ConnectionFailure) -> ConnectionRule {
+    ConnectionRule::new(failure, [(A, B), (CLIENTS, B)].into())
 }
 
 fn deliver(mut from: &TcpStream, mut to: &TcpStream, text: &str) {
@@ -52,10 +52,10 @@ fn idle_connections_end_if_their_opener_and_port_are_selected() {
         let [first, second, reverse, elsewhere] =
             [(A, B), (A, B), (B, A), (A, C)].map(|(a, b)| net.connect(a, b));
         let port = Some(first.1.local_addr().unwrap().port());
-        switch.add(ConnectionRule { port, ..rule(Mishap::End) });
+        switch.add(ConnectionRule { port, ..rule(ConnectionFailure::End) });
         assert_eq!([&first.0, &first.1].map(before_reset), [0, 0]);
         deliver(&second.0, &second.1, "still there");
-        assert_eq!(switch.hits(switch.add(rule(Mishap::End))).count, 1);
+        assert_eq!(switch.hits(switch.add(rule(ConnectionFailure::End))).count, 1);
         assert_eq!([&second.0, &second.1].map(before_reset), [0, 0]);
         for (opener, acceptor) in [reverse, elsewhere, net.connect(A, B)] {
             deliver(&opener, &acceptor, "untouched");
@@ -71,7 +71,7 @@ fn a_connection_ends_although_its_last_segments_were_lost() {
         net.set(A, B, LinkRule { cut: true, ..LinkRule::default() });
         opener.write_all(b"lost").unwrap();
         until("it is dropped", || net.counters(A, B).dropped > 0);
-        switch.add(rule(Mishap::End));
+        switch.add(rule(ConnectionFailure::End));
         assert_eq!([&opener, &acceptor].map(before_reset), [0, 0]);
     });
 }
@@ -102,7 +102,7 @@ fn a_connection_ends_after_exactly_so_many_bytes_in_both_families() {
         let listener = net.at(B, || TcpListener::bind(peer).unwrap());
         let address = SocketAddrV6::new(*peer.ip(), listener.local_addr().unwrap().port(), 0, own.scope_id());
         let ipv6 = (net.at(A, || TcpStream::connect(address).unwrap()), listener.accept().unwrap().0);
-        switch.add(rule(Mishap::EndAfter(3_004)));
+        switch.add(rule(ConnectionFailure::EndAfter(3_004)));
         for (opener, mut acceptor) in [ipv6, net.connect(A, B)] {
             [&opener, &acceptor].iter().for_each(|end| end.set_read_timeout(Some(BOUND)).unwrap());
             deliver(&opener, &acceptor, "get");
@@ -118,7 +118,7 @@ fn a_silenced_connection_stays_half_open_for_a_node_that_only_listens() {
         let (net, switch) = followed();
         let (mut opener, mut acceptor) = net.connect(A, B);
         let (client, _server) = net.connect(CLIENTS, B);
-        let id = switch.add(rule(Mishap::Silence));
+        let id = switch.add(rule(ConnectionFailure::Silence));
         acceptor.write_all(b"news").unwrap();
         assert_silent(&net, &opener);
         assert_silent(&net, &client);
@@ -139,7 +139,7 @@ fn only_the_response_to_the_selected_request_is_lost() {
             switch.add(ConnectionRule {
                 request,
                 times: Some(1),
-                ..rule(Mishap::LoseResponse { is_silent })
+                ..rule(ConnectionFailure::LoseResponse { is_silent })
             });
             let (opener, mut acceptor) = net.connect(A, B);
             deliver(&acceptor, &opener, "a greeting is no response");
@@ -163,7 +163,7 @@ fn held_data_arrives_after_its_sender_has_given_up() {
     sandboxed(|| {
         let (net, switch) = followed();
         let (mut opener, mut acceptor) = net.connect(A, B);
-        let id = switch.add(ConnectionRule { times: Some(1), ..rule(Mishap::Hold) });
+        let id = switch.add(ConnectionRule { times: Some(1), ..rule(ConnectionFailure::Hold) });
         opener.write_all(&[7; 30_000]).unwrap();
         drop(opener);
         until("it is held", || switch.hits(id).count == 1);

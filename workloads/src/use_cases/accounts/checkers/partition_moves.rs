@@ -18,7 +18,7 @@ use super::super::answers::{Owned, Partitions};
 use super::super::op::WITHOUT_PARTITIONS;
 use super::effects::OWN_RESPONSE;
 use super::{all_answered, not_asked_for};
-use crate::checking::real_time::{Step, after_a_rise, in_real_time};
+use crate::checking::real_time::{Boundary, after_a_rise, in_real_time};
 use crate::checking::report::{Report, anomaly_of, answered, ended_ns, left_out, parsed, which};
 use crate::checking::whole_history::Batch;
 use crate::use_cases::parts::reasons::{has_injected, never_succeeded};
@@ -348,8 +348,8 @@ fn forwards(answers: &[Answer<'_>]) -> Vec<Anomaly> {
     let mut anomalies = Vec::new();
     for step in in_real_time(answers, |(_, op)| op) {
         let (map, op) = match step {
-            Step::Begun(answer) => answer,
-            Step::Ended((before, by)) => {
+            Boundary::Begun(answer) => answer,
+            Boundary::Ended((before, by)) => {
                 for owned in &before.partitions {
                     let known = newest.entry(owned.partition).or_insert((owned.epoch, by));
                     if owned.epoch > known.0 {

@@ -11,7 +11,7 @@ use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Finding, History, Key, Operation};
 use serde::Deserialize;
 
-use crate::checking::real_time::{Step, in_real_time};
+use crate::checking::real_time::{Boundary, in_real_time};
 use crate::checking::report::{Report, anomaly, answered, node};
 use crate::checking::whole_history::Batch;
 use crate::use_cases::inventory::answers::{Vector, number_of};
@@ -109,8 +109,8 @@ fn in_order(key: Option<&Key>, all: &[Shown<'_>], report: &mut Report) -> usize 
     let mut by_client: HashMap<(u64, bool), HighWaterMarks<'_, '_>> = HashMap::new();
     for step in in_real_time(all, |shown| &shown.op) {
         let shown = match step {
-            Step::Begun(shown) => shown,
-            Step::Ended(before) => {
+            Boundary::Begun(shown) => shown,
+            Boundary::Ended(before) => {
                 at_node.add(before);
                 by_client.entry((before.op.process(), before.writes)).or_default().add(before);
                 continue;

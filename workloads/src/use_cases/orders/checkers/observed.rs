@@ -7,7 +7,7 @@ use ordeal_core::{EventKind, History, Key, Operation, sorting};
 use serde::Deserialize;
 
 use super::super::Event;
-use super::super::event::{Answer, NodeStatus, Order, Step, Steps, Stock, Taken};
+use super::super::event::{Answer, NodeStatus, Order, ProcessedEvent, Steps, Stock, Taken};
 use crate::checking::report::{ended_ns, node, result, which};
 use crate::use_cases::parts::reasons::never_succeeded;
 
@@ -31,7 +31,7 @@ pub(super) struct Sent<'a> {
 /// The sequence of a node in the final reads.
 pub(super) struct Final<'a> {
     pub(super) node: &'a str,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<ProcessedEvent>,
     pub(super) op: &'a Operation<'a>,
 }
 

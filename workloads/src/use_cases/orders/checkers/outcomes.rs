@@ -10,7 +10,7 @@ use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Finding, History, Operation};
 use serde_json::json;
 
-use super::super::event::{Outcome, Reason, Status, Step, Stock, Taken, What};
+use super::super::event::{Outcome, ProcessedEvent, Reason, Status, Stock, Taken, What};
 use super::observed::{Final, Observed, with_advice};
 use super::shop::Shop;
 use crate::checking::report::{Report, anomaly_of, answered, ended_ns, which};
@@ -94,7 +94,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     orders(observed, reference, &mut report);
     let known = known(observed);
     went_back(observed, &known, reference, &mut report);
-    let count = |has: fn(&Step) -> bool| reference.steps.iter().filter(|step| has(step)).count();
+    let count = |has: fn(&ProcessedEvent) -> bool| reference.steps.iter().filter(|step| has(step)).count();
     let confirmed = count(|step| step.outcome.status == Status::Confirmed);
     let reduced = count(|step| step.outcome.promotion.is_some());
     let sold_out = count(|step| step.outcome.reason == Some(Reason::SoldOut));

@@ -10,7 +10,7 @@ use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::{Map, json};
 
 use super::super::Event;
-use super::super::event::{Step, Taken};
+use super::super::event::{ProcessedEvent, Taken};
 use super::drain::Drain;
 use super::observed::{Final, Observed, no_window, with_advice};
 use super::shop::in_order;
@@ -136,7 +136,7 @@ fn agreement(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report
     }
     for (page, op) in &observed.pages {
         let of = observed.finals.iter().find(|of| of.node == node(op)).unwrap_or(reference);
-        let later = |step: &Step| of.steps.get(step.position as usize);
+        let later = |step: &ProcessedEvent| of.steps.get(step.position as usize);
         if let Some(step) = page.events.iter().find(|step| later(step) != Some(*step)) {
             let (is, was) = match later(step) {
                 Some(later) => difference(later, step),
@@ -151,7 +151,7 @@ fn agreement(observed: &Observed<'_>, reference: &Final<'_>, report: &mut Report
 }
 
 /// What each of two different steps has in the same place.
-fn difference(step: &Step, other: &Step) -> (String, String) {
+fn difference(step: &ProcessedEvent, other: &ProcessedEvent) -> (String, String) {
     let id = &step.event.id;
     if *id != other.event.id {
         (format!("{id} at position {}", step.position), other.event.id.clone())
@@ -322,7 +322,7 @@ fn completeness(
 }
 
 /// How many events were processed before one that was certainly accepted earlier.
-fn moved(observed: &Observed<'_>, steps: &[Step]) -> usize {
+fn moved(observed: &Observed<'_>, steps: &[ProcessedEvent]) -> usize {
     let mut moved = 0;
     let mut first_ended = u64::MAX;
     for sent in steps.iter().rev().filter_map(|step| observed.sent.get(&step.event.id)) {

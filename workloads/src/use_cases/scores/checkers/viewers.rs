@@ -9,7 +9,7 @@ use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 
 use super::{ObservedScore, responded, seen, which};
-use crate::checking::real_time::{Step, in_real_time};
+use crate::checking::real_time::{Boundary, in_real_time};
 use crate::checking::report::{Report, anomaly};
 use crate::checking::whole_history::Batch;
 
@@ -59,8 +59,8 @@ fn check_match(of: &Key, seen: &[ObservedScore<'_, '_>], report: &mut Report) ->
     let mut by_viewer: BTreeMap<u64, &ObservedScore<'_, '_>> = BTreeMap::new();
     for step in in_real_time(seen, |seen| seen.op) {
         let now = match step {
-            Step::Begun(now) => now,
-            Step::Ended(before) => {
+            Boundary::Begun(now) => now,
+            Boundary::Ended(before) => {
                 for known in
                     [newest.get_or_insert(before), by_viewer.entry(before.op.process()).or_insert(before)]
                 {

@@ -219,13 +219,15 @@ impl Project {
 
     /// A test of a minute in the directory `out`.
     pub(super) fn request(&self, out: &str) -> TestRequest {
-        let mut run = RunRequest::default();
-        run.target = Some(self.path("shop").display().to_string());
-        run.workload = Some(WORKLOAD.to_owned());
-        run.load = Some("true".to_owned());
-        run.faults = Some("kill".to_owned());
-        run.duration = Some(Duration::from_secs(60));
-        run.seed = Some(7);
+        let run = RunRequest {
+            target: Some(self.path("shop").display().to_string()),
+            workload: Some(WORKLOAD.to_owned()),
+            load: Some("true".to_owned()),
+            faults: Some("kill".to_owned()),
+            duration: Some(Duration::from_secs(60)),
+            seed: Some(7),
+            ..RunRequest::default()
+        };
         let options = Options { out: Some(self.path(out)), ..Options::default() };
         TestRequest { run, run_options: RunOptions::default(), options }
     }
