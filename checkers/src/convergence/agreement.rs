@@ -20,11 +20,12 @@ use super::divergence::{Answer, Answers, Form, divergence};
 use super::spread::{IN_TIME, Spread};
 use super::trail::{self, Trail};
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, of_key};
+use crate::finding::format::of_key;
 use crate::history::phases::FINAL_READS;
 use crate::history::recall::Witnesses;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "convergence", about: "the final reads of all nodes agree" };

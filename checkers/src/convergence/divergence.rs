@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::{Anomaly, Key};
 use serde_json::{Value, json};
 
-use crate::finding::format::{cut, listed, of_key, quoted};
+use crate::finding::format::{of_key, quoted};
 use crate::history::recall::{OpRecord, Witnesses, distinct};
 use crate::history::value::Atom;
+use ordeal_core::text::{cut, listed};
 
 /// The number of elements that a message lists.
 const IN_MESSAGE: usize = 10;

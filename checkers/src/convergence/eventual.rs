@@ -24,11 +24,11 @@ use self::excuses::Excuses;
 pub use self::object::Shape;
 use self::object::{Action, Analysis, ElementOp, Flaw, Object, Problem};
 use self::sessions::SessionChances;
-use crate::finding::format::count;
 use crate::history::recall::{Keyed, no_array};
 use crate::history::streaming::{CheckState, Streaming, start};
 use crate::history::value::{Atom, items};
 use crate::history::violations::LISTED;
+use ordeal_core::text::count;
 
 /// The checker, with what the system promises.
 #[derive(Clone, Copy, Debug)]

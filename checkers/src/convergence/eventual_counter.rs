@@ -19,10 +19,10 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting}
 use serde_json::{Value, json};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed};
 use crate::finding::violation_counts::Reported;
 use crate::history::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, anomaly_of, name_of};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -10,10 +10,11 @@ use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Anomaly, Event, EventKind, Key, Operation, Phase, Phases, RunEvent};
 use serde_json::Value;
 
-use crate::finding::format::{lasting, listed};
+use crate::finding::format::lasting;
 use crate::history::hashing::{FastMap, hash_of};
 use crate::history::recall::{OpRecord, Witnesses, distinct};
 use crate::history::value::Atom;
+use ordeal_core::text::listed;
 
 /// The most writes that a divergence cites.
 const CITED: usize = 4;

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Display;
 
+use ordeal_core::text::cut;
 use ordeal_core::{Key, Operation};
 
 use crate::finding::time::at_time;
@@ -125,14 +126,6 @@ pub(crate) fn lasting(ns: u64) -> String {
     }
 }
 
-/// At most this many characters of a text, with `…` for the rest.
-pub fn cut(text: &str, chars: usize) -> Cow<'_, str> {
-    match text.char_indices().nth(chars) {
-        Some((at, _)) => Cow::Owned(format!("{}…", &text[..at])),
-        None => Cow::Borrowed(text),
-    }
-}
-
 /// A timestamp in milliseconds.
 pub(crate) fn ms(time_ns: u64) -> f64 {
     time_ns as f64 / 1e6
@@ -141,20 +134,6 @@ pub(crate) fn ms(time_ns: u64) -> f64 {
 /// `key 7: `, or nothing where operations have no key.
 pub(crate) fn of_key(key: Option<&Key>) -> String {
     key.map_or_else(String::new, |k| format!("key {k}: "))
-}
-
-/// At most `limit` items, and the number of those left out.
-pub fn listed<T: AsRef<str>>(items: &[T], limit: usize, separator: &str) -> String {
-    let shown: Vec<&str> = items.iter().take(limit).map(AsRef::as_ref).collect();
-    let more = items.len().saturating_sub(limit);
-    let tail = if more == 0 { String::new() } else { format!(" and {more} more") };
-    shown.join(separator) + &tail
-}
-
-/// `1 operation`, `2 operations`.
-pub fn count(n: usize, noun: &str) -> String {
-    let s = if n == 1 { "" } else { "s" };
-    format!("{n} {noun}{s}")
 }
 
 #[cfg(test)]
@@ -177,6 +156,5 @@ mod tests {
         assert_eq!(untimed(Some(0)).did("answered", "read"), "`read` by client 4 was answered");
         assert_eq!(untimed(Some(0)).client_when(), "client 4");
         assert_eq!(untimed(None).client_when(), "client 4, end unknown");
-        assert_eq!((cut("häuser", 3), cut("abc", 3)), ("häu…".into(), "abc".into()));
     }
 }

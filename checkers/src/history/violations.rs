@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::{Anomaly, Finding, Key};
 use serde_json::{Value, json};
 
-use crate::finding::format::{cut, listed, of_key};
+use crate::finding::format::of_key;
 use crate::history::recall::{Attempts, OpRecord, Witnesses, blaming_last, distinct};
 use crate::history::value::Atom;
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::{cut, listed};
 
 /// The number of values of one kind that an anomaly lists and cites.
 pub(crate) const LISTED: usize = 50;

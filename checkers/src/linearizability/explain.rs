@@ -14,9 +14,10 @@ use super::rules::NAME;
 use super::suspects::Resent;
 use super::trial::Change;
 use super::verify::{Gone, gone};
-use crate::finding::format::{listed, of_key};
+use crate::finding::format::of_key;
 use crate::history::recall::distinct;
 use crate::linearizability::models::members::change;
+use ordeal_core::text::listed;
 
 /// The number of operations of the core that a message lists.
 const IN_MESSAGE: usize = 6;

@@ -17,7 +17,8 @@ use super::rules::ONE_ORDER;
 use super::taken::{Subject, Taken};
 use super::variants::Variants;
 use super::work::{Plan, check_all, check_skipped};
-use crate::finding::format::{count, listed, of_key};
+use crate::finding::format::of_key;
+use ordeal_core::text::{count, listed};
 
 /// The number of violating objects that are shrunk and explained in full.
 const EXPLAINED: usize = 5;

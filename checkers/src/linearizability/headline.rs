@@ -7,8 +7,9 @@ use super::due::Due;
 use super::suspects::Resent;
 use super::trial::Change;
 use super::verify::Gone;
-use crate::finding::format::{count, cut, listed, quoted};
+use crate::finding::format::quoted;
 use crate::finding::wording::LONGEST;
+use ordeal_core::text::{count, cut, listed};
 
 /// The number of other operations, or of expected results, that fit into the sentence.
 const LISTED: usize = 3;

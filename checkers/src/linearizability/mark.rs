@@ -7,7 +7,8 @@ use super::due::{Due, Named};
 use super::proof::{CORE_MAX, derivable_states};
 use super::refused::{is_collection, new_element};
 use super::trial::Change;
-use crate::finding::format::{cut, quoted};
+use crate::finding::format::quoted;
+use ordeal_core::text::cut;
 
 /// The most characters of an element in a mark.
 const ELEMENT_CHARS: usize = 24;

@@ -15,11 +15,12 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict};
 use serde_json::{Value, json};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, of_key};
+use crate::finding::format::of_key;
 use crate::finding::violation_counts::Reported;
 use crate::history::recall::{Keyed, OpRecord, Witnesses, ambiguous_null, distinct, name_of, with_counts};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

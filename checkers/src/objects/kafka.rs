@@ -31,8 +31,8 @@ use self::effects::{OpEffects, key};
 use self::log::Log;
 use self::violations::Violations;
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

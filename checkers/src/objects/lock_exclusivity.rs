@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use self::holdings::{Act, Ends, Excuses, Holding, Lock, LongHolds, start_of};
 use crate::finding::about::About;
-use crate::finding::format::{count, ms, seconds};
+use crate::finding::format::{ms, seconds};
 use crate::finding::violation_counts::Reported;
 use crate::history::contention::{Period, contested, is_decided};
 use crate::history::recall::{Keyed, Witnesses, anomaly_of, with_quantiles};
@@ -34,6 +34,7 @@ use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::linearizability::models::was_declined;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

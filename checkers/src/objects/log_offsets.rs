@@ -14,12 +14,13 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting}
 use serde_json::{Value, json};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, quoted};
+use crate::finding::format::quoted;
 use crate::finding::violation_counts::Reported;
 use crate::history::recall::{Keyed, OpRecord, anomaly_of};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::{Atom, items, whole_number};
 use crate::history::violations::marked;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

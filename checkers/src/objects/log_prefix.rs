@@ -20,13 +20,14 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Phase, Phases, Ve
 use serde_json::{Value, json};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, quoted};
+use crate::finding::format::quoted;
 use crate::history::recall::{AtomMap, Keyed, OpRecord, Witnesses, anomaly_of, name_of};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::history::violations::marked;
 use log::Log;
 use ordeal_core::sorting::{sort_by_number, sort_by_numbers};
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =

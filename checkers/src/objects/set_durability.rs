@@ -16,7 +16,7 @@ use ordeal_core::{Checker, EarlyAnomaly, Finding, Intake, Key, Operation, Phase,
 use serde_json::Value;
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, quoted};
+use crate::finding::format::quoted;
 use crate::history::phases::FINAL_READS;
 use crate::history::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of};
 use crate::history::streaming::{CheckState, Streaming, start};
@@ -25,6 +25,7 @@ use crate::history::violations::{
     Fault, Flaw, LISTED, MISSING_ELEMENT, Violations, Wrong, missing_on_one_node, only_lacking, still_on,
 };
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

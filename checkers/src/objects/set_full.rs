@@ -33,7 +33,7 @@ use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::{EarlyAnomaly, Finding, Key, Operation, Phase, Phases, Verdict};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, quoted};
+use crate::finding::format::quoted;
 use crate::history::recall::{Keyed, OpRecord, Witnesses, name_of, no_array, with_quantiles};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::{Atom, items};
@@ -42,6 +42,7 @@ use crate::history::violations::{
 };
 use crate::objects::set_durability::{DUPLICATE, FAILED, LOST, UNEXPECTED};
 use fate::{Fate, Set, Sight};
+use ordeal_core::text::{count, listed};
 pub use promises::{SetPromises, SetReads};
 
 /// Registry entry.

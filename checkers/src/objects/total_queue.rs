@@ -30,13 +30,14 @@ use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Remark, Verd
 use serde_json::Value;
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, quoted};
+use crate::finding::format::quoted;
 use crate::history::recall::{AtomMap, Attempts, Keyed, OpRecord, Witnesses, name_of, no_array};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::history::violations::{Fault, Flaw, LISTED, Violations, Wrong, marked};
 use crate::objects::disturbances::{Disturbances, Repeat};
 use ordeal_core::sorting::sort_by_numbers;
+use ordeal_core::text::{count, listed};
 use standstill::Progress;
 
 /// Registry entry.

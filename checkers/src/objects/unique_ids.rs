@@ -10,12 +10,13 @@ use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting}
 use serde_json::Value;
 
 use crate::finding::about::About;
-use crate::finding::format::{count, quoted};
+use crate::finding::format::quoted;
 use crate::history::recall::{AtomMap, Keyed, OpRecord, Witnesses};
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::history::violations::{Fault, Flaw, LISTED, Wrong, marked};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About { name: "unique-ids", about: "no identifier is handed out twice" };

@@ -19,7 +19,7 @@ use ordeal_core::{
 
 use self::describe::{LogCause, Stops, is_fatal_signal};
 use crate::finding::about::About;
-use crate::finding::format::{count, cut, listed};
+use ordeal_core::text::{count, cut, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -18,7 +18,7 @@ use ordeal_core::{
 use serde_json::Value;
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed};
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

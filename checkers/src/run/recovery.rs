@@ -13,8 +13,9 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::finding::about::About;
-use crate::finding::format::{count, listed, ms};
+use crate::finding::format::ms;
 use crate::history::series::Instants;
+use ordeal_core::text::{count, listed};
 use throughput::Throughput;
 
 mod throughput;

@@ -14,9 +14,10 @@ use ordeal_core::{
 use serde_json::{Value, json};
 
 use crate::finding::about::About;
-use crate::finding::format::{count, cut, ms};
+use crate::finding::format::ms;
 use crate::history::series::{Latencies, Ranked};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::{count, cut};
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

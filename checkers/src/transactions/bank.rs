@@ -14,12 +14,12 @@ use serde_json::Value;
 
 use super::steps::Txn;
 use crate::finding::about::About;
-use crate::finding::format::{count, listed};
 use crate::history::recall::Keyed;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::{Atom, whole_number};
 use crate::options::Options;
 use ordeal_core::sorting::sort_by_numbers;
+use ordeal_core::text::{count, listed};
 
 /// Registry entry.
 pub(crate) const ABOUT: About =

@@ -9,8 +9,8 @@ use ordeal_core::{Anomaly, Dependency};
 
 use super::graph::{EVERY, Edge, Graph, Kind};
 use super::steps::Txn;
-use crate::finding::format::listed;
 use crate::history::value::Atom;
+use ordeal_core::text::listed;
 
 /// The number of edges that a search for the most severe and shortest cycle may visit in one component.
 const WORK: u64 = 5_000_000;

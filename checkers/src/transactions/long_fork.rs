@@ -16,9 +16,9 @@ use serde_json::json;
 
 use super::steps::{StepFunction, Txn, steps};
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::recall::MalformedOps;
 use crate::history::value::Atom;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About =

@@ -16,10 +16,11 @@ use super::refuse_for_lists;
 use super::steps::{StepFunction, Txn, steps};
 use super::versions::anomaly;
 use crate::finding::about::About;
-use crate::finding::format::{count, quoted};
+use crate::finding::format::quoted;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::history::violations::marked;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -37,12 +37,12 @@ use super::rules::{COMMITTED, INTERNAL, WRITTEN};
 use super::versions::{NONE, Raw, Versions};
 use super::weak::{Case, Derived};
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::streaming::{CheckState, Streaming, impl_checker};
 use crate::history::value::Atom;
 use crate::linearizability::Budget;
 use crate::options::Options;
 use chances::SessionChances;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -123,7 +123,7 @@ pub(crate) fn steps<'h>(
         "append" => visit(StepFunction::Append, one, op.input()).map_err(wrong)?,
         "read" | "r" | "get" if !is_list_of_steps(op.input()) => match op.output() {
             Some(output) => {
-                visit(StepFunction::Read, one, output).unwrap_or_else(|why| skipped.skip(op, || why))
+                visit(StepFunction::Read, one, output).unwrap_or_else(|why| skipped.skip(op, || why));
             }
             None => return Ok(true),
         },

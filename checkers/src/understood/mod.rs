@@ -17,9 +17,9 @@ use ordeal_core::{
 };
 use serde_json::Value;
 
-use crate::finding::format::count;
 use crate::history::hashing::same_name;
 use crate::transactions::is_list_of_steps;
+use ordeal_core::text::count;
 pub(crate) use start::suspected_initial;
 use start::{InitialForm, Start};
 use stored::Stored;

@@ -7,7 +7,7 @@ use ordeal_core::rules::CheckerRules;
 use ordeal_core::stored::IDLE_OPERATION;
 use ordeal_core::{Checker, EventKind, Finding, Intake, Operation, Verdict};
 
-use crate::finding::format::{count, listed};
+use ordeal_core::text::{count, listed};
 
 /// The name of its finding.
 const NAME: &str = "operations";

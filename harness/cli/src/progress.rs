@@ -7,9 +7,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use ordeal_core::text::thousands;
 use ordeal_engine::Reading;
 use ordeal_os::mutex::lock;
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 use ordeal_runner::{Phase, Progress, Totals};
 
 use crate::terminal::{eprint, error_width, is_live, is_quiet};

@@ -45,7 +45,6 @@ mod nemesis;
 mod node_names;
 mod nodes;
 pub mod null;
-mod numbers;
 mod obligations;
 mod op;
 mod op_error;
@@ -74,6 +73,7 @@ pub mod stored;
 pub mod suite;
 mod target;
 mod test_event;
+pub mod text;
 mod time_limit;
 mod timeline;
 mod topology;
@@ -120,7 +120,6 @@ pub use node_names::NodeNames;
 pub use nodes::{
     ActionPart, ClusterSpec, DATA_MOUNT, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec,
 };
-pub use numbers::thousands;
 pub use obligations::Obligation;
 pub use op::{Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
 pub use op_error::{ErrorKind, OpError};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::numbers::thousands;
+use crate::text::thousands;
 use crate::{Finding, Verdict};
 
 /// Why a rule without a violation of its own is not held beside the violation of another.

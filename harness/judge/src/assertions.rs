@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::at_time;
-use ordeal_checkers::format::{count, listed, quoted};
+use ordeal_checkers::format::quoted;
 use ordeal_core::assertions::{Assertion, Demand};
 use ordeal_core::rules::{Cause, CheckerRules, Rule, RuleOutcome, RuleResult, rule_results};
+use ordeal_core::text::{count, listed};
 use ordeal_core::{Anomaly, Event, Finding, History, Judgement, Remark, RunEvent, Verdict, words};
 
 use crate::words::code;

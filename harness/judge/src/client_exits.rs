@@ -6,8 +6,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::format::{count, cut, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_checkers::series::Instants;
+use ordeal_core::text::{count, cut};
 use ordeal_core::{Effect, ErrorKind, Event, EventKind, Finding, Intake, Operation, Timeline, Verdict};
 
 use crate::node_logs::starts;

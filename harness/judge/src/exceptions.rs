@@ -1,7 +1,7 @@
 //! Finds the exceptions of several languages in what a node printed, each as the one line that names its cause.
 
-use ordeal_checkers::format::cut;
 use ordeal_core::Anomaly;
+use ordeal_core::text::cut;
 
 use crate::node_logs::Printed;
 

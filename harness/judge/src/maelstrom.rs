@@ -1,7 +1,7 @@
 //! Nodes that speak Maelstrom's protocol: their names, how many messages they sent, and messages to nodes that do not
 //! exist. Each node's relay keeps a record of these.
 
-use ordeal_checkers::format::count;
+use ordeal_core::text::count;
 use ordeal_core::{
     Checker, Event, Finding, Intake, Operation, Phase, Phases, Plan, Verdict, Workload, names,
 };

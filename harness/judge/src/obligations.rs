@@ -10,7 +10,7 @@ mod read_back;
 mod tally;
 pub(crate) mod unmet;
 
-use ordeal_checkers::format::listed;
+use ordeal_core::text::listed;
 use ordeal_core::{
     Checker, Event, Finding, History, Intake, Obligation, Operation, Plan, Remark, Verdict, Workload,
     finding_names,

@@ -4,9 +4,10 @@ use std::cell::LazyCell;
 use std::io;
 
 use ordeal_campaign::Impact;
-use ordeal_checkers::format::{count, cut, listed, quoted};
+use ordeal_checkers::format::quoted;
 use ordeal_checkers::{LogCause, crash_with_cause};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::{count, cut, listed};
 use ordeal_core::{
     Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Remark,
     Settings, Timeline, Topology, Verdict, finding_names, names,

@@ -12,9 +12,9 @@ mod tests;
 mod words;
 
 use ordeal_checkers::Recovery;
-use ordeal_checkers::format::listed;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::text::listed;
 use ordeal_core::{
     Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, Timeline, Topology,
     Verdict, Workload, finding_names,

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Event, Finding, History, RunEvent, Verdict};
 
 /// The finding about the stalls of a run that had any.

@@ -1,6 +1,6 @@
 //! Phrases that several findings share.
 
-use ordeal_checkers::format::cut;
+use ordeal_core::text::cut;
 
 /// At most so many characters of a text, in backticks.
 pub(crate) fn code(text: &str, chars: usize) -> String {

@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use ordeal_core::Plan;
+use ordeal_core::text::cut;
 use ordeal_os::text::{decode, invisible};
 
 use crate::PlanError;
@@ -31,12 +32,8 @@ const ERROR_CHARS_MAX: usize = 700;
 /// # Errors
 /// If it cannot be read, or has values out of range.
 pub fn read_plan(file: &Path) -> Result<Plan, PlanError> {
-    let wrong = |mut why: String| {
-        if let Some((at, _)) = why.char_indices().nth(ERROR_CHARS_MAX) {
-            why.replace_range(at.., "…");
-        }
-        PlanError::Invalid(format!("{}: {why}", file.display()))
-    };
+    let wrong =
+        |why: String| PlanError::Invalid(format!("{}: {}", file.display(), cut(&why, ERROR_CHARS_MAX)));
     let mut bytes = Vec::new();
     let read = File::open(file).and_then(|file| file.take(PLAN_BYTES_MAX).read_to_end(&mut bytes));
     if read.map_err(|e| wrong(e.to_string()))? as u64 == PLAN_BYTES_MAX {

@@ -4,11 +4,12 @@ use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{Fate, Verdict};
 
-use crate::format::{count, thousands, with_code};
+use crate::format::{count, with_code};
 use crate::index::address;
 use crate::page::document;
 use crate::rule_html::rule_list;
 use crate::rule_list::{RuleList, states};
+use ordeal_core::text::thousands;
 
 const STYLE: &str = "\
 pre{white-space:pre-wrap;overflow-wrap:anywhere}h2,p{overflow-wrap:anywhere}caption{text-align:left;font-weight:600}\

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::text::thousands;
 use ordeal_core::{
     Anomaly, DiskModel, ErrorCount, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan,
     Process, Role, Timeline, Topology, URL_TARGET, Wording,
@@ -47,11 +48,6 @@ pub(crate) fn names(history: &History) -> NodeNames {
 /// Whether a fault was verified to be in force at any time in this interval.
 pub(crate) fn is_in_force(fault: &FaultWindow, from_ns: u64, to_ns: u64) -> bool {
     fault.proved && fault.in_force_ns <= to_ns && from_ns <= fault.to_ns
-}
-
-/// A number with commas between thousands.
-pub fn thousands(n: u64) -> String {
-    ordeal_core::thousands(n)
 }
 
 /// A number with its noun: `1 node`, `2,000 nodes`.

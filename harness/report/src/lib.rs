@@ -68,7 +68,7 @@ pub use example::{CitedRequest, Example, note_exchanges};
 pub use exchange::Exchange;
 pub use executions::Test;
 pub use fields::abridged;
-pub use format::{count, kind, thousands};
+pub use format::{count, kind};
 pub use gist::Focus;
 pub use grid::{Grid, wrapped};
 pub use index::{IndexRow, Listed, index, index_of};

@@ -6,10 +6,11 @@ use ordeal_core::rules::RuleOutcome;
 use crate::cited_lines::{self, Margins};
 use crate::escape::line;
 use crate::example::{CitedRequest, Example};
-use crate::format::{self, count, thousands};
+use crate::format::{self, count};
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
+use ordeal_core::text::thousands;
 
 /// The columns where the sentence of a rule begins, and what belongs to it.
 const RULE_INDENT: usize = 4;

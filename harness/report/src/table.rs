@@ -31,7 +31,7 @@ pub(crate) fn section(judged: &Judged<'_>, operations: &Operations) -> Markup {
             "The filters also apply to the timeline, and the table has the period that the timeline shows. "
             @if listed < operations.count() {
                 span id="partial" {
-                    "The table and the filter by key have " (format::thousands(listed)) " of "
+                    "The table and the filter by key have " (ordeal_core::text::thousands(listed)) " of "
                     (format::count(operations.count(), "operation")) ": "
                     @if has_cited { "those around the violations" } @else { "the first ones" }
                     ". For the rest: " code { (command(judged)) }

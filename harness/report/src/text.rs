@@ -109,7 +109,7 @@ pub(crate) fn write_verdict(out: &mut String, judged: &Judged<'_>, style: Style)
 /// The operations, time, nodes and clients.
 pub(crate) fn extent(judged: &Judged<'_>) -> String {
     let Totals { ok, fail, info, time_ns_max } = format::totals(judged);
-    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(format::thousands);
+    let [all, ok, fail, info] = [ok + fail + info, ok, fail, info].map(ordeal_core::text::thousands);
     let has_clients = !driver::is_without_clients(judged);
     let operations = has_clients.then(|| format!("{all} operations: {ok} ok, {fail} failed, {info} unknown"));
     let time =

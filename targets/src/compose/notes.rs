@@ -84,9 +84,6 @@ fn add(services: &mut Vec<String>, service: &str) {
 }
 
 fn listed(services: &[String]) -> String {
-    const SHOWN: usize = 4;
-    match services.len() {
-        0..=5 => services.join(", "),
-        all => format!("{} and {} more", services[..SHOWN].join(", "), all - SHOWN),
-    }
+    // "And 1 more" is no shorter than the name.
+    ordeal_core::text::listed(services, if services.len() == 5 { 5 } else { 4 }, ", ")
 }

@@ -1,6 +1,6 @@
 //! Shortens two different values so that they still differ.
 
-use ordeal_checkers::format::cut;
+use ordeal_core::text::cut;
 
 /// Both texts with at most `chars` characters and an ellipsis. A long common beginning is left out.
 pub(crate) fn contrast(one: &str, other: &str, chars: usize) -> [String; 2] {

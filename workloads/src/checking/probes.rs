@@ -7,8 +7,8 @@ mod never_done;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::at_time;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Operation, PROBE_EVENT};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

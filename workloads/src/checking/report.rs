@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
 
 use ordeal_checkers::at_time;
-use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::format::Asked;
 use ordeal_core::rules::Rule;
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, Key, Operation, Remark, Verdict};
 use serde::Deserialize;
 use serde_json::Value;

@@ -4,8 +4,9 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
 use ordeal_checkers::Stats;
-use ordeal_checkers::format::{count, cut, quoted};
+use ordeal_checkers::format::quoted;
 use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::text::{count, cut};
 use ordeal_core::{Anomaly, Checker, Finding, Intake, Operation};
 use serde_json::Value;
 

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, Op,
     Operation, Remark, RunEvent, Timeline,

@@ -10,8 +10,8 @@ use std::fmt;
 
 use ordeal_core::{Open, Operation};
 
-use crate::finding::format::listed;
 use crate::history::value::Atom;
+use ordeal_core::text::listed;
 
 /// A call on a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

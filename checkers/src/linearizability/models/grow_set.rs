@@ -13,9 +13,9 @@ use serde_json::Value;
 
 use super::members::{Members, braced};
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::value::Atom;
 use crate::linearizability::monitors::grow_set;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub const ABOUT: About = About { name: "grow-set", about: "a grow-only set: add one element, read all" };

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::sequence::{Sequence, bracketed};
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::value::Atom;
 use crate::linearizability::monitors::log;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub const ABOUT: About =

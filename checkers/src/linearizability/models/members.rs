@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::finding::format::listed;
 use crate::history::value::Atom;
+use ordeal_core::text::listed;
 
 /// The greatest number of values in a leaf, and of parts in a branch.
 const LEAF: usize = 64;

@@ -7,9 +7,10 @@ use ordeal_core::{EventKind, Key};
 use super::effects::OpEffects;
 use super::log::Log;
 use super::violations::Violations;
-use crate::finding::format::{count, quoted};
+use crate::finding::format::quoted;
 use crate::history::recall::OpRecord;
 use crate::transactions::graph::{EVERY, Edge, Graph, Kind};
+use ordeal_core::text::count;
 
 /// The number of transactions of a cycle that an anomaly cites.
 const CITED: usize = 10;

@@ -6,11 +6,12 @@ use serde_json::{Value, json};
 use super::accesses::{Access, Register};
 use super::reads::Stale;
 use super::rules::{FAILED, IN_TIME, IN_VERSIONS, ONE_VALUE, WRITTEN};
-use crate::finding::format::{count, lasting, listed, ms, of_key, quoted, seconds};
+use crate::finding::format::{lasting, ms, of_key, quoted, seconds};
 use crate::finding::violation_counts::Reported;
 use crate::history::recall::{OpRecord, Witnesses, anomaly_of, with_counts, with_quantiles};
 use crate::history::value::Atom;
 use crate::history::violations::marked;
+use ordeal_core::text::{count, listed};
 
 /// The number of the stalest reads that are listed.
 const STALEST: usize = 8;

@@ -10,8 +10,9 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::at_time;
-use crate::finding::format::{count, cut, listed, quoted};
+use crate::finding::format::quoted;
 use crate::finding::wording::LONGEST;
+use ordeal_core::text::{count, cut, listed};
 
 /// The most files that the first sentence names, and the most characters that they take.
 const FILES: usize = 3;

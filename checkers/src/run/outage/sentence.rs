@@ -6,7 +6,8 @@ use ordeal_core::FaultWindow;
 
 use super::causes::{is_during, is_just_after};
 use super::{Scope, Span};
-use crate::finding::format::{count, ms, seconds};
+use crate::finding::format::{ms, seconds};
+use ordeal_core::text::count;
 
 /// `2 outages of 3.1 s in all; the longest took 2.5 s, from 3.0 s on, during kill`.
 pub(super) fn summary(outages: &[Span], longest: Option<Span>, faults: &[&FaultWindow]) -> String {

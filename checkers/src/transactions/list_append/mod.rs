@@ -33,7 +33,6 @@ use super::order::{imposed, keeps_to};
 use super::rules::{WRITE_ORDER, of_levels, with_kept_levels, with_level};
 use super::{Level, cycles};
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::streaming::{CheckState, Streaming, start};
 use crate::history::value::Atom;
 use crate::linearizability::Budget;
@@ -41,6 +40,7 @@ use crate::options::Options;
 use direct::Walk;
 use edges::Edges;
 use lists::{Lists, NONE, Places, StepEffect};
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -11,8 +11,8 @@ use super::super::steps::Txn;
 use super::super::versions::{Raw, Versions};
 use super::halves::Halves;
 use super::search::{Link, Reason, Refutation, Why};
-use crate::finding::format::listed;
 use crate::history::value::Atom;
+use ordeal_core::text::listed;
 
 /// The number of reasons given for learned edges.
 const REASONS: usize = 30;

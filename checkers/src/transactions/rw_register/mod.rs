@@ -38,12 +38,12 @@ use super::level::{LevelResult, OTHER_LEVELS_TIME, StrongestLevel};
 use super::rules::{COMMITTED, WRITTEN, of_levels, with_kept_levels, with_level};
 use super::versions::Raw;
 use crate::finding::about::About;
-use crate::finding::format::count;
 use crate::history::streaming::{CheckState, Streaming, start};
 use crate::history::value::Atom;
 use crate::linearizability::Budget;
 use crate::options::Options;
 pub(super) use case::Case;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const ABOUT: About = About {

@@ -36,13 +36,14 @@ use super::steps::Txn;
 use super::versions::{NONE, Raw, Versions, anomaly};
 use super::{cycles, initial_value, recorded_order};
 use crate::finding::about::About;
-use crate::finding::format::{count, quoted};
+use crate::finding::format::quoted;
 use crate::history::streaming::{CheckState, Streaming, start};
 use crate::history::value::Atom;
 use crate::linearizability::Budget;
 use crate::options::Options;
 pub(super) use edges::{Case, Derived};
 pub(crate) use lists::RegistersOrLists;
+use ordeal_core::text::count;
 
 /// Registry entry.
 pub(crate) const READ_COMMITTED: About = About {

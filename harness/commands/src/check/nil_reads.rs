@@ -2,7 +2,7 @@
 //! result is unknown. The history is checked with the first meaning, and a violation again with the second.
 
 use ordeal_checkers::Renamed;
-use ordeal_checkers::format::count;
+use ordeal_core::text::count;
 use ordeal_core::{Checker, Finding, Intake, Operation, Verdict};
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ordeal_checkers::format::cut;
+use ordeal_core::text::cut;
 use ordeal_core::{NodeNames, names};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::stored::index::campaign_dir;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::{Share, Symptom, median};
 use ordeal_core::Verdict;
+use ordeal_core::text::thousands;
 use ordeal_engine::campaign::report::{Finding, Report, UNRECORDED, link};
 use ordeal_engine::campaign::results::{Format, Results};
 use ordeal_engine::error::Result;
@@ -12,7 +13,7 @@ use ordeal_engine::exit::Exit;
 use ordeal_engine::pool::backend::JobResult;
 use ordeal_engine::quote::argument;
 use ordeal_engine::stored::outcome::shows;
-use ordeal_report::{RunRow, Section, count, thousands};
+use ordeal_report::{RunRow, Section, count};
 
 use super::results::{Entry, Repetitions};
 

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::{KnownCause, Shard, general_line};
 use ordeal_core::DiskModel;
+use ordeal_core::text::thousands;
 use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, SubjectKind, TrialResult};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
@@ -21,7 +22,6 @@ use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::campaign::{Campaign, shard};
 use ordeal_engine::error::Result;
 use ordeal_engine::stored::folder;
-use ordeal_report::thousands;
 use serde::{Deserialize, Serialize};
 
 use self::calls::CallResults;

@@ -15,12 +15,13 @@ mod untraced;
 use std::mem;
 use std::time::Duration;
 
+use ordeal_core::text::thousands;
 use ordeal_crash_test_decisions::{CallScope, CrashKind, CrashScope, Explorer, call_faults};
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
 use ordeal_nemesis::disk::{CallKind, POINTS_MAX, Point};
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 
 use self::calls::{CallQueue, CallTrials};
 use self::context::StageContext;

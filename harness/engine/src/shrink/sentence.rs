@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::text::joined;
 use ordeal_core::{Effect, FaultStep, FaultWindow, Hit, Plan, name_and_hit};
 use ordeal_nemesis::Registry;
 
@@ -54,13 +55,13 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         step.args["port"].as_u64().map_or_else(|| name.clone(), |port| format!("{name} (port {port})"));
     let phrase = match hit {
         Hit::OneWay(from, to) => {
-            return format!("{name} {} from {} in one direction for {time}", listed(&from), listed(&to));
+            return format!("{name} {} from {} in one direction for {time}", joined(&from), joined(&to));
         }
         Hit::Sides(mut sides) if sides.len() == 2 => {
             sort_by_key(&mut sides, Vec::len);
             let rest = sides[0].len() + sides[1].len() == nodes && sides[1].len() > 1;
-            let from = if rest { "the rest".to_owned() } else { listed(&sides[1]) };
-            format!("{name} {} from {from}", listed(&sides[0]))
+            let from = if rest { "the rest".to_owned() } else { joined(&sides[1]) };
+            format!("{name} {} from {from}", joined(&sides[0]))
         }
         Hit::Sides(sides) => {
             format!("{name} into {}", Vec::from_iter(sides.iter().map(|side| side.join(" "))).join(" | "))
@@ -68,7 +69,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         Hit::ManyLinks(count) => format!("{name} on {count} links"),
         Hit::Links(links) => format!(
             "{name} on {}",
-            listed(&Vec::from_iter(links.iter().map(|(from, to)| format!("{from}→{to}"))))
+            joined(&Vec::from_iter(links.iter().map(|(from, to)| format!("{from}→{to}"))))
         ),
         Hit::Nodes(hit) if hit.is_empty() => name,
         Hit::Nodes(hit) => {
@@ -76,7 +77,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
             let effects = Registry::BUILT_IN.effects(step);
             let is_verb =
                 !name.contains('-') && !effects.has(Effect::Operated) && !effects.has(Effect::DataDamaged);
-            format!("{name} {}{}", if is_verb { "" } else { "on " }, listed(&hit))
+            format!("{name} {}{}", if is_verb { "" } else { "on " }, joined(&hit))
         }
     };
     let when = step.trigger.as_ref().map_or_else(String::new, |trigger| format!(" right after {trigger}"));
@@ -87,15 +88,6 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
         (None, _) => String::new(),
     };
     format!("{phrase} for {time}{until}{when}")
-}
-
-/// `n1, n2 and n3`
-fn listed(names: &[String]) -> String {
-    match names {
-        [] => String::new(),
-        [one] => one.clone(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ordeal_checkers::format::listed;
+use ordeal_core::text::listed;
 use ordeal_core::{Anomaly, Finding, Verdict};
 
 use super::{Doubt, Unfinished, Unreadable};

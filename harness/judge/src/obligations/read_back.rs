@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use ordeal_checkers::format::{count, cut};
+use ordeal_core::text::{count, cut};
 use ordeal_core::{Effect, Event, EventKind, Key, Operation, Phases, Timeline};
 use ordeal_workloads::{FinalRead, ReadBack};
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::{fmt, io};
 
-use ordeal_checkers::format::{count, cut, listed, quoted};
+use ordeal_checkers::format::quoted;
+use ordeal_core::text::{count, cut, listed};
 use ordeal_core::{ErrorKind, Event, Key};
 
 pub(crate) const REMEDY: &str = "Check the run directory as it was recorded, or repeat the run";

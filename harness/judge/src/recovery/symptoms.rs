@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::cut;
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::text::cut;
 use ordeal_core::{ErrorKind, Event, EventKind, HarnessEvent, Operation, Plan, RunEvent};
 use ordeal_workloads::find_pattern;
 

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use ordeal_checkers::format::{cut, quoted};
+use ordeal_checkers::format::quoted;
 use ordeal_checkers::last_change_of_files;
+use ordeal_core::text::cut;
 use ordeal_core::{Anomaly, Settings};
 use ordeal_os::text::without_colours;
 

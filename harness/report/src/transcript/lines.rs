@@ -6,9 +6,10 @@ use super::row::{Content, Row};
 use crate::cited_lines::{self, Margins, arrow};
 use crate::escape::{line, without_commands};
 use crate::exchange::Exchange;
-use crate::format::{self, seconds, thousands};
+use crate::format::{self, seconds};
 use crate::layout::{Style, columns, wrap};
 use crate::pairs::cut;
+use ordeal_core::text::thousands;
 
 /// The least room for the text of a row, even on a narrow terminal.
 const ROOM_MIN: usize = 30;

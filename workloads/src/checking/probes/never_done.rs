@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use ordeal_checkers::format::count;
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Event, HarnessEvent, Operation};
 
 use crate::checking::operation_copy::Kept;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_checkers::format::{count, cut, listed};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::{count, cut, listed};
 use ordeal_core::{Anomaly, Checker, EarlyAnomaly, ErrorKind, Finding, Intake, Operation, Remark, names};
 use serde_json::{Value, json};
 

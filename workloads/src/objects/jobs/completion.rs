@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::format::Asked;
 use ordeal_checkers::{Disturbances, Repeat};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Phases, Remark};
 
 use super::drain::may_finish;

@@ -2,7 +2,7 @@
 //!
 //! The run waits for a lost job too, so both end in silence. But only after a standstill do all later jobs stay.
 
-use ordeal_checkers::format::count;
+use ordeal_core::text::count;
 use ordeal_core::{Operation, Phase, Phases};
 
 use crate::checking::report::ended_ns;

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
 use crate::checking::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};

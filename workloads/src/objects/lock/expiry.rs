@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Effect, ErrorKind, Event, EventKind, Finding, Intake, Key, Operation,
     Phases, RunEvent, Timeline,

@@ -5,9 +5,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::format::count;
 use ordeal_checkers::{Phases, SetReads};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation};
 use serde_json::Value;
 

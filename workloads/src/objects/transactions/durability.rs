@@ -7,8 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::at_time;
-use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::format::Asked;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
     Remark, RunEvent, Verdict,

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Key, Operation, Phase, Phases};
 
 use super::delivery::{Change, Delivery};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Checker, Finding, History, Operation};
 
 use crate::checking::real_time::{Boundary, in_real_time};

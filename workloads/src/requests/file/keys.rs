@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-use ordeal_checkers::format::count;
+use ordeal_core::text::count;
 use regex_lite::{Captures, Regex};
 
 use super::model::{Kind, Request, RequestFile};

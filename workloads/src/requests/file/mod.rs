@@ -17,7 +17,7 @@ mod variables;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_checkers::format::listed;
+use ordeal_core::text::listed;
 
 use self::credentials::Credentials;
 use self::environment::Environment;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_checkers::format::{count, listed};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::{count, listed};
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Operation, Remark, RunEvent,
     Timeline, Verdict,

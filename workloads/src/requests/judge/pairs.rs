@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::listed;
+use ordeal_core::text::listed;
 use serde_json::{Value, json};
 
 use super::case::{Case, Fit};

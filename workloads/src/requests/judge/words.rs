@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_checkers::format::{count, cut, listed};
+use ordeal_core::text::{count, cut, listed};
 use serde_json::{Map, Value};
 
 use super::analysis::{Flaw, Proof, TRIES_ALONE, Violation};

@@ -5,8 +5,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HttpStatus, Key, Operation};
 
 use crate::checking::report::{Report, anomaly, which};

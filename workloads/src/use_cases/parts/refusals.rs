@@ -5,8 +5,8 @@
 
 use std::collections::HashMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Checker, EarlyAnomaly, ErrorKind, EventKind, Finding, HttpStatus, Intake, Key, Operation};
 
 use crate::checking::operation_copy::Kept;

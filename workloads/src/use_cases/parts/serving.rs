@@ -15,8 +15,9 @@ pub(crate) mod tests;
 use std::collections::HashMap;
 use std::ops::Range;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_core::rules::Rule;
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, AvailabilityRequirement, Disruption, ErrorKind, Operation, Plan, Promise, RequestKind, Workload,
 };

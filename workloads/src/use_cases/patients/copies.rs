@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_checkers::format::{count, listed};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::{count, listed};
 use ordeal_core::{
     Anomaly, COPIES_QUIET_MS, Checker, CopyComparison, CopyDifference, EarlyAnomaly, Event, Finding, Intake,
     Operation, RunEvent,

@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use ordeal_core::text::thousands;
 use ordeal_crash_test_decisions::{Cause, StateConfirmation, TrialResult};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Event;
 use ordeal_engine::stored::folder;
 use ordeal_nemesis::disk::{CallFault, Files};
 use ordeal_os::beneath;
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 
 use super::calls::CallGroup;
 use super::status::TrialStatus;

@@ -1,6 +1,7 @@
 //! The counts of the lone starts. They are kept apart from those of the states, because they say nothing about data.
 
-use ordeal_report::{count, thousands};
+use ordeal_core::text::thousands;
+use ordeal_report::count;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]

@@ -1,8 +1,9 @@
 //! A failing call in words: what has failed, and what the program did next.
 
 use ordeal_core::names;
+use ordeal_core::text::thousands;
 use ordeal_nemesis::disk::{CallFailure, CallFault, Point, abridged};
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 
 use super::phrases::{by_process, listed};
 use crate::protocol::reply::{CallInjection, Reaction};

@@ -12,10 +12,7 @@ pub(crate) fn listed(items: impl IntoIterator<Item = String>) -> String {
         let more = items.split_off(NAMED_MAX).len();
         items.push(format!("{more} more"));
     }
-    match items.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => items.concat(),
-    }
+    ordeal_core::text::joined(&items)
 }
 
 /// Lists the files among these paths, or the directories if there are no files.

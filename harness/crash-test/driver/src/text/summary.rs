@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use ordeal_core::text::thousands;
 use ordeal_crash_test_decisions::{CrashKind, SubjectKind};
 use ordeal_engine::campaign::report::Report;
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::error::Result;
 use ordeal_engine::exit::Exit;
-use ordeal_report::{count, thousands};
+use ordeal_report::count;
 
 use super::phrases::{capitalised, listed, listed_paths};
 use crate::protocol::recording::LEFT_OUT;

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation};
 use serde::Deserialize;
 

@@ -9,9 +9,9 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use ordeal_checkers::format::{count, listed};
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::{count, listed};
 use ordeal_core::{Finding, History, Operation};
 
 use super::super::answers::{Account, Transfer};

@@ -7,9 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::{count, quoted};
+use ordeal_checkers::format::quoted;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, Effect, Effects, Event, FaultReport, Finding, HarnessEvent, History, Operation, names,
 };

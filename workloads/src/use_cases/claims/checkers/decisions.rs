@@ -11,8 +11,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, EventKind, Finding, History, Operation};
 use serde::Deserialize;
 

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 
 use crate::checking::report::{Report, answered};

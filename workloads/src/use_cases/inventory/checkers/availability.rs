@@ -9,8 +9,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::{count, seconds};
+use ordeal_checkers::format::seconds;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Effect, Finding, History, Injection, Operation, Timeline};
 
 use crate::checking::report::{Report, anomaly, ended_ns, left_out, node};

@@ -9,8 +9,8 @@ mod terms;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, History, Key, Operation};
 use serde::Deserialize;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Effect, Finding, HarnessEvent, History, Operation, OperatorState, RunEvent};
 
 use crate::checking::report::{Report, anomaly, left_out};

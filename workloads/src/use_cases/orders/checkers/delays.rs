@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Checker, EventKind, Finding, History, Operation};
 use serde_json::json;
 

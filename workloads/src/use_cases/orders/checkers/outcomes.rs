@@ -4,9 +4,9 @@
 
 use std::collections::HashMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{Finding, History, Operation};
 use serde_json::json;
 

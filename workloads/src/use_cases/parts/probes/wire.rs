@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_checkers::format::cut;
+use ordeal_core::text::cut;
 use ordeal_core::{Checker, Client, Generator, Op, Outcome, Plan, ProbeHost, Sequence, Workload};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline,
     Topology, Workload, judge_operations, names,

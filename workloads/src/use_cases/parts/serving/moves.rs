@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{
     AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Phase, Plan, Timeline,
     Workload,

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_checkers::format::{Asked, count};
+use ordeal_checkers::format::Asked;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{EventKind, Finding, History, Key, Operation};
 use serde::Deserialize;
 

@@ -10,9 +10,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by;
+use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, Effect, EventKind, Finding, History, Injection, Key, Operation, Remark, Timeline,
     judge_operations,

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Operation, Timeline};
 
 use super::acts::{Act, act};

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_numbers;
+use ordeal_core::text::count;
 use ordeal_core::{EventKind, Finding, History, Key, Operation, names};
 
 use crate::checking::real_time::{went_back, with_greatest_before};

@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::text::count;
 use ordeal_core::{Checker, Finding, History, Operation};
 use serde_json::Value;
 

@@ -1,8 +1,8 @@
 //! Every routing table covers all customers, and is at least as new as any epoch that a client had received before.
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, History, Operation};
 
 use super::super::answers::{Routing, in_order};

@@ -1,7 +1,7 @@
 //! Every client gets the response to its own request, with the same correlation id and details.
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 use serde::Deserialize;
 

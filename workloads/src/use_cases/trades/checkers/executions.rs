@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::Phases;
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, History, Operation, Verdict};
 
 use super::accepted::{COMPLETED, with_accepted};

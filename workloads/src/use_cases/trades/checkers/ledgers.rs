@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_checkers::format::count;
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Operation, Verdict};
 
 use super::super::answers::{Booking, Copies, Ledger, Status};
