@@ -142,13 +142,13 @@ pub struct ComposeService {
     /// The limit of memory that its programs see.
     pub memory_bytes: Option<u64>,
     /// What it would have under Docker, and may fail without.
-    pub lacks: Vec<Lack>,
+    pub lacks: Vec<MissingFeature>,
 }
 
 /// Something in a Compose file that a node does not get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Lack {
+pub enum MissingFeature {
     /// The socket of a container engine.
     Engine,
     /// Capabilities, groups or settings of the kernel.

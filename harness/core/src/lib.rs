@@ -92,7 +92,7 @@ pub use client::Client;
 pub use cluster::Cluster;
 pub use consumers::{Consumer, ConsumerTrial};
 pub use container::{
-    ComposeService, Container, ContainerDetails, IN_IMAGE_COMMAND, Lack, Mount, THIS_PROGRAM,
+    ComposeService, Container, ContainerDetails, IN_IMAGE_COMMAND, MissingFeature, Mount, THIS_PROGRAM,
     folder_in_image, in_image, program_in_image,
 };
 pub use copies::{COPIES_QUIET_MS, CopyComparison, CopyDifference};

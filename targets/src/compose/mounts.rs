@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_core::Lack;
+use ordeal_core::MissingFeature;
 
 use super::fields::Fields;
 use super::project::Project;
@@ -23,7 +23,7 @@ pub(super) struct Mounts {
     pub(super) tmpfs: BTreeSet<String>,
     /// Whether all other files are read-only.
     pub(super) read_only: bool,
-    pub(super) lacks: BTreeSet<Lack>,
+    pub(super) lacks: BTreeSet<MissingFeature>,
 }
 
 /// A volume of a service.
@@ -60,14 +60,14 @@ impl Project<'_> {
                      out with --without"
                 );
                 self.notes.note(service, &note);
-                mounts.lacks.insert(Lack::Engine);
+                mounts.lacks.insert(MissingFeature::Engine);
                 continue;
             }
             let kind = self
                 .files
                 .get(&("volumes", source))
                 .and_then(|it| it.get("driver_opts")?.get("type")?.text());
-            mounts.lacks.extend((kind == Some("tmpfs")).then_some(Lack::VolumeOptions));
+            mounts.lacks.extend((kind == Some("tmpfs")).then_some(MissingFeature::VolumeOptions));
             mounts.volumes.push(self.checked(mounted, service)?);
         }
         for at in &mounts.tmpfs {
@@ -121,7 +121,7 @@ impl Project<'_> {
         let option = |kind, name| volume.peek(kind)?.get(name)?.text();
         let optional = option("bind", "create_host_path") != Some("false");
         if option("volume", "nocopy") == Some("true") || option("volume", "subpath").is_some() {
-            mounts.lacks.insert(Lack::VolumeOptions);
+            mounts.lacks.insert(MissingFeature::VolumeOptions);
         }
         self.notes.ignore_rest(service, volume);
         Ok(Some(Mounted { source, at, read_only, optional }))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::arguments::time_us;
-use ordeal_core::{ComposeService, ContainerDetails, Lack};
+use ordeal_core::{ComposeService, ContainerDetails, MissingFeature};
 use ordeal_images::signal_name;
 
 use super::fields::Fields;
@@ -74,7 +74,7 @@ pub(super) struct Service {
     /// The full names of its networks.
     pub(super) networks: BTreeSet<String>,
     pub(super) limits: Limits,
-    pub(super) lacks: BTreeSet<Lack>,
+    pub(super) lacks: BTreeSet<MissingFeature>,
     pub(super) mounts: Mounts,
     /// Keys of the manifest that the user has given.
     pub(super) extension: Vec<(String, Node)>,
@@ -119,7 +119,7 @@ impl Project<'_> {
             value => *value != Node::Null && value.text() != Some("false"),
         };
         if PRIVILEGES.iter().filter_map(|key| fields.peek(key)).any(is_set) {
-            service.lacks.insert(Lack::Privileges);
+            service.lacks.insert(MissingFeature::Privileges);
         }
         service.extension = fields.map(EXTENSION)?.entries();
         self.notes.ignore_rest(name, fields);

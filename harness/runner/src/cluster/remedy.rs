@@ -1,6 +1,6 @@
 //! What to change in a Compose file if one of its services does not start, or fails where it would not under Docker.
 
-use ordeal_core::{Container, Lack};
+use ordeal_core::{Container, MissingFeature};
 
 use super::container::Unready;
 use crate::sandbox::are_ulimits_granted;
@@ -54,16 +54,16 @@ pub(super) fn limit(container: &Container, log: &str) -> Option<String> {
         || (user != 0 && says(log, &["sudo: "]))
     {
         Some(format!("{SEVERAL_USERS}: it ran as user {user}. Try `x-ordeal: {{user: root}}`"))
-    } else if lacks(Lack::Engine) && says(log, LACKS_ENGINE) {
+    } else if lacks(MissingFeature::Engine) && says(log, LACKS_ENGINE) {
         Some(
             "It lacks the socket of Docker, because a run has no engine. Leave it out with `--without`"
                 .to_owned(),
         )
-    } else if lacks(Lack::Privileges) && says(log, LACKS_PRIVILEGE) {
+    } else if lacks(MissingFeature::Privileges) && says(log, LACKS_PRIVILEGE) {
         Some("It lacks the privileges or `sysctls` that it asks for. Turn off what needs them".to_owned())
     } else if says(log, LACKS_LIMIT) && !are_ulimits_granted(service) {
         Some("Its `ulimits` exceed your own. Raise those that `ulimit -Ha` shows".to_owned())
-    } else if lacks(Lack::VolumeOptions) {
+    } else if lacks(MissingFeature::VolumeOptions) {
         Some("A volume of it has `nocopy`, `subpath` or a driver for tmpfs, which are ignored. Use a plain volume or `tmpfs`".to_owned())
     } else {
         None
@@ -135,10 +135,10 @@ mod tests {
             (None, "You're running the worker with superuser privileges\n/root/app.py: KeyError", false),
             (None, "mlock: Operation not permitted", false),
             (None, "Too many open files", false),
-            (Some(Lack::Privileges), "mlock: Operation not permitted", true),
-            (Some(Lack::Privileges), "connection refused", false),
-            (Some(Lack::Engine), "Cannot connect to the Docker daemon", true),
-            (Some(Lack::Engine), "docker-entrypoint.sh: connection refused", false),
+            (Some(MissingFeature::Privileges), "mlock: Operation not permitted", true),
+            (Some(MissingFeature::Privileges), "connection refused", false),
+            (Some(MissingFeature::Engine), "Cannot connect to the Docker daemon", true),
+            (Some(MissingFeature::Engine), "docker-entrypoint.sh: connection refused", false),
         ] {
             let mut container = Container::default();
             container.details.service =

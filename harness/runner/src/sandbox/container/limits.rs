@@ -4,7 +4,7 @@ use std::io;
 
 use caps::{CapSet, Capability};
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
-use ordeal_core::{ComposeService, Container, Lack};
+use ordeal_core::{ComposeService, Container, MissingFeature};
 
 /// `nproc` is missing, because it would count all processes of the user.
 const RESOURCES: [(&str, Resource); 14] = [
@@ -52,7 +52,12 @@ pub(in crate::sandbox) fn set_ulimits(container: &Container) {
 
 /// Keeps root in a service from changing its mounts, such as the read-only ones, unless it asks for privileges.
 pub(in crate::sandbox) fn limit_capabilities(container: &Container) -> io::Result<()> {
-    if container.details.service.as_ref().is_none_or(|service| service.lacks.contains(&Lack::Privileges)) {
+    if container
+        .details
+        .service
+        .as_ref()
+        .is_none_or(|service| service.lacks.contains(&MissingFeature::Privileges))
+    {
         return Ok(());
     }
     caps::drop(None, CapSet::Bounding, Capability::CAP_SYS_ADMIN).map_err(io::Error::other)
