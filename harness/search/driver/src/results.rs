@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::coverage::ManifestGaps;
 use crate::crash_turns::CrashTurns;
 use crate::repetitions::Repetition;
-use crate::stored::Scenarios;
+use crate::stored::scenarios::Scenarios;
 
 /// A kind of fault without any decided run counts as untested after so many undecided ones.
 const UNDECIDED_OF_ALL: u32 = 3;

@@ -1,16 +1,15 @@
 //! Completes the results of a search by an earlier release, as far as that needs its runs or this crate's types.
 //! [`ordeal_core::stored`] does the rest.
 
-use std::collections::{BTreeMap, BTreeSet};
+pub(crate) mod scenarios;
+
 use std::path::Path;
 
 use ordeal_core::Plan;
 use ordeal_engine::campaign::journal;
 use ordeal_engine::stored::saved;
-use ordeal_report::count;
 use ordeal_runner::RunDir;
 use ordeal_workloads::has_pattern;
-use serde::{Deserialize, Serialize};
 
 use crate::journal::JournalEntry;
 use crate::results::{Exploration, SearchResults};
@@ -37,45 +36,4 @@ fn read_plan(run: &Path) -> Option<Plan> {
     let run = RunDir::open(run);
     saved::expect_regular(&run).ok()?;
     ordeal_planner::read_plan(&run.plan()).ok()
-}
-
-/// What the scenarios of a search by an earlier version have covered.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Scenarios {
-    kinds: usize,
-    steps: BTreeSet<String>,
-    pairs: BTreeMap<String, BTreeSet<String>>,
-    chains: u64,
-    novel: u64,
-}
-
-impl Scenarios {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.steps.is_empty()
-    }
-
-    pub(crate) fn merge(&mut self, other: Scenarios) {
-        self.kinds = self.kinds.max(other.kinds);
-        self.steps.extend(other.steps);
-        for (first, next) in other.pairs {
-            self.pairs.entry(first).or_default().extend(next);
-        }
-        self.chains = self.chains.saturating_add(other.chains);
-        self.novel = self.novel.saturating_add(other.novel);
-    }
-
-    pub(crate) fn text(&self) -> Option<String> {
-        if self.is_empty() {
-            return None;
-        }
-        let Scenarios { kinds, steps, pairs, chains, novel } = self;
-        let pairs: usize = pairs.values().map(BTreeSet::len).sum();
-        Some(format!(
-            "Scenarios: {} of {kinds} single steps, {pairs} of {} ordered pairs, {}; {novel} led to new events.",
-            steps.len(),
-            kinds.saturating_mul(*kinds),
-            count(*chains, "longer chain")
-        ))
-    }
 }
