@@ -38,13 +38,25 @@ fn search(file: &mut Value) {
     }
 }
 
-/// In format 1, only the arguments tell a test of commands from one of a target.
 fn crash_test(file: &mut Value) {
+    // What was left out stood among the notes.
+    if let Some(notes) = file.get_mut("notes").and_then(Value::as_array_mut) {
+        let left_out = Vec::from_iter(notes.iter().filter_map(left_out_by_note));
+        notes.retain(|note| left_out_by_note(note).is_none());
+        if !left_out.is_empty() {
+            file["left_out"] = left_out.into();
+        }
+    }
+    // In format 1, only the arguments tell a test of commands from one of a target.
     let arguments = file["what"].as_str().unwrap_or_default();
     let has_commands = arguments.starts_with("--setup ") || arguments.starts_with("--load ");
     if has_commands && file["loads_again"].is_null() {
         file["loads_again"] = arguments.contains(" --load-again").into();
     }
+}
+
+fn left_out_by_note(note: &Value) -> Option<String> {
+    Some(note.as_str()?.strip_prefix("Left out: ")?.strip_suffix('.')?.to_owned())
 }
 
 #[cfg(test)]
@@ -84,6 +96,17 @@ mod tests {
             |what| migrated("crash-test.json", json!({ "what": what }))["loads_again"].as_bool();
         assert_eq!(loads_again("--load ./fill --check ./read"), Some(false));
         assert_eq!(loads_again("register --target sqlite"), None);
+    }
+
+    #[test]
+    fn what_a_crash_test_has_left_out_is_taken_from_its_notes() {
+        let old = json!({ "notes": ["It was slow.", "Left out: shared volumes."] });
+        let today = json!({ "notes": ["It was slow."], "left_out": ["shared volumes"] });
+        assert_eq!(migrated("crash-test.json", old.clone()), today);
+        assert_eq!(
+            migrated("search.json", json!({ "explored": { "crashes": old } }))["explored"]["crashes"],
+            today
+        );
     }
 
     #[test]

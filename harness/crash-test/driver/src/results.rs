@@ -79,6 +79,9 @@ pub struct CrashResults {
     /// The files that were written through a mapping.
     pub mapped: BTreeSet<String>,
     pub notes: BTreeSet<String>,
+    /// What the recording or the trials could not test, each as a phrase.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) left_out: BTreeSet<String>,
     /// Whether there were more symptoms or causes than are kept.
     #[serde(default)]
     pub has_overflowed: bool,

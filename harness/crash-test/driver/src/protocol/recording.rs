@@ -11,9 +11,6 @@ pub(crate) const RECORDING_BYTES_MAX: u64 = 256 << 20;
 /// The largest recording of all nodes of a target together, including what `before` writes.
 pub(crate) const CLUSTER_BYTES_MAX: u64 = 1 << 30;
 
-/// A note that begins with this names something that is not tested.
-pub(crate) const LEFT_OUT: &str = "Left out: ";
-
 /// Absolute paths. One that ends with a slash stands for the list of that directory's entries.
 pub(crate) type Paths = BTreeSet<String>;
 
@@ -26,6 +23,9 @@ pub(crate) struct RecordedLoad {
     pub(crate) first_write: u64,
     /// Sentences that qualify the result.
     pub(crate) notes: Vec<String>,
+    /// What is not tested, each as a phrase.
+    #[serde(default)]
+    pub(crate) left_out: Vec<String>,
     /// The calls that can be made to fail.
     #[serde(default)]
     pub(crate) points: Vec<Point>,

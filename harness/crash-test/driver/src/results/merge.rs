@@ -49,6 +49,7 @@ impl CrashResults {
         self.held.merge(other.held);
         self.last_lines.extend(other.last_lines);
         self.mapped.extend(other.mapped);
+        self.left_out.extend(other.left_out);
         self.notes.extend(other.notes);
         self.notes
             .insert("Each part has its own recording, and several may count the same state.".to_owned());

@@ -94,6 +94,7 @@ pub(super) fn read(request: &CrashTestRequest, campaign: &mut CrashCampaign) -> 
     if has_acknowledged && results.states() == 0 {
         results.is_vacuous = true;
     }
+    results.left_out.extend(recorded.left_out.iter().cloned());
     results.notes.extend(recorded.notes.iter().cloned());
     results.unseen_syncs.clone_from(&recorded.unseen_syncs);
     results.outside.set_load(&recorded.outside);

@@ -132,6 +132,7 @@ impl Program {
             acknowledged,
             first_write: 1,
             notes: Vec::new(),
+            left_out: Vec::new(),
             points: vec![point(CallKind::Write), point(CallKind::Fsync)],
             load_time: TRIAL_TIME,
             outside: [].into(),

@@ -11,7 +11,6 @@ use ordeal_engine::exit::Exit;
 use ordeal_report::count;
 
 use super::phrases::{capitalised, listed, listed_paths};
-use crate::protocol::recording::LEFT_OUT;
 use crate::results::status::TrialStatus;
 use crate::results::{Coverage, CrashResults};
 
@@ -207,7 +206,7 @@ impl CrashResults {
             let lines = Vec::from_iter(self.last_lines.iter().map(|line| format!("`{line}`")));
             remarks.push(format!("Where --check passed, its last lines include: {}.", lines.join(", ")));
         }
-        remarks.extend(self.notes.iter().filter(|note| !note.starts_with(LEFT_OUT)).cloned());
+        remarks.extend(self.notes.iter().cloned());
         remarks
     }
 
@@ -229,8 +228,7 @@ impl CrashResults {
 
     /// What was not tested, each as a phrase.
     fn left_out(&self) -> Vec<String> {
-        let noted = self.notes.iter().filter_map(|note| note.strip_prefix(LEFT_OUT)?.strip_suffix('.'));
-        let mut left_out = Vec::from_iter(noted.map(str::to_owned));
+        let mut left_out = Vec::from_iter(self.left_out.iter().cloned());
         let calls = &self.failing_calls;
         let has_failure = self.has_failing_state() || calls.has(TrialStatus::Failed);
         // Further kinds of test are only suggested to those who have nothing to fix.

@@ -11,7 +11,7 @@ use ordeal_engine::event::Events;
 use ordeal_nemesis::disk::{Files, Probe, Recording};
 
 use crate::protocol::order::{FailingCall, TrialOrder};
-use crate::protocol::recording::{LEFT_OUT, RecordedLoad};
+use crate::protocol::recording::RecordedLoad;
 use crate::protocol::reply::Observations;
 
 /// Each method is called in a new process with one thread. It forks into a sandbox, and returns `None` outside of it.
@@ -78,10 +78,9 @@ impl FinishedTrial {
 }
 
 /// The kernel may serve requests of io_uring in any order unless they are linked, and a recording has only one of them.
-pub(super) fn note_on_io_uring(probe: &Probe) -> Option<String> {
-    let note =
-        || format!("{LEFT_OUT}other orders of the requests to io_uring, such as a sync before its write.");
-    probe.has_seen_io_uring().then(note)
+pub(super) fn left_out_of_io_uring(probe: &Probe) -> Option<String> {
+    const ORDERS: &str = "other orders of the requests to io_uring, such as a sync before its write";
+    if probe.has_seen_io_uring() { Some(ORDERS.to_owned()) } else { None }
 }
 
 /// Ends the errors of a failing call once their time is over. Returns the time since then, or `None` until then.

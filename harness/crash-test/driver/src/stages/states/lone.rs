@@ -11,7 +11,6 @@ use ordeal_crash_test_decisions::{
 use ordeal_engine::error::Result;
 
 use super::{Choice, StateTrials};
-use crate::protocol::recording::LEFT_OUT;
 use crate::protocol::reply::Reply;
 use crate::results::journal::JournalEntry;
 use crate::stages::attempt::{Purpose, StateAttempt};
@@ -58,9 +57,7 @@ impl StateTrials<'_, '_> {
         results.lone_starts.open = self.lone.open_failures(&self.explorer) as u64;
         for node in self.lone.nodes_that_need_peers(&self.explorer) {
             let node = names::node(node);
-            results
-                .notes
-                .insert(format!("{LEFT_OUT}further lone starts of {node} (it needs its peers to start)."));
+            results.left_out.insert(format!("further lone starts of {node} (it needs its peers to start)"));
         }
     }
 }

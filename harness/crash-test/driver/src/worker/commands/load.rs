@@ -22,7 +22,7 @@ use crate::protocol::order::FailingCall;
 use crate::protocol::recording::{Paths, RECORDING_BYTES_MAX, RecordedLoad};
 use crate::protocol::reply::{CallInjection, OutsideAccesses, Reaction};
 use crate::text::phrases::listed;
-use crate::worker::system::{heal_when_due, note_on_io_uring};
+use crate::worker::system::{heal_when_due, left_out_of_io_uring};
 
 /// The end of the load's standard error, in the directory of a trial.
 const LOG: &str = "load.log";
@@ -130,14 +130,11 @@ pub(super) async fn record(mut shell: Shell<'_>, script: &str) -> Result<Recorde
     let mut acknowledged: Vec<u64> = recording.calls.iter().map(|call| call.mark).collect();
     acknowledged.push(printed.len() as u64);
     let outside = shell.finish(&Paths::new());
-    let notes = [
-        note_on_output(&printed, &acknowledged),
-        note_on_background(&command),
-        note_on_crossing(&outside),
-        note_on_io_uring(&probe),
-    ];
+    let notes =
+        [note_on_output(&printed, &acknowledged), note_on_background(&command), note_on_crossing(&outside)];
     Ok(RecordedLoad {
         notes: notes.into_iter().flatten().collect(),
+        left_out: Vec::from_iter(left_out_of_io_uring(&probe)),
         recording,
         acknowledged,
         first_write: 1,

@@ -18,9 +18,9 @@ use super::disks::{KILL, RecordedDisks, read_unrecorded_folders};
 use super::history::RecordedHistory;
 use super::recover::is_acknowledgement;
 use crate::protocol::order::FailingCall;
-use crate::protocol::recording::{LEFT_OUT, Paths, RecordedLoad};
+use crate::protocol::recording::{Paths, RecordedLoad};
 use crate::target_plan::action_of;
-use crate::worker::system::{heal_when_due, note_on_io_uring};
+use crate::worker::system::{heal_when_due, left_out_of_io_uring};
 
 /// Nodes that have not stopped after this time are killed.
 const STOP_TIMEOUT_MS: u64 = 5_000;
@@ -42,8 +42,8 @@ struct Milestones {
     setup_ns: OnceLock<u64>,
     ready_ns: Option<u64>,
     folders: Vec<(PathBuf, Files)>,
-    /// What is left out.
-    notes: Vec<String>,
+    /// What is not tested, each as a phrase.
+    left_out: Vec<String>,
 }
 
 /// A run whose nodes have ended.
@@ -113,12 +113,13 @@ impl StoppedRun {
             ));
         };
         let from_ns = self.prepared_ns(&events).unwrap_or(self.created_ns);
-        let Milestones { folders, notes, .. } = &mut self.milestones;
+        let Milestones { folders, left_out, .. } = &mut self.milestones;
         if folders.iter().any(|(folder, _)| folder.ends_with(Container::SHARED)) {
-            notes.push("shared volumes (every state has them as they were after the first start)".to_owned());
+            left_out
+                .push("shared volumes (every state has them as they were after the first start)".to_owned());
         }
-        let mut notes = Vec::from_iter(notes.iter().map(|what| format!("{LEFT_OUT}{what}.")));
-        notes.extend(note_on_io_uring(&self.disks.probe));
+        let mut left_out = std::mem::take(left_out);
+        left_out.extend(left_out_of_io_uring(&self.disks.probe));
         let recording = self.disks.finish(from_ns, u64::MAX)?;
         let points = self.disks.probe.points().into_iter().filter(|point| point.mark >= from_ns).collect();
         let unseen_syncs = self.disks.probe.unseen_syncs.get().cloned();
@@ -130,7 +131,8 @@ impl StoppedRun {
             recording,
             acknowledged,
             first_write,
-            notes,
+            notes: Vec::new(),
+            left_out,
             points,
             load_time,
             unseen_syncs,
@@ -142,7 +144,7 @@ impl StoppedRun {
     /// From when on the system must survive a crash; `None` if it has not come so far. Neither an entrypoint nor a
     /// command such as `initdb` claims to survive one, so a note says that their time is left out.
     pub(super) fn prepared_ns(&mut self, events: &[Event]) -> Option<u64> {
-        let Milestones { ready_ns, notes, .. } = &mut self.milestones;
+        let Milestones { ready_ns, left_out, .. } = &mut self.milestones;
         let RunConfig { target, plan, .. } = self.cluster.config();
         // A search has the first start in its plain recordings, and would try the same states for each scenario again.
         if plan.has_scenarios() {
@@ -150,14 +152,15 @@ impl StoppedRun {
         }
         let spec = self.cluster.spec();
         if spec.nodes.iter().any(|node| matches!(target.container(node, spec), Ok(Some(_)))) {
-            notes.push("crashes during the first start (what images write then counts as synced)".to_owned());
+            left_out
+                .push("crashes during the first start (what images write then counts as synced)".to_owned());
             return *ready_ns;
         }
         let mut homes = spec.nodes.iter().filter_map(|node| target.home(node, spec).ok());
         if homes.all(|home| home.before.is_empty() && home.files.is_empty()) {
             return Some(self.created_ns);
         }
-        notes.push(
+        left_out.push(
             "crashes until `[files]` and `before` have prepared the nodes (that counts as synced)".to_owned(),
         );
         let mut starts = BTreeMap::new();
@@ -191,7 +194,7 @@ pub(super) fn read_history(config: &RunConfig) -> Result<History> {
 
 /// Starts the system, runs the load, and stops the system cleanly.
 async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()> {
-    let Milestones { setup_ns, ready_ns, folders, notes } = milestones;
+    let Milestones { setup_ns, ready_ns, folders, left_out } = milestones;
     cluster.start_timing_setup(setup_ns).await?;
     *folders = read_unrecorded_folders(cluster)?;
     let has_scenarios = cluster.config().plan.has_scenarios();
@@ -203,7 +206,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
         cluster.enter(Phase::WarmUp).await?;
         *ready_ns = Some(cluster.journal().now());
         cluster.open().await?;
-        load(cluster, notes).await
+        load(cluster, left_out).await
     };
     let mut interrupt = cluster.config().interrupt.clone();
     tokio::select! {
@@ -221,7 +224,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
     match cluster.inject(stop).await {
         Err(CallError::Run(error)) => return Err(error.into()),
         Ok(stopped) if stopped.installed["killed"][0].is_null() => {}
-        _ => notes.push(format!(
+        _ => left_out.push(format!(
             "the end of a clean stop (a node did not exit within {} s of its `stop-signal`)",
             STOP_TIMEOUT_MS / 1_000
         )),
@@ -230,7 +233,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
 }
 
 /// The actions run one after another. Their time does not count for the load, so that writes follow each.
-async fn load(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<(), RunError> {
+async fn load(cluster: &LiveCluster, left_out: &mut Vec<String>) -> Result<(), RunError> {
     let plan = &cluster.config().plan;
     cluster.begin_faults().await?;
     cluster.start_load().await?;
@@ -254,7 +257,7 @@ async fn load(cluster: &LiveCluster, notes: &mut Vec<String>) -> Result<(), RunE
     }
     for (action, error) in errors {
         if let Some(error) = error {
-            notes.push(format!("the action `{action}` ({error})"));
+            left_out.push(format!("the action `{action}` ({error})"));
         }
     }
     tokio::time::sleep(Duration::from_millis(plan.duration_ms.saturating_sub(loaded_ms))).await;
