@@ -1,15 +1,14 @@
 //! An anomaly: one violation, with all that the checkers and the judge know about it.
 
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Number, Value};
 
 use crate::Key;
-use crate::stored::verdict::{StoredAnomaly, or_default};
 use crate::suite::{Difference, Sequence};
 
 /// One violation, with the operations that show it.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredAnomaly", into = "StoredAnomaly")]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Anomaly {
     /// The established name, e.g. `nonlinearizable`, `lost-element`, `divergence`.
     pub name: String,
@@ -174,6 +173,11 @@ pub struct SuiteTrial {
     /// The wrong answer.
     #[serde(default, deserialize_with = "or_default")]
     pub difference: Option<Box<Difference>>,
+}
+
+/// Reads a field that only adds to an explanation, so that any other form of it counts as missing.
+fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(from: D) -> Result<T, D::Error> {
+    Ok(T::deserialize(Value::deserialize(from)?).unwrap_or_default())
 }
 
 /// An event in the terms of an HTTP contract.

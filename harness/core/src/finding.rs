@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::rules::{Chances, RuleResult};
-use crate::stored::verdict::StoredFinding;
+use crate::rule_result::{Chances, RuleResult};
 use crate::{Anomaly, Obligation, TestEvent, Verdict};
 
 /// The result of one checker.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "StoredFinding", into = "StoredFinding")]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Finding {
     /// The checker's name.
     pub checker: String,

@@ -142,7 +142,7 @@ impl History {
     /// [`HistoryError::Line`] for any other line that is not an event, and for a history of a later version.
     pub fn parse(text: &str) -> Result<History, HistoryError> {
         let mut history = History::default();
-        crate::stored::check_version(text)?;
+        check_version(text)?;
         for (i, line) in text.split_inclusive('\n').enumerate() {
             let complete = line.ends_with('\n');
             let line = line.trim();
@@ -226,6 +226,21 @@ impl History {
             rank[i] = position as u64;
         }
         rank
+    }
+}
+
+/// Rejects a history of a later version, according to its first line.
+fn check_version(text: &str) -> Result<(), HistoryError> {
+    #[derive(serde::Deserialize)]
+    struct First {
+        version: u64,
+    }
+    let first = text.lines().next().and_then(|line| serde_json::from_str::<First>(line).ok());
+    match first.filter(|first| first.version > u64::from(HISTORY_VERSION)) {
+        None => Ok(()),
+        Some(First { version }) => {
+            Err(HistoryError::Line { line: 1, why: crate::newer("history", version, HISTORY_VERSION) })
+        }
     }
 }
 

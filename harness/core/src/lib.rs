@@ -34,6 +34,7 @@ mod harness;
 mod history;
 mod http_status;
 mod injection;
+mod judgement;
 mod lines;
 mod link;
 mod machine;
@@ -57,6 +58,7 @@ mod race;
 mod reach;
 mod regions;
 mod rng;
+mod rule_result;
 pub mod rules;
 mod run_event;
 mod scenario;
@@ -67,6 +69,7 @@ mod settings;
 pub mod sorting;
 pub mod speed;
 mod split;
+mod stage_span;
 mod stages;
 mod step;
 pub mod stored;
@@ -106,6 +109,7 @@ pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
 pub use http_status::HttpStatus;
 pub use injection::{InjectionId, Lock, Probe};
+pub use judgement::{Judgement, Totals, VERDICT_VERSION, VerdictFile};
 pub use lines::Lines;
 pub use link::switch::{
     ConnectionFailure, ConnectionRule, Handling, HitSocket, Hits, Openers, PROBE_PORTS, Party, RuleId,
@@ -140,9 +144,8 @@ pub use scheduler::{
 };
 pub use settings::{Availability, Damage, NamedSteps, SettingError, Settings, TIME_MS_MAX};
 pub use split::words;
-pub use stages::{
-    BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, StageSpan, Stages,
-};
+pub use stage_span::StageSpan;
+pub use stages::{BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, Stages};
 pub use step::{FaultStep, LONG_FAULT_MS};
 pub use stored::verdict::SCRIPT;
 pub use target::{
@@ -154,7 +157,7 @@ pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};
 pub use trigger::Trigger;
 pub use upsets::upset_nodes;
-pub use verdict::{Judgement, Totals, VERDICT_VERSION, Verdict, VerdictFile};
+pub use verdict::Verdict;
 pub use workload::{EndState, LaterProbes, PROBE_EVENT, ProbeHost, Probes, Promise, Workload};
 
 /// A boxed future, as returned by the asynchronous methods of object-safe traits.

@@ -6,13 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
-use crate::{FaultStep, SettingError, Settings, Stages, TimeLimit};
+use crate::{FaultStep, SettingError, Settings, Stages, TimeLimit, suite};
 
 /// The format version of `plan.json`.
 pub const PLAN_VERSION: u32 = 3;
-
-/// The workload of a plan of `ordeal test`. The suite is its [load command](Plan::load_command).
-pub const SUITE: &str = "suite";
 
 /// A complete description of a run.
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -134,9 +131,14 @@ impl Plan {
         self.promise.get(Plan::ANSWERS).is_some_and(|nodes| nodes == "primary")
     }
 
+    /// Whether it repeats a test suite.
+    pub fn is_suite(&self) -> bool {
+        self.workload == suite::WORKLOAD
+    }
+
     /// The command that generates the load, if there is one.
     pub fn load_command(&self) -> Option<&Check> {
-        let has_command = [Plan::COMMAND, SUITE].contains(&&*self.workload);
+        let has_command = [Plan::COMMAND, suite::WORKLOAD].contains(&&*self.workload);
         self.checks.iter().find(|check| has_command && check.name == Plan::LOAD)
     }
 

@@ -10,9 +10,10 @@ use serde_json::json;
 pub use self::calls::{
     Arrow, Call, CallClasses, CallFault, CallResult, OnError, Point, Sequence, TURN, TURNS,
 };
-pub use crate::plan::SUITE as WORKLOAD;
-use crate::{Event, EventKind, Plan, Process};
+use crate::{Event, EventKind, Process};
 
+/// The workload of a plan of `ordeal test`. The suite is its load command.
+pub const WORKLOAD: &str = "suite";
 /// The command of a service that only holds tests. Its node starts no program, and the tests take this word's place.
 pub const IDLE: &str = "ordeal-idle";
 /// The folder of a run that has the output and the other files of its suite. A file's name can follow directly.
@@ -34,11 +35,6 @@ pub fn repetition_file(repetition: u32, ending: &str) -> String {
 /// The file in a run with the plan that repeats the failure of this repetition.
 pub fn plan_file(repetition: u32) -> String {
     repetition_file(repetition, "plan.json")
-}
-
-/// Whether this plan repeats a test suite.
-pub fn is_suite(plan: &Plan) -> bool {
-    plan.workload == WORKLOAD
 }
 
 /// When a fault is injected in a repetition. Steps with the same `at_ms` belong to the same repetition.

@@ -4,7 +4,7 @@
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::suite::{self, is_suite};
+use ordeal_core::suite::{self};
 use ordeal_core::{
     Anomaly, Checker, Finding, History, Judgement, Limits, NodeNames, Plan, Timeline, Topology, URL_TARGET,
     Verdict, Workload,
@@ -294,7 +294,7 @@ pub(crate) fn of_files(dir: &RunDir, plan: &Plan, history: &History) -> Findings
     findings.push((Subject::Logs, panics::in_logs(dir, plan, history)));
     for (check, saved) in plan.checks.iter().zip(ordeal_runner::checks::saved(plan, dir)) {
         findings.push(match &*check.name {
-            Plan::LOAD if is_suite(plan) => {
+            Plan::LOAD if plan.is_suite() => {
                 (Subject::Load, ordeal_test_decisions::verdict::finding(plan, &history.events))
             }
             Plan::LOAD => (Subject::Load, saved.tested(&load_output::SUCCEEDS, 1)),

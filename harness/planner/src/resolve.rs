@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use ordeal_core::suite::{WORKLOAD as SUITE, is_suite};
+use ordeal_core::suite::WORKLOAD as SUITE;
 use ordeal_core::{Damage, Plan, Words};
 use ordeal_os::secrets;
 use ordeal_targets::manifest::{IMAGE, Manifest};
@@ -100,7 +100,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
         return invalid(format!("--concurrency: at most {CLIENTS_MAX} clients in all"));
     }
     check_ranges(&plan).map_err(|why| PlanError::Invalid(format!("{}: {why}", plan.target)))?;
-    let is_command = plan.workload == Plan::COMMAND || is_suite(&plan);
+    let is_command = plan.workload == Plan::COMMAND || plan.is_suite();
     if is_command && plan.load_command().is_none() {
         return invalid(format!(
             "`{}` has no clients for Ordeal: give a command for the load with --load",
@@ -155,7 +155,7 @@ fn choose_faults(
         resolved.plan.settings.failover_ms = resolved.target.failover_ms().filter(|ms| *ms > 0);
     }
     let mut asked = None;
-    if is_suite(&resolved.plan) {
+    if resolved.plan.is_suite() {
         suite::choose_faults(resolved, request, &context)?;
     } else if let Some(requested) = requested {
         requested.topology = resolved.target.topology();
@@ -255,7 +255,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System), PlanError> {
     for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {
         plan.set_within_ms(check, ms);
     }
-    if is_suite(&plan) {
+    if plan.is_suite() {
         suite::draft(&mut plan, request);
     }
     Ok((plan, system))
@@ -279,7 +279,7 @@ fn apply_request(
 ) -> Result<(), PlanError> {
     requests::apply(plan, request)?;
     if let Some(script) = &request.load {
-        if plan.workload != Plan::COMMAND && !is_suite(plan) {
+        if plan.workload != Plan::COMMAND && !plan.is_suite() {
             return invalid(format!("--load: the plan runs the workload `{}`, not a command", plan.workload));
         }
         plan.checks.retain(|check| check.name != Plan::LOAD);
@@ -303,7 +303,7 @@ fn apply_request(
             ));
         }
         notes.extend(moved::missing_paths(plan));
-    } else if !is_suite(plan) {
+    } else if !plan.is_suite() {
         // The promises may have selected a variant of the workload, such as a business core.
         let workload = workload_of(plan, system.manifest())?;
         match system.manifest() {
@@ -327,7 +327,7 @@ fn requested_faults(
 ) -> Result<Option<RequestedFaults>, PlanError> {
     let needs_schedule = match request.plan {
         Some(_) => request.faults.is_some(),
-        None => !is_suite(plan) && !request.is_session,
+        None => !plan.is_suite() && !request.is_session,
     };
     if !needs_schedule {
         plan.joining = request.join.map_or(plan.joining, usize::from);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use ordeal_core::suite::is_suite;
 use ordeal_core::{FaultStep, MarkError, Plan, Target, Workload};
 use ordeal_nemesis::{
     ArgsError, Fault, FaultContext, Kind, Need, Registry, RunFacts, Setting, misses_other_users,
@@ -70,10 +69,10 @@ pub(crate) fn check_stored(
     context: &FaultContext,
 ) -> Result<(), StepError> {
     let marks = &step.marks;
-    if is_suite(plan) && marks.has_conditions() {
+    if plan.is_suite() && marks.has_conditions() {
         return Err(StepError::ConditionInSuite);
     }
-    if !is_suite(plan) && marks.placement.is_some() {
+    if !plan.is_suite() && marks.placement.is_some() {
         return Err(StepError::PlacementWithoutSuite);
     }
     marks.check_conditions(target.primary().is_some())?;

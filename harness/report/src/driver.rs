@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use ordeal_core::suite::{OUTPUT, SUITE_FOLDER, is_suite, plan_file};
+use ordeal_core::suite::{OUTPUT, SUITE_FOLDER, plan_file};
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, TestEvent, TestOutcome, Verdict};
 
 use crate::escape::shell_word;
@@ -121,7 +121,7 @@ pub(crate) fn output<'j>(judged: &Judged<'j>) -> Option<&'j str> {
     let anomalies = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
     let of_violation =
         anomalies.filter_map(|it| Some(&*it.trial.as_ref()?.output)).find(|file| is_suite_log(file));
-    let file = if is_suite(plan) { of_violation.unwrap_or(SUITE_FOLDER) } else { LOAD_LOG };
+    let file = if plan.is_suite() { of_violation.unwrap_or(SUITE_FOLDER) } else { LOAD_LOG };
     judged.dir?.join(file).exists().then_some(file)
 }
 

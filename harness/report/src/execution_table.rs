@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use ordeal_core::Plan;
-use ordeal_core::suite::is_suite;
 
 use crate::executions::{Execution, Outcome};
 use crate::{Judged, format};
@@ -48,7 +47,7 @@ pub(crate) fn section(judged: &Judged<'_>, executions: &[Execution]) -> Markup {
                 }
             }
         }
-        @if judged.plan.is_some_and(is_suite) {
+        @if judged.plan.is_some_and(Plan::is_suite) {
             p.note { code { "PUT /a/*" } " #2 is the second such request of a repetition." }
         }
         @for (nth, (name, output)) in executions.iter().filter_map(|it| Some((&it.name, it.output.as_ref()?))).enumerate() {

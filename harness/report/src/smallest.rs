@@ -1,6 +1,6 @@
 //! Words about the smallest plan that still fails.
 
-use ordeal_core::suite::{SuiteEvent, is_suite};
+use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{Event, Plan};
 
 use crate::count;
@@ -15,7 +15,7 @@ pub fn faults_of_last_failure(events: &[Event]) -> Option<String> {
 
 /// Describes the load of a plan.
 pub fn plan_size(plan: &Plan) -> String {
-    if is_suite(plan) {
+    if plan.is_suite() {
         return count(plan.faults.len() as u64, "injection");
     }
     let rate =

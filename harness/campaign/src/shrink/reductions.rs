@@ -8,7 +8,7 @@ mod suspects;
 
 use std::ops::Range;
 
-use ordeal_core::suite::{Placement, is_suite};
+use ordeal_core::suite::Placement;
 use ordeal_core::{DiskModel, FaultStep, Plan, Trigger, names};
 use ordeal_nemesis::{Registry, Selection};
 
@@ -214,7 +214,7 @@ fn the_suspects_many_times(best: &Best) -> Vec<Proposal> {
 /// For each choice, a plan with the suspects of these ranks, if it has fewer faults than the original.
 fn with_suspects(best: &Best, choices: &[(Range<usize>, Setting)]) -> Vec<Proposal> {
     let plan = &best.candidate.plan;
-    if !best.is_original || is_suite(plan) {
+    if !best.is_original || plan.is_suite() {
         return Vec::new();
     }
     let ranked = best.clues.suspects(plan, best.seen.ms);

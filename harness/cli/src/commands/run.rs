@@ -1,6 +1,5 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
-use ordeal_core::suite::is_suite;
 use ordeal_engine::run::resolve::resolve;
 use ordeal_engine::run::session::{self, SessionOptions};
 use ordeal_engine::run::{RunOptions, run};
@@ -68,7 +67,7 @@ pub(super) fn execute(
             print_data(&resolved.plan.to_json());
             return Ok(Exit::Valid as u8);
         }
-        let run = if is_suite(&resolved.plan) { run_stack } else { run };
+        let run = if resolved.plan.is_suite() { run_stack } else { run };
         Ok(run(resolved, options, &events(), &|judged| {
             print_verdict(&summaries::after_run(judged, as_json), as_json);
             summaries::write(files, judged, expect);

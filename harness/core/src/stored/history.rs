@@ -7,27 +7,8 @@
 //! Within version 2, events have gained fields. Histories of other tools and those written by hand lack them too, so
 //! they are optional: the id and the effects of an injection, and the exit status of a node.
 
-use serde::Deserialize;
-
-use crate::{HISTORY_VERSION, HistoryError, newer};
-
 /// The first releases recorded an operation of this name where a client had nothing to do.
 pub const IDLE_OPERATION: &str = "wait";
-
-/// Rejects a history of a later version, according to its first line.
-pub(crate) fn check_version(text: &str) -> Result<(), HistoryError> {
-    #[derive(Deserialize)]
-    struct First {
-        version: u64,
-    }
-    let first = text.lines().next().and_then(|line| serde_json::from_str::<First>(line).ok());
-    match first.filter(|first| first.version > u64::from(HISTORY_VERSION)) {
-        None => Ok(()),
-        Some(First { version }) => {
-            Err(HistoryError::Line { line: 1, why: newer("history", version, HISTORY_VERSION) })
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {

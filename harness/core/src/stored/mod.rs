@@ -8,5 +8,4 @@ pub(crate) mod verdict;
 
 pub use campaign::campaign;
 pub use history::IDLE_OPERATION;
-pub(crate) use history::check_version;
 pub use plan::plan;

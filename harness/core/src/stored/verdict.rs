@@ -5,7 +5,7 @@
 //! has a message as one string, so its parts are also found here.
 
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -180,12 +180,25 @@ fn members(group: &impl Serialize) -> Map<String, Value> {
     }
 }
 
-/// Reads a field that an earlier release may have stored in another form.
-pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
-    from: D,
-) -> Result<T, D::Error> {
-    Ok(T::deserialize(Value::deserialize(from)?).unwrap_or_default())
+/// Serialises a type in its stored form. An attribute on the type would make its file depend on this one.
+macro_rules! stored_as {
+    ($type:ty, $stored:ty) => {
+        impl Serialize for $type {
+            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                <$stored>::from(self.clone()).serialize(to)
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $type {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                <$stored>::deserialize(from).map(Self::from)
+            }
+        }
+    };
 }
+
+stored_as!(Finding, StoredFinding);
+stored_as!(Anomaly, StoredAnomaly);
 
 impl From<StoredFinding> for Finding {
     fn from(StoredFinding { checker, verdict, summary, anomalies, mut measurements }: StoredFinding) -> Self {
