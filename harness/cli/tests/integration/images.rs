@@ -120,7 +120,7 @@ fn an_upgrade_replaces_the_image_and_keeps_the_files() {
         user.expect(&format!("{run} --out {target}/run --load \"{IDLE}\""), 0, &["upgrade 2 (2 proved)"]);
         let log = user.read(&format!("{target}/run/nodes/n1/stderr.log"));
         assert!(log.starts_with("starting version 1") && log.contains("starting version 2"), "{log}");
-        assert_eq!(user.read(&format!("{target}/run/plan.json")).matches("=sha256:").count(), 2);
+        assert_eq!(user.read(&format!("{target}/run/plan.json")).matches(r#"": "sha256:"#).count(), 2);
         assert_eq!(user.read(&format!("{target}/run/nodes/n1/layer/changes/starts")), "start\nstart\n");
         let first = user.read(&format!("{target}/run/nodes/n1/data/data/times"));
         let seconds: Vec<u64> = first.lines().map(|line| line.parse().unwrap()).collect();

@@ -67,7 +67,7 @@ fn a_faster_run_says_so_and_gives_no_verdict_about_time() {
     let system = folder(&[]);
     let run = "run lock --target memory --bug shared-lock --warmup 0s --for 4s --speed 2 --out fast";
     system.expect(run, 3, &["--speed 2", "time ran 2 times as fast", "run the plan again with --speed 1"]);
-    assert!(system.dir.read("fast/plan.json").contains(r#""speed": "2""#));
+    assert!(system.dir.read("fast/plan.json").contains(r#""speed": 2"#));
     system.expect("check fast", 3, &["no verdict about time"]);
     system.expect(
         "run --plan fast/plan.json --speed 1 --stop-at-violation --out normal",

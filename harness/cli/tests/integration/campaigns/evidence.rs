@@ -114,6 +114,8 @@ fn nothing_in_a_folder_leads_outside_it() {
         let what = "register --target memory --bug stale-read from seed 1";
         json!({"what": what, "seconds": 3_100, "found": found, "explored": {"schedule": "none"}}).to_string()
     };
+    // Only a search of this release is continued.
+    dir.call(&search.replace("1h", "0s")).exits(3);
     for run in ["../precious", dir.path("precious").to_str().unwrap(), "..", "", "1/../../precious"] {
         dir.write("s/search.json", state(run));
         for line in [search, "merge s"] {

@@ -70,7 +70,7 @@ fn a_plan_keeps_its_files_and_services() {
         );
         assert!(!user.expect(&script, 0, &[]).contains("has changed"), "{script}");
     }
-    user.expect("cd app/parts; ordeal test --without proxy --dry-run -- true", 0, &["\"compose-files\""]);
+    user.expect("cd app/parts; ordeal test --without proxy --dry-run -- true", 0, &["\"compose_files\""]);
     let fewer = "sed -i 's/{image: absent.*/{image: web:1}/' app/compose.yaml
         ordeal run --target app --load true --faults kill --dry-run >plan.json; ordeal run --plan plan.json --without proxy";
     user.expect(fewer, 2, &["would strike other services"]);
