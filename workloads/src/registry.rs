@@ -22,17 +22,20 @@ pub struct Entry {
     pub client: Option<fn(SocketAddr) -> Box<dyn Client>>,
     /// The operations of a standard object, for clients in any language; empty for a use case.
     pub calls: &'static [Call],
+    /// Whether each of these operations works on one of several objects, which its `key` numbers.
+    pub has_keys: bool,
 }
 
 /// The entry of a standard object, from its module.
 macro_rules! object {
-    ($module:ident, $workload:ident) => {
+    ($module:ident, $workload:ident, has_keys: $has_keys:literal) => {
         Entry {
             name: $module::NAME,
             about: $module::ABOUT,
             build: || Box::new($module::$workload),
             client: Some(|base| objects::client(base, $module::CALLS)),
             calls: $module::CALLS,
+            has_keys: $has_keys,
         }
     };
 }
@@ -46,26 +49,27 @@ macro_rules! use_case {
             build: || Box::new($module::$workload),
             client: Some($module::client),
             calls: &[],
+            has_keys: false,
         }
     };
 }
 
 /// All workloads.
 pub const WORKLOADS: &[Entry] = &[
-    object!(register, Register),
-    object!(set, Set),
-    object!(counter, Counters),
-    object!(queue, Queues),
-    object!(log, Logs),
-    object!(lock, Locks),
-    object!(bank, Accounts),
-    object!(append, Append),
-    object!(wr, WriteRead),
-    object!(ids, Ids),
-    object!(echo, Echo),
-    object!(watch, Watches),
-    object!(lease, Leases),
-    object!(jobs, Jobs),
+    object!(register, Register, has_keys: true),
+    object!(set, Set, has_keys: true),
+    object!(counter, Counters, has_keys: true),
+    object!(queue, Queues, has_keys: true),
+    object!(log, Logs, has_keys: true),
+    object!(lock, Locks, has_keys: true),
+    object!(bank, Accounts, has_keys: false),
+    object!(append, Append, has_keys: false),
+    object!(wr, WriteRead, has_keys: false),
+    object!(ids, Ids, has_keys: false),
+    object!(echo, Echo, has_keys: false),
+    object!(watch, Watches, has_keys: true),
+    object!(lease, Leases, has_keys: true),
+    object!(jobs, Jobs, has_keys: true),
     use_case!(patients, Patients),
     use_case!(claims, Claims),
     use_case!(iot, Iot),
@@ -77,27 +81,6 @@ pub const WORKLOADS: &[Entry] = &[
     use_case!(telecom, Telecom),
     use_case!(trades, Trades),
 ];
-
-/// The operations of the standard objects that are numbered by a key.
-const KEYED: &[&[Call]] = &[
-    register::CALLS,
-    set::CALLS,
-    counter::CALLS,
-    queue::CALLS,
-    log::CALLS,
-    lock::CALLS,
-    watch::CALLS,
-    lease::CALLS,
-    jobs::CALLS,
-];
-
-impl Call {
-    /// Whether this operation of a standard object works on one of several objects, which its `key` numbers.
-    pub fn has_key(&self) -> bool {
-        // Several objects have a `read`, so the name alone does not identify an operation.
-        KEYED.iter().copied().flatten().any(|call| call.f == self.f && call.about == self.about)
-    }
-}
 
 /// Finds a workload by name.
 pub fn find(name: &str) -> Option<&'static Entry> {

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
     Checker, Event, FaultCounts, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Reach,
-    Verdict, finding_names,
+    RunEvent, Verdict, finding_names,
 };
 use serde_json::Value;
 
@@ -238,10 +238,11 @@ impl Intake for InjectionTallies<'_> {
                     ran.push((version, event.time));
                 }
             }
-            None if event.f == "not-applicable" => {
-                let text = |field: &str| event.value[field].as_str().unwrap_or_default().to_owned();
-                let tally = self.tallies.entry(text("fault")).or_default();
-                tally.not_applicable = (tally.not_applicable.0 + 1, text("why"));
+            None => {
+                if let Some(RunEvent::NotApplicable { fault, why }) = RunEvent::of(event) {
+                    let tally = self.tallies.entry(fault).or_default();
+                    tally.not_applicable = (tally.not_applicable.0 + 1, why);
+                }
             }
             _ => {}
         }

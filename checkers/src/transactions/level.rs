@@ -157,22 +157,22 @@ impl Level {
 
     /// Whether an anomaly of this name cannot occur if the level holds.
     fn excludes(self, anomaly: &str) -> bool {
-        let (base, time) = match anomaly.strip_suffix("-process") {
-            Some(base) => (base, Time::Session),
-            None => match anomaly.strip_suffix("-realtime") {
-                Some(base) => (base, Time::Real),
-                None => (anomaly, Time::Any),
-            },
-        };
-        let (visibility, time) = match base {
+        let (visibility, time) = match anomaly {
             "G0" | "unwritten-read" | "duplicate-elements" | "out-of-order-appends" | "lost-append" => {
-                (Visibility::Uncommitted, time)
+                (Visibility::Uncommitted, Time::Any)
             }
-            "G1a" | "G1b" | "G1c" | "incompatible-order" => (Visibility::Committed, time),
-            "internal" | "fractured-read" => (Visibility::Atomic, time),
+            "G0-process" => (Visibility::Uncommitted, Time::Session),
+            "G0-realtime" => (Visibility::Uncommitted, Time::Real),
+            "G1a" | "G1b" | "G1c" | "incompatible-order" => (Visibility::Committed, Time::Any),
+            "G1c-process" => (Visibility::Committed, Time::Session),
+            "G1c-realtime" => (Visibility::Committed, Time::Real),
+            "internal" | "fractured-read" => (Visibility::Atomic, Time::Any),
             "causality-violation" => (Visibility::Causal, Time::Session),
-            "G-single" | "G-nonadjacent" => (Visibility::Snapshot, time),
-            "G2-item" => (Visibility::Serial, time),
+            "G-single" | "G-nonadjacent" => (Visibility::Snapshot, Time::Any),
+            "G-single-process" | "G-nonadjacent-process" => (Visibility::Snapshot, Time::Session),
+            "G-single-realtime" | "G-nonadjacent-realtime" => (Visibility::Snapshot, Time::Real),
+            "G2-item" => (Visibility::Serial, Time::Any),
+            "G2-item-process" => (Visibility::Serial, Time::Session),
             // Finding it may have required real time.
             _ => (Visibility::Serial, Time::Real),
         };

@@ -39,6 +39,7 @@ pub use bank::Bank;
 pub use level::Level;
 pub use list_append::ListAppend;
 pub use long_fork::LongFork;
+pub use rules::is_phenomenon;
 pub use rw_register::RwRegister;
 pub use sessions::Sessions;
 pub(crate) use steps::{is_list_of_steps, scope_of};

@@ -111,6 +111,12 @@ const ISOLATION: &[Rule] = &[
     SOME_ORDER,
 ];
 
+/// Whether this is the name of one of Adya's phenomena, such as `G1a` or `G-single-realtime`.
+pub fn is_phenomenon(anomaly: &str) -> bool {
+    let rules = [COMMITTED, SNAPSHOT, SERIAL, SESSION_ORDER, REAL_TIME];
+    matches!(anomaly, "G0" | "G1c") || rules.iter().any(|rule| rule.anomalies.contains(&anomaly))
+}
+
 /// The rules of a checker of isolation levels.
 pub(super) const fn of_levels(checker: &'static str) -> CheckerRules {
     let (_, optional) = ISOLATION.split_at(1);

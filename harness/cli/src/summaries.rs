@@ -77,6 +77,10 @@ pub(crate) fn write(summaries: &Summaries, judged: &Judged<'_>, expect: Expect) 
 pub(crate) fn write_error(command: &Command, error: &anyhow::Error) {
     let Some(summaries) = command.summaries() else { return };
     let details: String = ordeal_os::secrets::mask(&format!("{error:#}")).chars().take(ERROR_CHARS).collect();
+    if let Some(file) = &summaries.error_file {
+        // Without it, the campaign quotes the output.
+        let _ = std::fs::write(file, &*ordeal_report::plain(&details));
+    }
     let page = format!("## No verdict\n\n{}", code_block(&details));
     let summary = details.lines().next().unwrap_or_default().to_owned();
     let case = Case { name: "a verdict is reached".to_owned(), verdict: Verdict::Unknown, summary, details };

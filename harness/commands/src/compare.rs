@@ -12,7 +12,7 @@ use ordeal_engine::error::{Context, Error, Result, unusable, usage};
 use ordeal_engine::event::{Event, Events};
 use ordeal_engine::exit::Conclusion;
 use ordeal_engine::files::index;
-use ordeal_engine::files::outcome::log;
+use ordeal_engine::files::outcome::{discard_output, log};
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::run_backend::{Run, RunCommand};
 use ordeal_engine::pool::stage::{Ended, Job, Stage};
@@ -123,7 +123,7 @@ impl Stage for InTurn<'_> {
             let output = std::fs::read_to_string(log(out)).unwrap_or_default();
             return usage(format!("{name} could not be run:\n{}", output.trim_end()));
         }
-        let _ = std::fs::remove_file(log(out));
+        discard_output(out);
         Ok(())
     }
 }

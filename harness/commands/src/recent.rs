@@ -79,7 +79,7 @@ impl Stored {
             return None;
         }
         let readme = folder::read(&self.dir, "README.md").ok()??;
-        readme.lines().find(|line| !line.starts_with("```")).map(str::to_owned)
+        ordeal_core::stored::shrink_summary(&readme).map(str::to_owned)
     }
 
     pub fn summary(&self) -> Summary {

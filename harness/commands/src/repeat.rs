@@ -14,7 +14,7 @@ use ordeal_engine::campaign::{Campaign, Options};
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::exit::Conclusion;
-use ordeal_engine::files::outcome::log;
+use ordeal_engine::files::outcome::discard_output;
 use ordeal_engine::files::source::Source;
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::backend::{Backend, JobResult};
@@ -125,7 +125,7 @@ impl Stage for Repeat<'_> {
             results.rules.add(rule_results_of(&run.judgement));
             faults = run.fault_kinds();
         }
-        let _ = std::fs::remove_file(log(job.out));
+        discard_output(job.out);
         let place = number.to_string().into();
         let entry = Entry { number, outcome, is_flaky: false, faults, place, line: results.entries.len() };
         results.entries.insert(number, entry.clone());

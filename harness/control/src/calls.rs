@@ -262,13 +262,13 @@ fn check_form(workload: &dyn Workload, op: &Op) -> Result<(), String> {
             op.f
         ));
     }
-    let calls = ordeal_workloads::find(name).map_or(&[][..], |entry| entry.calls);
-    let Some(call) = calls.iter().find(|call| call.f == op.f) else { return Ok(()) };
+    let Some(entry) = ordeal_workloads::find(name) else { return Ok(()) };
+    let Some(call) = entry.calls.iter().find(|call| call.f == op.f) else { return Ok(()) };
     let example: Value = serde_json::from_str(call.value).unwrap_or_default();
     // A lock may have no token to release, and an echo returns anything.
     let is_any = example.is_string() || (call.f == "release" && op.value.is_null());
     let has_type = is_any || std::mem::discriminant(&example) == std::mem::discriminant(&op.value);
-    match (call.has_key(), &op.key) {
+    match (entry.has_keys, &op.key) {
         (true, Some(Key::Int(_))) | (false, None) if has_type => Ok(()),
         (true, Some(Key::Int(_))) | (false, None) => {
             Err(format!("`{}` takes a value like {example}, not {}", op.f, op.value))

@@ -147,6 +147,10 @@ pub struct RunFacts {
     pub load_status: Option<String>,
     /// When that command ran.
     pub load_times: Option<CommandTimes>,
+    /// A digest of the operations that a user's model has checked.
+    pub operations_digest: Option<String>,
+    /// The finding of that model, which is kept while the history has other operations.
+    pub saved: Option<Finding>,
 }
 
 /// How often a kind of fault was injected.

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Effects, Event, EventKind, InjectionId, Process, names};
+use crate::{Effects, Event, EventKind, ExitReason, InjectionId, Process, names};
 
 /// A phase of a run. It lasts until the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -98,7 +98,7 @@ pub enum HarnessEvent {
         /// The node.
         node: String,
         /// The exit status, if it is recorded.
-        status: Option<String>,
+        status: Option<ExitReason>,
     },
     /// A node's process ended unexpectedly.
     NodeExited(NodeExit),
@@ -156,15 +156,22 @@ impl FaultReport {
 pub struct NodeExit {
     /// The node.
     pub node: String,
-    /// The exit status or signal, as the operating system describes it.
+    /// The exit status, if it is recorded.
     #[serde(default)]
-    pub status: Option<String>,
+    pub status: Option<ExitReason>,
     /// The last lines of its log.
     #[serde(default)]
     pub log: Vec<String>,
     /// Whether the disk that holds the run directory, and with it the node's data, was full.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disk_full: bool,
+}
+
+impl NodeExit {
+    /// Its exit code, if that is known.
+    pub fn code(&self) -> Option<i32> {
+        self.status.as_ref()?.code()
+    }
 }
 
 /// A sample of a node's clock offset.
@@ -218,7 +225,8 @@ impl HarnessEvent {
                 HarnessEvent::NodeStarted { node: text("node")?, version: text("version") }
             }
             (EventKind::Info, "node-stopped") => {
-                HarnessEvent::NodeStopped { node: text("node")?, status: text("status") }
+                let status = ExitReason::deserialize(&value["status"]).ok();
+                HarnessEvent::NodeStopped { node: text("node")?, status }
             }
             (EventKind::Info, "node-exited") => HarnessEvent::NodeExited(NodeExit::deserialize(value).ok()?),
             (EventKind::Info, "node-not-ready") => {
@@ -307,11 +315,8 @@ mod tests {
             seen: json!([{"node": "n1"}]),
             ..FaultReport::default()
         };
-        let exit = NodeExit {
-            node: "n2".to_owned(),
-            status: Some("exit status: 1".to_owned()),
-            ..NodeExit::default()
-        };
+        let exit =
+            NodeExit { node: "n2".to_owned(), status: Some(ExitReason::Code(1)), ..NodeExit::default() };
         let offset = ClockOffset { node: "n3".to_owned(), offset_us: -5, ..ClockOffset::default() };
         let [fault, event, node] = ["kill", "a write was acknowledged", "n2"].map(str::to_owned);
         let mut events = vec![
@@ -322,7 +327,7 @@ mod tests {
             HarnessEvent::Healed(FaultReport { error: Some("no".to_owned()), proved: false, ..report }),
             HarnessEvent::NodeStarted { node: "n1".to_owned(), version: None },
             HarnessEvent::NodeStarted { node: "n1".to_owned(), version: Some("3.5".to_owned()) },
-            HarnessEvent::NodeStopped { node: "n1".to_owned(), status: Some("exit status: 137".to_owned()) },
+            HarnessEvent::NodeStopped { node: "n1".to_owned(), status: Some(ExitReason::KILLED) },
             HarnessEvent::NodeExited(exit),
             HarnessEvent::NodeNotReady { node: "n1".to_owned(), after_ms: Some(7) },
             HarnessEvent::ClockOffset(offset),

@@ -11,6 +11,8 @@ pub struct Message {
     pub(crate) headline: Range<usize>,
     /// Where the headline has the name of the anomaly.
     pub name_place: NamePlace,
+    /// Whether the headline quotes a request with its response.
+    pub quotes_response: bool,
 }
 
 /// Where a headline has the name of its anomaly, so that reports do not repeat it.
@@ -30,7 +32,7 @@ impl Message {
     pub fn new(sentence: impl Into<String>) -> Self {
         let text = sentence.into();
         let headline = 0..text.lines().next().unwrap_or_default().trim_end_matches('.').len();
-        Message { text, headline, name_place: NamePlace::Absent }
+        Message { text, headline, ..Message::default() }
     }
 
     /// Begins the text, but not the headline, with the key, if there is one.

@@ -108,6 +108,18 @@ pub enum RunEvent {
         /// Why the disk does not see these calls.
         why: String,
     },
+    /// A fault has left out a part of its effect.
+    LeftOut {
+        /// That part, with the reason.
+        what: String,
+    },
+    /// An optional fault has found nothing to act on.
+    NotApplicable {
+        /// Its kind.
+        fault: String,
+        /// What was missing.
+        why: String,
+    },
     /// The runner stopped repeating the final reads.
     Settled {
         /// The time from the first round to the end of the last.

@@ -56,11 +56,11 @@ pub enum Restart {
 }
 
 impl Restart {
-    /// Whether a node is restarted after an exit with this status, as a history has it.
-    pub fn covers(self, status: &str) -> bool {
+    /// Whether a node is restarted after an exit with this code, which may be unknown.
+    pub fn covers(self, code: Option<i32>) -> bool {
         match self {
             Restart::Never => false,
-            Restart::OnFailure => status != "exit status: 0",
+            Restart::OnFailure => code != Some(0),
             Restart::Always => true,
         }
     }

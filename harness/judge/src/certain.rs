@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_checkers::transactions::is_phenomenon;
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{Anomaly, CheckTime, Phase, Plan};
 use ordeal_os::threads;
@@ -23,10 +24,8 @@ const PAUSE: Duration = Duration::from_secs(3);
 const PAUSE_FACTOR: u32 = 4;
 /// The interval at which the progress is read.
 const STEP: Duration = Duration::from_millis(100);
-/// How the names of the anomalies begin that rule out every order of some operations. Later operations only add
-/// constraints.
-const IRREVOCABLE: &[&str] =
-    &["nonlinearizable", "incompatible-order", "G0", "G1", "G2", "G-single", "G-nonadjacent"];
+/// Like Adya's phenomena, these anomalies rule out every order of some operations. Later operations only add constraints.
+const IRREVOCABLE: &[&str] = &["nonlinearizable", "incompatible-order"];
 
 /// Interrupts a run that waits after its load, although it has one of the `wanted` anomalies for good, or any if none is
 /// named. Must be called in the runtime of the run, before that starts.
@@ -119,7 +118,8 @@ pub(crate) fn is_irrevocable(plan: &Plan, anomaly: &Anomaly) -> bool {
     } else {
         own_anomalies(plan)
     };
-    own.contains(&&*anomaly.name) || IRREVOCABLE.iter().any(|start| anomaly.name.starts_with(start))
+    let name = &*anomaly.name;
+    own.contains(&name) || IRREVOCABLE.contains(&name) || is_phenomenon(name)
 }
 
 /// The anomalies of a use case's own checkers. These judge what a node still lacks only in the final reads, so what they

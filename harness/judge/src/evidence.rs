@@ -24,6 +24,7 @@ pub fn request(workload: &str, invoke: &Event, output: Option<&Value>) -> Option
     Some(Request {
         operation: exchange.operation,
         line: format!("{} {}", exchange.method, exchange.url),
+        is_get: exchange.method == "GET",
         body: exchange.body,
         response: exchange.response,
     })

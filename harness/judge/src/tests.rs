@@ -132,7 +132,7 @@ fn assertion(demand: Demand, result: Option<bool>) -> Event {
 }
 
 fn exit(at_s: u64, disk_full: bool) -> Event {
-    let status = Some("exit status: 1".to_owned());
+    let status = Some(ordeal_core::ExitReason::Code(1));
     HarnessEvent::NodeExited(NodeExit { node: "n1".to_owned(), status, log: Vec::new(), disk_full })
         .at(at_s * S)
 }

@@ -13,7 +13,7 @@ use crate::{Judged, driver, format, held_rules, outages, pairs, remarks, sentenc
 /// The verdict without the findings and proofs of [`text`](crate::text()), and with the same last line.
 pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
     let mut brief = Brief { out: String::new(), judged, length, style, is_folded: false };
-    let mut list = RuleList::of(judged);
+    let mut list = RuleList::of(judged).referring_to_headline(judged.judgement, "see below");
     let may_fold = length == Length::Short && !list.rules.iter().any(ListedRule::is_broken);
     brief.is_folded = may_fold && held_rules::fold(&mut list, judged.judgement);
     // Writing to a string cannot fail.
@@ -242,6 +242,20 @@ VALID";
         let flags = "--known 'crash: no db' --known 'never-completed: `POST /`'\n";
         for part in ["n1 ended", "\n      `POST /` is never completed", "1 of 2 calls", flags] {
             assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
+        }
+    }
+
+    #[test]
+    fn the_reason_for_an_undecided_rule_stands_once() {
+        let undecided = |name, why| Finding::new(name, Verdict::Unknown, why);
+        let findings = vec![undecided("lock", "it may be lost"), undecided("log", "no reads")];
+        let judgement = Judgement::of(findings.clone());
+        let history = history(&[]);
+        for text in [shown(findings), crate::markdown(&Judged::of_file(&history, &judgement))] {
+            for part in ["it may be lost", "lock: it may be lost", "Not tested: see ", "Not tested: no reads"]
+            {
+                assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use crate::{Judged, Operations, anomalies, axis, format, rule_html, sentence};
 /// The list and its examples.
 pub(crate) fn section(judged: &Judged<'_>, operations: &Operations, scene: &Scene<'_>) -> Markup {
     let simplest = with_simplest_anomalies(judged);
-    let list = RuleList::with(judged, &simplest);
+    let list = RuleList::with(judged, &simplest).referring_to_headline(judged.judgement, "see above");
     let page = Page { judged, operations, scene, anchors: axis::anomalies(judged).collect() };
     let body = |nth: usize, rule: &ListedRule| page.violations(rule, &simplest[nth].1);
     let entry = |nth: usize, rule: &ListedRule| {

@@ -261,7 +261,7 @@ fn exchange(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], term
     let key = anomaly.key.as_ref().map(ToString::to_string);
     ids.extend(key.as_deref());
     // The ids in a quoted response are all its ids. Others would pick an element in place of one that is missing.
-    if !anomaly.message.headline().contains('→') && ids_in(text).is_empty() {
+    if !anomaly.message.quotes_response && ids_in(text).is_empty() {
         ids.extend(ids_in(anomaly.message.headline()));
     }
     ids.retain(|id| Some(*id) != own_key.as_deref());

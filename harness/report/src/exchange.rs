@@ -44,7 +44,7 @@ impl Exchange {
             (None, Some(key)) => (format!("key {key}: {}", op.f()), op.input(), op.output()),
             (None, None) => (op.f().to_owned(), op.input(), op.output()),
         };
-        let is_read = input.is_null() && request.map_or(op.f() != "delete", |it| it.line.starts_with("GET "));
+        let is_read = input.is_null() && request.map_or(op.f() != "delete", |it| it.is_get);
         let node = op.node().unwrap_or_default();
         let error = op.complete.and_then(|end| end.error.as_deref());
         let with_error =
@@ -174,7 +174,13 @@ mod tests {
 
     fn text(body: Value, response: Value, focus: Focus<'_>, room: usize) -> String {
         let history = history(&[(1, 0, "invoke", "submit"), (2, 0, "ok", "submit")]);
-        let request = Request { operation: "submit", line: "POST /trades/t1".to_owned(), body, response };
+        let request = Request {
+            operation: "submit",
+            line: "POST /trades/t1".to_owned(),
+            is_get: false,
+            body,
+            response,
+        };
         Exchange::of(&history.operations().unwrap()[0], Some(&request), focus, None).text(room)
     }
 

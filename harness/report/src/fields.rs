@@ -14,12 +14,16 @@ const RECORD_FIELDS_MAX: usize = 12;
 /// ones.
 pub fn abridged(value: &Value, focus: Option<&str>, chars: usize) -> String {
     let fits = |text: &String| text.chars().count() <= chars;
-    let text = written(value, focus, 1);
+    let mut text = written(value, focus, 1);
     if fits(&text) {
-        let is_cut = text.contains('…');
-        let longer =
-            MORE_ELEMENTS.into_iter().filter(|_| is_cut).map(|elements| written(value, focus, elements));
-        return longer.take_while(fits).last().unwrap_or(text);
+        for elements in MORE_ELEMENTS {
+            let longer = written(value, focus, elements);
+            if longer == text || !fits(&longer) {
+                break;
+            }
+            text = longer;
+        }
+        return text;
     }
     let quoted = focus.and_then(|focus| text.find(&format!("\"{focus}\"")).or_else(|| text.find(focus)));
     let before = quoted.map_or(0, |at| text[..at].chars().count());

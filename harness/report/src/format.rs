@@ -151,10 +151,22 @@ pub(crate) fn shorten(value: &Value) -> String {
 
 /// The run in the words of the command line.
 pub(crate) fn command(plan: &Plan) -> String {
-    if let (URL_TARGET, Some(url)) = (&*plan.target, plan.options.get(URL_TARGET)) {
-        return format!("{} on {url}", plan.workload);
+    match url(plan) {
+        Some(url) => format!("{} on {url}", plan.workload),
+        None => format!("{} on {}{}", plan.workload, plan.target, options(plan)),
     }
-    let mut text = format!("{} on {}", plan.workload, plan.target);
+}
+
+fn url(plan: &Plan) -> Option<&String> {
+    if plan.target == URL_TARGET { plan.options.get(URL_TARGET) } else { None }
+}
+
+/// What follows the target on a command line, each with a space before it.
+pub(crate) fn options(plan: &Plan) -> String {
+    let mut text = String::new();
+    if url(plan).is_some() {
+        return text;
+    }
     if let Some(bug) = &plan.bug {
         let _ = write!(text, " --bug {bug}");
     }

@@ -47,8 +47,6 @@ pub struct IndexRow {
 impl IndexRow {
     /// The row of a run. `began` is as in [`Listed`]. It has no place yet.
     pub fn of(plan: &Plan, judgement: Option<&Judgement>, began: String, has_logs: bool) -> IndexRow {
-        let command = format::command(plan);
-        let options = command.strip_prefix(&format!("{} on {}", plan.workload, plan.target));
         let run = Listed {
             place: String::new(),
             began,
@@ -60,7 +58,7 @@ impl IndexRow {
             found: judgement.and_then(sentence::headline).unwrap_or_default(),
             has_logs,
         };
-        IndexRow { run, options: options.unwrap_or_default().to_owned(), faults: plan.all_fault_kinds() }
+        IndexRow { run, options: format::options(plan), faults: plan.all_fault_kinds() }
     }
 
     /// What was run: `patients on quorum-reads-writes --bug w-1; kill, pause`.

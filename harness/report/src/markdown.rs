@@ -38,7 +38,7 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     {
         writeln!(out, "{}\n", code(&why))?;
     }
-    out.push_str(&rule_markdown(&RuleList::of(judged)));
+    out.push_str(&rule_markdown(&RuleList::of(judged).referring_to_headline(judged.judgement, "see above")));
     for remark in remarks::all(judged).iter().take(ENTRIES) {
         writeln!(out, "\n{}", prose(remark))?;
     }

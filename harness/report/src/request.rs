@@ -19,6 +19,8 @@ pub struct Request {
     pub operation: &'static str,
     /// Method and URL.
     pub line: String,
+    /// Whether its method is `GET`.
+    pub is_get: bool,
     /// Null if there is none.
     pub body: Value,
     /// Null if there is none.
@@ -82,7 +84,13 @@ mod tests {
     fn a_list_is_cut_around_the_element_that_the_message_names() {
         let log = Value::from_iter((0..500).map(|n| json!({ "machine": "m1", "request": format!("r{n}") })));
         let response = json!({ "node": "n1", "log": log });
-        let request = Request { operation: "log", line: "GET /log".to_owned(), body: Value::Null, response };
+        let request = Request {
+            operation: "log",
+            line: "GET /log".to_owned(),
+            is_get: true,
+            body: Value::Null,
+            response,
+        };
         let anomaly = named("wrong", "key m1: n1 answered `log` at 3.0 s with a wrong request r250.");
         let wording = request.wording_in(&anomaly, &history(&[(0, 0, "ok", "log")]).events[0]);
         assert!(wording.body.contains("\"r250\""), "{wording:?}");

@@ -58,7 +58,7 @@ impl Row {
             None if translated.is_none() && op.output() == Some(&Value::Null) => "null".to_owned(),
             None => body_text(output, None),
         };
-        let hidden = keys.iter().filter(|key| response.contains('…') && !shows(&response, key));
+        let hidden = keys.iter().filter(|key| !shows(&response, key));
         let around = hidden.map(|key| (key.clone(), body_text(output, Some(key))));
         let around = around.filter(|(key, text)| shows(text, key)).collect();
         let own = BTreeSet::from_iter([op.invoke].into_iter().chain(op.complete).flat_map(keys_of));

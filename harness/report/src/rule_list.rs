@@ -63,6 +63,19 @@ impl RuleList {
             rules: rules.iter().map(listed).collect(),
         }
     }
+
+    /// Puts a reference in place of the reason why the run is undecided, which the headline has.
+    pub(crate) fn referring_to_headline(mut self, judgement: &Judgement, reference: &str) -> Self {
+        let decisive = sentence::decisive(judgement).filter(|it| it.verdict != Verdict::Invalid);
+        for rule in &mut self.rules {
+            if let RuleOutcome::NotTested { reason } = &mut rule.result.outcome
+                && decisive.is_some_and(|it| it.anomalies.is_empty() && it.summary == *reason)
+            {
+                reference.clone_into(reason);
+            }
+        }
+        self
+    }
 }
 
 /// The sentences of those rules that were not tested, grouped by their reason.

@@ -47,7 +47,8 @@ fn write_all(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::R
     writeln!(out)?;
     write_overview(out, judged, style)?;
     let rules = with_simplest_anomalies(judged);
-    writeln!(out, "{}", rule_text(&RuleList::with(judged, &rules), Length::WithoutExamples, style))?;
+    let list = RuleList::with(judged, &rules).referring_to_headline(judged.judgement, "see below");
+    writeln!(out, "{}", rule_text(&list, Length::WithoutExamples, style))?;
     let examples = Vec::from_iter(rules.into_iter().flat_map(|(_, anomalies)| anomalies.into_iter().take(1)));
     for finding in sentence::by_importance(judged.judgement) {
         write_finding(out, judged, finding, &examples, style)?;

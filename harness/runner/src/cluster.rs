@@ -32,8 +32,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    ClusterSpec, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeNames, NodeSpec, Target,
-    Topology, names,
+    ClusterSpec, ExitReason, HarnessEvent, Home, Launch, LaunchChange, Mount, NodeExit, NodeNames, NodeSpec,
+    Target, Topology, names,
 };
 use ordeal_os::mutex::lock;
 use ordeal_os::{assertions, logs, pids, signals};
@@ -42,7 +42,7 @@ use tokio::sync::watch;
 
 pub(crate) use self::handle::Handle;
 use self::host_names::{HostNames, Resolving};
-use self::node::{Exit, Node, StartedContainer, State};
+use self::node::{Node, StartedContainer, State};
 pub(crate) use self::ready::OnExit;
 use self::seeds::Seeds;
 pub(crate) use self::shared_state::SharedState;
@@ -303,19 +303,24 @@ impl LocalCluster {
     async fn ended(&self, index: usize, status: std::io::Result<ExitStatus>) -> bool {
         let node = &self.spec.nodes[index];
         let is_success = status.as_ref().is_ok_and(ExitStatus::success);
-        let status = status.map_or_else(|e| e.to_string(), |status| status.to_string());
+        let status = match status {
+            Ok(status) => {
+                status.code().map_or_else(|| ExitReason::Other(status.to_string()), ExitReason::Code)
+            }
+            Err(error) => ExitReason::Other(error.to_string()),
+        };
         let planted = home::remove_planted_links(&self.dir.node(&node.id));
         let is_job = is_success && planted.is_none() && self.end_job(index);
         let (expected, restart_due) = {
             let mut state = self.state(index);
             state.planted = planted;
-            state.last_exit = Some(Exit { status: status.clone(), is_success });
-            state.restart_due = !state.death_expected && (is_job || self.is_supervised(index, &status));
+            state.last_exit = Some(status.clone());
+            state.restart_due = !state.death_expected && (is_job || self.is_supervised(index, status.code()));
             state.death_expected |= state.exit_tolerated && !state.restart_due;
             state.crashes += u64::from(!state.death_expected && !state.restart_due);
             (is_job || state.death_expected || state.exit_tolerated, state.restart_due)
         };
-        tracing::info!(node = node.id, status, expected, "ended");
+        tracing::info!(node = node.id, status = status.to_string(), expected, "ended");
         crate::logs::note_lengths(&self.dir, &node.id, self.journal.now());
         // The end of a node kills all its processes.
         assertions::note_kill(&self.dir.node(&node.id), assertions::NODE);

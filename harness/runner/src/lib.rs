@@ -61,5 +61,5 @@ pub use progress::{Checked, Progress, Totals};
 pub use recorder::{Journal, Recorder, RecorderError};
 pub use run::{run_load, run_on};
 pub use rundir::RunDir;
-pub use sandbox::remedy::APPARMOR_COMMAND;
+pub use sandbox::remedy::needs_apparmor_profile;
 pub use sandbox::variables::ListEntry;

@@ -159,7 +159,7 @@ fn unexpected_exits(history: &Path) -> Result<Vec<String>, RunError> {
         _ => None,
     };
     let told = |exit: NodeExit| {
-        let status = exit.status.unwrap_or_default();
+        let status = exit.status.map(|status| status.to_string()).unwrap_or_default();
         format!("{} exited unexpectedly: {status}; last log lines: {}", exit.node, exit.log.join(" | "))
     };
     Ok(history.events.iter().filter_map(exit).map(told).collect())

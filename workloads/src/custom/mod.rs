@@ -126,7 +126,8 @@ impl Custom {
     pub fn entry(&self) -> &'static Entry {
         let calls: Vec<Call> = self.functions.iter().map(|(f, fields)| Call::any(f, !fields.read)).collect();
         let build = || Box::new(Custom::default()) as _;
-        Box::leak(Box::new(Entry { name: NAME, about: ABOUT, build, client: None, calls: calls.leak() }))
+        let calls = calls.leak();
+        Box::leak(Box::new(Entry { name: NAME, about: ABOUT, build, client: None, calls, has_keys: false }))
     }
 
     /// The pairs of writes that the load races, as indices of functions. A generator stays in charge of its load.

@@ -4,19 +4,13 @@
 use ordeal_core::{
     Checker, EarlyAnomaly, Event, Finding, History, Intake, Limits, Operation, Remark, Rng, Verdict,
 };
-use serde::Deserialize;
 use serde_json::json;
 
 use crate::checking::fixed_finding::Fixed;
 
-/// The measurement with the digest.
-const DIGEST: &str = "operations_digest";
-/// The measurement that keeps a saved finding while the history differs.
-const SAVED: &str = "saved";
-
 /// Whether a saved finding of the model is, or keeps, a decision.
 pub fn is_decided(finding: &Finding) -> bool {
-    matches!(finding.verdict, Verdict::Valid | Verdict::Invalid) || finding.measurements.contains_key(SAVED)
+    matches!(finding.verdict, Verdict::Valid | Verdict::Invalid) || finding.run.saved.is_some()
 }
 
 /// A checker whose finding is completed with the digest of the operations.
@@ -28,24 +22,31 @@ pub(super) struct Digested {
 impl Digested {
     /// Adds the digest to the finding of a model.
     pub(super) fn model(checker: Box<dyn Checker>) -> Self {
-        Digested { checker, conclude: |finding, digest| finding.with(DIGEST, digest) }
+        Digested { checker, conclude: note_digest }
     }
 
     /// Returns a saved finding, if it is about these operations.
     pub(super) fn saved(finding: &Finding) -> Self {
-        let kept = finding.measurements.get(SAVED).and_then(|kept| Finding::deserialize(kept).ok());
-        Digested { checker: Box::new(Fixed(kept.unwrap_or_else(|| finding.clone()))), conclude: compare }
+        let kept = finding.run.saved.as_ref().unwrap_or(finding);
+        Digested { checker: Box::new(Fixed(kept.clone())), conclude: compare }
     }
 }
 
+fn note_digest(mut finding: Finding, digest: &str) -> Finding {
+    finding.run.operations_digest = Some(digest.to_owned());
+    finding
+}
+
 fn compare(saved: Finding, digest: &str) -> Finding {
-    match saved.measurements.get(DIGEST) {
+    match &saved.run.operations_digest {
         _ if !is_decided(&saved) => saved,
-        Some(then) if *then == digest => saved,
+        Some(then) if then == digest => saved,
         Some(_) => {
             let why =
                 "the history has changed since the model checked it; add `--model PROGRAM` to `ordeal check`";
-            Finding::new(&*saved.checker, Verdict::Unknown, why).with(SAVED, json!(saved))
+            let mut finding = Finding::new(&*saved.checker, Verdict::Unknown, why);
+            finding.run.saved = Some(saved);
+            finding
         }
         None => saved.with_remarks(
             Remark::LeftOut,

@@ -222,7 +222,7 @@ fn an_operation_has_a_key_if_the_load_gives_it_one() {
     for entry in objects() {
         for event in record(&plan(entry.name), None, 100).events {
             if let Some(call) = entry.calls.iter().find(|call| call.f == event.f) {
-                assert_eq!(call.has_key(), event.key.is_some(), "{} {}", entry.name, call.f);
+                assert_eq!(entry.has_keys, event.key.is_some(), "{} {}", entry.name, call.f);
             }
         }
     }

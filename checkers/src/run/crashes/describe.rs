@@ -33,8 +33,7 @@ impl LogCause {
     /// The line that best tells the cause of this exit.
     pub fn line(&self, exit: &NodeExit) -> Option<&str> {
         // SIGILL, SIGBUS, SIGFPE and SIGSEGV come without last words.
-        let status = exit.status.as_deref().unwrap_or_default();
-        let is_sudden = ["132", "135", "136", "139"].iter().any(|code| status.ends_with(code));
+        let is_sudden = matches!(exit.code(), Some(132 | 135 | 136 | 139));
         self.exception.as_deref().or(if is_sudden { None } else { self.last_line.as_deref() })
     }
 }
@@ -149,7 +148,7 @@ impl Stops {
     pub(super) fn crash(&self, exit: &NodeExit, event: &Event, cause: &LogCause) -> Anomaly {
         let name = &name_with_role(&self.topology, &exit.node);
         let all = NodeNames::of(&self.topology);
-        let status = exit.status.as_deref().unwrap_or("status unknown");
+        let status = exit.status.as_ref().map_or("status unknown".to_owned(), ToString::to_string);
         let mut sentence = format!("{name} ended by itself{} ({status})", at_time(event.time));
         let mut rest = Vec::new();
         let mut details = event.value.clone();
@@ -204,11 +203,11 @@ impl Stops {
         let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
         if let Some(change) = self.last_change(&exit.node, event.time) {
             crash.alternatives.push(format!("Before that, {}; {}.", change.in_words(name), change.remedy()));
-        } else if role.is_some_and(|role| role.restart.covers(status)) && !is_fatal_signal(status) {
+        } else if role.is_some_and(|role| role.restart.covers(exit.code())) && !is_fatal_signal(exit.code()) {
             crash
                 .alternatives
                 .push("`restart` does not excuse an error before any fault or burst.".to_owned());
-        } else if let Some(policy) = restart_policy(status) {
+        } else if let Some(policy) = restart_policy(exit.code()) {
             crash.alternatives.push(format!(
                 "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."
             ));
@@ -217,20 +216,20 @@ impl Stops {
     }
 }
 
-/// The value of `restart` that excuses an exit with this status; `None` if none does.
-pub fn restart_policy(status: &str) -> Option<&'static str> {
-    if is_fatal_signal(status) {
+/// The value of `restart` that excuses an exit with this code; `None` if none does.
+pub fn restart_policy(code: Option<i32>) -> Option<&'static str> {
+    if is_fatal_signal(code) {
         None
-    } else if Restart::OnFailure.covers(status) {
+    } else if Restart::OnFailure.covers(code) {
         Some("on-failure")
     } else {
         Some("always")
     }
 }
 
-/// Whether this is the status after SIGILL, SIGABRT, SIGBUS, SIGFPE or SIGSEGV.
-pub(super) fn is_fatal_signal(status: &str) -> bool {
-    ["132", "134", "135", "136", "139"].iter().any(|code| status.ends_with(code))
+/// Whether this is the exit code after SIGILL, SIGABRT, SIGBUS, SIGFPE or SIGSEGV.
+pub(super) fn is_fatal_signal(code: Option<i32>) -> bool {
+    matches!(code, Some(132 | 134 | 135 | 136 | 139))
 }
 
 /// The last line, or the exception that it explains if it is only a link.

@@ -283,6 +283,9 @@ pub(crate) struct Summaries {
     /// Append the verdict, as Markdown, e.g. to `$GITHUB_STEP_SUMMARY`
     #[arg(long, value_name = "FILE")]
     pub(crate) markdown: Option<PathBuf>,
+    /// Where a campaign expects the error that ends the command
+    #[arg(long, hide = true, value_name = "FILE")]
+    pub(crate) error_file: Option<PathBuf>,
 }
 
 /// Which runs end without final reads.

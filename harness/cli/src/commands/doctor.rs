@@ -8,7 +8,7 @@ use ordeal_engine::Exit;
 use ordeal_images::{Cache, check_engines};
 use ordeal_planner::{first_launch, this_program};
 use ordeal_report::Grid;
-use ordeal_runner::APPARMOR_COMMAND;
+use ordeal_runner::needs_apparmor_profile;
 use ordeal_trial::MECHANISMS;
 
 use self::trials::Answer;
@@ -20,8 +20,7 @@ pub(crate) fn main() -> anyhow::Result<Exit> {
     let answers = trials::try_all()?;
     // Without the sandbox, no real processes can be tested.
     let exit = if matches!(answers[0], Answer::Yes(_)) { Exit::Valid } else { Exit::Harness };
-    let needs_profile =
-        answers.iter().any(|it| matches!(it, Answer::No(why) if why.contains(APPARMOR_COMMAND)));
+    let needs_profile = answers.iter().any(|it| matches!(it, Answer::No(_))) && needs_apparmor_profile();
     let mut rows = Vec::from_iter(MECHANISMS.iter().map(|mechanism| mechanism.name).zip(answers));
     rows.push(("syncs", check_syncs()));
     rows.push(("engines", check_image_tools().map_or_else(Answer::No, Answer::Yes)));

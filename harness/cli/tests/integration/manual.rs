@@ -21,7 +21,7 @@ fn the_client_protocol_has_every_operation_of_every_object() {
     let mut table = String::from("| object | operation | answer | |\n|---|---|---|---|\n");
     for entry in ordeal_workloads::WORKLOADS {
         for call in entry.calls {
-            let key = if call.has_key() { r#","key":3"# } else { "" };
+            let key = if entry.has_keys { r#","key":3"# } else { "" };
             let value = |value: &str| match value {
                 "null" => String::new(),
                 value => format!(r#","value":{value}"#),

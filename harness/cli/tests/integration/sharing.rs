@@ -83,6 +83,30 @@ fn owner() -> User {
     User::with(&["busybox-1"], &files)
 }
 
+/// A history keeps the values of operations, so a command that judges it again meets the secret again.
+#[test]
+#[ignore = "long"]
+fn the_verdict_of_shrink_masks_secrets_like_that_of_a_run() {
+    need_sandbox();
+    let manifest = r#"
+        name = "leak"
+        workload = "echo"
+        nodes = 1
+        program = "sleep"
+        args = ["1000"]
+        ready = { command = ["true"] }
+        env = { PASSWORD = "dummy-literal" }
+        client = ["sed", "-u", 's/.*/{"type":"ok","value":"dummy-literal"}/']"#;
+    let folder = Folder::with(&[("target.toml", manifest)]);
+    folder.call("run --target . --faults none --for 1s --rate 5 --out run").exits(1);
+    folder.call("shrink run --jobs 2 --out small").exits(0);
+    for run in ["run", "small"] {
+        assert!(folder.read(&format!("{run}/history.jsonl")).contains("dummy-literal"));
+        let verdict = folder.read(&format!("{run}/verdict.json"));
+        assert!(verdict.contains("*************") && !verdict.contains("dummy-"), "{verdict}");
+    }
+}
+
 #[test]
 #[ignore = "long"]
 fn a_failing_run_can_be_archived_and_has_no_secret() {

@@ -150,10 +150,11 @@ impl Course<'_> {
     /// Adds the advice for the exit of a node, and reports the exit if that is new.
     fn report_exit(&self, step: &str, node: usize, known: &mut Vec<Advice>) {
         let cluster = self.rehearsal.cluster;
-        let (_, status) = cluster.exits(node);
+        let (_, exit) = cluster.exits(node);
+        let status = exit.as_ref().map(ToString::to_string).unwrap_or_default();
         let topology = cluster.topology();
         let role = if topology.roles().len() > 1 { topology.role_of(node) } else { None };
-        let advice = match restart_policy(&status) {
+        let advice = match restart_policy(exit.and_then(|exit| exit.code())) {
             Some(policy) => Advice::Restart { role: role.map(|role| role.name.clone()), policy },
             None => Advice::DoesNotStart,
         };

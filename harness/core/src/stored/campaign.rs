@@ -18,6 +18,11 @@ pub const RULES_UNRECORDED: &str = "An earlier release made these runs, and did 
 pub const TESTED_UNRECORDED: &str =
     "Some runs are of an earlier version of ordeal, which did not record what it tested.";
 
+/// The sentence about the result of `shrink`, which is only stored at the top of its `README.md`.
+pub fn shrink_summary(readme: &str) -> Option<&str> {
+    readme.lines().find(|line| !line.starts_with("```"))
+}
+
 /// Migrates the contents of the file with this name.
 pub fn campaign(name: &str, file: &mut Value) {
     if !file.is_object() {

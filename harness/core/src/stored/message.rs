@@ -15,7 +15,10 @@ impl Anomaly {
 pub(super) fn read(anomaly: &Anomaly, text: String, headline: Option<&str>) -> Message {
     let stated = headline.and_then(|headline| text.find(headline).map(|at| at..at + headline.len()));
     let headline = stated.unwrap_or_else(|| first_sentence(anomaly, &text));
-    Message { name_place: name_place(anomaly, &text[headline.clone()]), text, headline }
+    let words = &text[headline.clone()];
+    Message {
+        name_place: name_place(anomaly, words), quotes_response: words.contains(" → "), text, headline
+    }
 }
 
 /// The headline, if a reader would take another one.

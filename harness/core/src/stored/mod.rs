@@ -7,6 +7,6 @@ mod message;
 mod plan;
 pub(crate) mod verdict;
 
-pub use campaign::{RULES_UNRECORDED, TESTED_UNRECORDED, campaign};
+pub use campaign::{RULES_UNRECORDED, TESTED_UNRECORDED, campaign, shrink_summary};
 pub use history::IDLE_OPERATION;
 pub use plan::plan;

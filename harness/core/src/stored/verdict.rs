@@ -140,6 +140,8 @@ stored_fields!(RunFacts, read_facts, write_facts, {
     session_test: "test",
     load_status: "status",
     load_times: "times",
+    operations_digest: "operations_digest",
+    saved: "saved",
 }, groups: []);
 
 const REMARKS: [(Remark, &str); 13] = [

@@ -225,12 +225,17 @@ impl Starts {
     }
 }
 
-/// Why a run has no verdict: the last message of Ordeal in its output, else the last line.
+/// Why a run has no verdict: the first line of its error, or else the last line of its output.
 pub fn why_not_run(out: &Path) -> String {
-    let log = tail::of_file(&log(out), OUTPUT_BYTES).unwrap_or_default();
-    let own = log.lines().rev().find_map(|line| line.strip_prefix("ordeal: "));
-    let last = own.or_else(|| log.lines().rev().find(|line| !line.trim().is_empty()));
-    last.unwrap_or("it printed nothing").to_owned()
+    let [error, log] =
+        [error_file(out), log(out)].map(|file| tail::of_file(&file, OUTPUT_BYTES).unwrap_or_default());
+    let why = error.lines().next().or_else(|| log.lines().rfind(|line| !line.trim().is_empty()));
+    why.unwrap_or("it printed nothing").to_owned()
+}
+
+/// The file in which a run leaves the error that has ended it.
+pub(crate) fn error_file(out: &Path) -> PathBuf {
+    beside(out, ".error")
 }
 
 /// The file with the output of a run.
@@ -264,15 +269,32 @@ pub fn beside(path: &Path, suffix: &str) -> PathBuf {
 
 /// Deletes the files of a run. Failures only cost disk space.
 pub fn discard(out: &Path) {
-    let parent = out.parent().unwrap_or(out);
-    for path in [out, &log(out)] {
-        let _ = beneath::remove(parent, path);
+    let _ = beneath::remove(out.parent().unwrap_or(out), out);
+    discard_output(out);
+}
+
+/// Deletes only its output and its error.
+pub fn discard_output(out: &Path) {
+    for file in [log(out), error_file(out)] {
+        let _ = beneath::remove(out.parent().unwrap_or(out), &file);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_error_of_a_run_counts_before_its_output() {
+        let folder = tempfile::tempdir().unwrap();
+        let out = folder.path().join("7");
+        std::fs::write(log(&out), "ordeal: a note\nKilled\n\n").unwrap();
+        assert_eq!(why_not_run(&out), "Killed");
+        std::fs::write(error_file(&out), "n1 has exited\n    its last line").unwrap();
+        assert_eq!(why_not_run(&out), "n1 has exited");
+        discard(&out);
+        assert_eq!(why_not_run(&out), "it printed nothing");
+    }
 
     #[test]
     fn the_colours_of_a_fatal_line_are_no_part_of_it() {

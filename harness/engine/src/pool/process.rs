@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use super::machine_problem::MachineProblem;
 use crate::error::{Context, Error, Result};
 use crate::event::{Event, Events};
-use crate::files::outcome::{RunOutcome, beside, discard, log, remove_inputs};
+use crate::files::outcome::{RunOutcome, beside, discard, error_file, log, remove_inputs};
 use crate::pool::backend::Backend;
 use crate::pool::stage::Directive;
 use crate::run::{deadline, signals};
@@ -136,6 +136,8 @@ fn spawn(program: &Path, arguments: Vec<OsString>, out: &Path, saved_dir: Option
     }
     command
         .args(arguments)
+        .arg("--error-file")
+        .arg(error_file(out))
         .arg("--out")
         .arg(out)
         .stdin(Stdio::null())

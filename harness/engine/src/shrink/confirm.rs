@@ -7,7 +7,7 @@ use ordeal_core::{Confirmation, Plan, Recurrence, Share, Threshold};
 use ordeal_judge::SkipFinalReads;
 
 use crate::error::Result;
-use crate::files::outcome::{beside, discard, log};
+use crate::files::outcome::{beside, discard, discard_output};
 use crate::pool::Engine;
 use crate::pool::run_backend::Run;
 use crate::pool::stage::{Completion, Ended, Job, Stage};
@@ -82,7 +82,7 @@ impl Stage for NormalRuns<'_> {
             self.confirmation.add_pass();
         }
         if has_failed && self.failing_run.is_none() {
-            let _ = std::fs::remove_file(log(out));
+            discard_output(out);
             self.failing_run = Some(out.to_owned());
         } else {
             discard(out);

@@ -14,7 +14,7 @@ use crate::campaign::groups::Groups;
 use crate::error::{Context, Result};
 use crate::event::Event;
 use crate::files::folder;
-use crate::files::outcome::{RunOutcome, discard, log, why_not_run};
+use crate::files::outcome::{RunOutcome, discard, discard_output, why_not_run};
 use crate::pool::Engine;
 use crate::pool::run_backend::{Run, failures};
 use crate::pool::stage::{Directive, Ended, Job, Stage};
@@ -253,7 +253,7 @@ impl Stage for Trials {
         let key = if self.complete_trial == Some(trial.number) { complete } else { tried };
         match outcome {
             Outcome::Failed(_) if !self.failing.contains_key(&key) => {
-                let _ = std::fs::remove_file(log(out));
+                discard_output(out);
                 self.failing.insert(key, out.to_owned());
             }
             _ => discard(out),

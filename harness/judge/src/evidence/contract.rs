@@ -5,7 +5,6 @@ use std::path::Path;
 
 use ordeal_core::{Anomaly, CitedCall, Event, EventKind, History, Judgement, Key, NoOrder, Operation};
 use ordeal_report::{Terms, abridged};
-use serde_json::Value;
 
 use super::divergence;
 use super::quotations::{CHARS, Quotations, caption};
@@ -26,7 +25,7 @@ pub(super) fn restate(judgement: &mut Judgement, history: &History, path: &Path,
         if let Some(no_order) = &mut anomaly.no_order {
             Calls { history, path, terms }.restate(no_order, &mut quotations);
         }
-        anomaly.message.rewrite(|part| quotations.replace(part));
+        quotations.restate(&mut anomaly.message);
         restate_states(anomaly, history, terms);
         divergence::restate(anomaly, &operations, terms);
         if !wordings.is_empty() {
@@ -111,9 +110,9 @@ fn restate_states(anomaly: &mut Anomaly, history: &History, terms: Terms<'_>) {
 
 /// The state of a register is the input of a write. If that is a tuple, it gets the fields of its request.
 fn as_request(state: &str, key: Option<&Key>, history: &History, terms: Terms<'_>) -> Option<String> {
-    let tuple = state[..=state.rfind(']')?].parse().ok().filter(Value::is_array)?;
-    let rest = state.strip_prefix(&tuple.to_string())?;
-    let mut invocations = history.events.iter().filter(|event| event.kind == EventKind::Invoke);
-    let write = invocations.find(|event| event.key.as_ref() == key && event.value == tuple)?;
+    let invocations = history.events.iter().filter(|event| event.kind == EventKind::Invoke);
+    let mut writes = invocations.filter(|event| event.key.as_ref() == key && event.value.is_array());
+    let (write, rest) =
+        writes.find_map(|write| Some((write, state.strip_prefix(&write.value.to_string())?)))?;
     Some(abridged(&terms(write, None)?.body, None, CHARS) + rest)
 }

@@ -1,7 +1,7 @@
 //! Replaces the operations that a message quotes in backticks by their requests.
 
 use ordeal_checkers::format::Asked;
-use ordeal_core::Operation;
+use ordeal_core::{Message, Operation};
 use ordeal_report::{Request, abridged};
 use serde_json::Value;
 
@@ -51,22 +51,31 @@ impl Quotations {
         }
     }
 
-    pub(super) fn replace(&self, message: &str) -> String {
+    pub(super) fn restate(&self, message: &mut Message) {
+        message.quotes_response |= self.replace(message.headline()).1;
+        message.rewrite(|part| self.replace(part).0);
+    }
+
+    /// The new text, and whether it quotes a response.
+    fn replace(&self, message: &str) -> (String, bool) {
         let mut parts = Vec::from_iter(message.split('`').map(str::to_owned));
+        let mut quotes_response = false;
         for at in (1..parts.len().saturating_sub(1)).step_by(2) {
-            if let Some(new) = self.described(&parts[at], &parts[at + 1]).or_else(|| self.renamed(&parts[at]))
-            {
+            if let Some(request) = self.described(&parts[at], &parts[at + 1]) {
+                quotes_response |= has_content(&news(&request));
+                parts[at] = caption(&request);
+            } else if let Some(new) = self.renamed(&parts[at]) {
                 parts[at] = new;
             }
         }
         for prose in parts.iter_mut().step_by(2) {
             self.tuples.iter().for_each(|(tuple, fields)| *prose = prose.replace(tuple, fields));
         }
-        parts.join("`")
+        (parts.join("`"), quotes_response)
     }
 
     /// If the text fits several operations, the result has only the fields in which they agree.
-    fn described(&self, text: &str, after: &str) -> Option<String> {
+    fn described(&self, text: &str, after: &str) -> Option<Request> {
         let fits = |it: &&Quotation| {
             it.text == text || text.strip_suffix('…').is_some_and(|start| it.text.starts_with(start))
         };
@@ -80,7 +89,7 @@ impl Quotations {
             keep_common(&mut common.body, &other.request.body);
             keep_common(&mut common.response, &other.request.response);
         }
-        candidates.iter().all(|it| it.request.operation == common.operation).then(|| caption(&common))
+        candidates.iter().all(|it| it.request.operation == common.operation).then_some(common)
     }
 
     fn renamed(&self, text: &str) -> Option<String> {
@@ -97,15 +106,24 @@ fn keep_common(body: &mut Value, other: &Value) {
     }
 }
 
-/// `goal {away: 0, home: 1} → {sequence: 1}`, without what the response only repeats.
-pub(super) fn caption(request: &Request) -> String {
+fn has_content(body: &Value) -> bool {
+    !body.is_null() && body.as_object().is_none_or(|fields| !fields.is_empty())
+}
+
+/// The response without what it only repeats.
+fn news(request: &Request) -> Value {
     let mut response = request.response.clone();
     if let Some(fields) = response.as_object_mut() {
         fields.retain(|name, value| request.body.get(name) != Some(value));
     }
+    response
+}
+
+/// `goal {away: 0, home: 1} → {sequence: 1}`.
+pub(super) fn caption(request: &Request) -> String {
     let mut text = request.operation.to_owned();
-    for (separator, body) in [(" ", &request.body), (" → ", &response)] {
-        if !body.is_null() && body.as_object().is_none_or(|fields| !fields.is_empty()) {
+    for (separator, body) in [(" ", &request.body), (" → ", &news(request))] {
+        if has_content(body) {
             text.extend([separator, &abridged(body, None, CHARS)]);
         }
     }

@@ -14,7 +14,8 @@ fn terms(invoke: &Event, output: Option<&Value>) -> Option<Request> {
         |pair: &Value| pair.get(1).map_or(Value::Null, |away| json!({ "home": pair[0], "away": away }));
     let (operation, method) = if invoke.f == "read" { ("standing", "GET") } else { ("goal", "PUT") };
     let line = format!("{method} /matches/{}", invoke.key.as_ref()?);
-    Some(Request { operation, line, body: named(&invoke.value), response: output.map_or(Value::Null, named) })
+    let response = output.map_or(Value::Null, named);
+    Some(Request { operation, line, is_get: method == "GET", body: named(&invoke.value), response })
 }
 
 /// Operations in the final phase, a second apart, each on a node of its own.
@@ -69,8 +70,13 @@ fn a_quotation_never_gets_the_fields_of_another_operation() {
     for op in history.operations().unwrap() {
         quotations.add("a home goal".to_owned(), &op, terms(op.invoke, None).unwrap());
     }
-    assert_eq!(
-        quotations.replace("`a home goal` at 2.000 s, `a home…`, `other` and `"),
-        "`goal {away: 0, home: 2}` at 2.000 s, `goal {away: 0}`, `other` and `"
-    );
+    let mut message = ordeal_core::Message::new("`a home goal` at 2.000 s, `a home…`, `other` and `");
+    quotations.restate(&mut message);
+    assert_eq!(message, "`goal {away: 0, home: 2}` at 2.000 s, `goal {away: 0}`, `other` and `");
+    assert!(!message.quotes_response);
+    let op = history.operations().unwrap()[0];
+    quotations.add("a read".to_owned(), &op, terms(op.invoke, Some(&json!([3, 0]))).unwrap());
+    let mut message = ordeal_core::Message::new("`a read` was late");
+    quotations.restate(&mut message);
+    assert!(message.quotes_response, "{message}");
 }

@@ -25,13 +25,18 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     let attempts: Vec<&FaultReport> = in_order.iter().map(|attempt| &attempt.report).collect();
     let proved: BTreeSet<&str> = attempts.iter().filter(|it| it.proved).map(|it| &*it.fault).collect();
     tally.left_out.extend(skipped_faults(plan));
-    let left_out = events.iter().filter(|event| event.f == "left-out");
-    let left_out: BTreeSet<&str> = left_out.filter_map(|event| event.value["what"].as_str()).collect();
-    tally.left_out.extend(left_out.into_iter().map(str::to_owned));
-    let inapplicable = events.iter().filter(|event| event.f == "not-applicable");
-    let inapplicable = inapplicable.filter_map(|it| it.value["fault"].as_str().zip(it.value["why"].as_str()));
-    let inapplicable: BTreeMap<&str, &str> =
-        inapplicable.filter(|(kind, _)| !proved.contains(kind)).collect();
+    let mut left_out = BTreeSet::new();
+    let mut inapplicable = BTreeMap::new();
+    for event in events.iter().filter_map(RunEvent::of) {
+        match event {
+            RunEvent::LeftOut { what } => _ = left_out.insert(what),
+            RunEvent::NotApplicable { fault, why } if !proved.contains(&*fault) => {
+                inapplicable.insert(fault, why);
+            }
+            _ => {}
+        }
+    }
+    tally.left_out.extend(left_out);
     tally.left_out.extend(inapplicable.iter().map(|(kind, why)| format!("{kind} ({why})")));
     // A paced schedule has more steps than it needs.
     let skipped =

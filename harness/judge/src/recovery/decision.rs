@@ -1,7 +1,7 @@
 //! Decides whether a symptom is a violation, or why it is in doubt. `words` says the result.
 
 use ordeal_core::{
-    Damage, Effect, ErrorKind, Event, HarnessEvent, Plan, RunEvent, Timeline, Topology, names,
+    Damage, Effect, ErrorKind, Event, ExitReason, HarnessEvent, Plan, RunEvent, Timeline, Topology, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -150,9 +150,9 @@ impl Healed<'_> {
     fn check_exits(&self, symptom: &Symptom) -> Result<(), Reason> {
         for event in self.events.iter().filter(|it| it.time >= self.healed_ns && it.index <= symptom.index) {
             let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { continue };
-            let status = exit.status.as_deref().unwrap_or_default();
             let role = names::index(&exit.node).and_then(|node| self.topology.role_of(node));
-            if status.ends_with("137") || !role.is_some_and(|role| role.restart.covers(status)) {
+            let is_restarted = role.is_some_and(|role| role.restart.covers(exit.code()));
+            if exit.status == Some(ExitReason::KILLED) || !is_restarted {
                 return Err(Reason::Exited { node: exit.node });
             }
         }

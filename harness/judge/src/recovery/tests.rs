@@ -228,8 +228,8 @@ fn only_faults_that_the_system_claims_to_survive_count() {
 
 #[test]
 fn a_node_that_ends_with_an_exception_whenever_it_is_started_is_unusable() {
-    let exit = |code: u8| {
-        let status = Some(format!("exit status: {code}"));
+    let exit = |code: i32| {
+        let status = Some(ordeal_core::ExitReason::Code(code));
         HarnessEvent::NodeExited(NodeExit { node: "n3".to_owned(), status, ..NodeExit::default() })
     };
     let again = Run::new().with(11, &started("n3")).prints(12, STACK);

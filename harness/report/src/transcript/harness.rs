@@ -126,6 +126,8 @@ impl Harness {
                 let names = Vec::from_iter(several.iter().map(|node| self.name(node)));
                 format!("{} are still primaries", names.join(" and "))
             }
+            RunEvent::LeftOut { what } => format!("left out: {what}"),
+            RunEvent::NotApplicable { fault, why } => format!("{fault} does not apply: {why}"),
             RunEvent::Stalled { for_ms } => format!("Ordeal itself did not run for {for_ms} ms"),
             RunEvent::FinalWrite { operation, error, .. } => {
                 format!("the final write, {operation}, failed: {}", error?)

@@ -43,7 +43,7 @@ fn collect_records<'v>(value: &'v Value, key: &str, records: &mut Vec<&'v Map<St
 /// `None` unless the operation is a `GET`, or, without a contract, has no argument.
 pub(super) fn read(op: &Operation<'_>, request: Option<&Request>) -> Option<Read> {
     let (request, output) = match request {
-        Some(request) if request.line.starts_with("GET ") => (request.line.clone(), Some(&request.response)),
+        Some(request) if request.is_get => (request.line.clone(), Some(&request.response)),
         None if op.input().is_null() => (json!([op.f(), op.key()]).to_string(), op.output()),
         _ => return None,
     };

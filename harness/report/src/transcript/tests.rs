@@ -63,6 +63,7 @@ impl Run {
             let request = self.key.map(|_| Request {
                 operation: "copies",
                 line: "GET /copies".to_owned(),
+                is_get: true,
                 body: Value::Null,
                 response: event.value.clone(),
             });
@@ -144,8 +145,11 @@ fn faults_are_in_words_and_far_ones_are_counted() {
     run.read(3_300, 1, json!(1));
     run.push(RunEvent::Primaries { nodes: vec!["n3".to_owned()] }.at(3_400 * MS));
     run.push(RunEvent::Delayed { by_ms: 1 }.at(3_500 * MS));
-    let exit =
-        NodeExit { node: "n1".to_owned(), status: Some("signal: 6".to_owned()), ..NodeExit::default() };
+    let exit = NodeExit {
+        node: "n1".to_owned(),
+        status: Some(ordeal_core::ExitReason::Other("signal: 6".to_owned())),
+        ..NodeExit::default()
+    };
     run.push(HarnessEvent::NodeExited(exit).at(9_000 * MS));
     assert_eq!(
         run.shown(),

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::Container;
+use ordeal_core::{Container, ExitReason};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -31,7 +31,7 @@ pub(super) struct State {
     /// Whether a fault has denied it a resource. A full disk in its log may then be that fault, not the machine.
     pub(super) was_starved: bool,
     /// How its process ended the last time.
-    pub(super) last_exit: Option<Exit>,
+    pub(super) last_exit: Option<ExitReason>,
     /// Whether it was making progress when a start was given up.
     pub(super) was_slow_to_start: bool,
     /// How often it has ended by itself and stayed down.
@@ -55,13 +55,6 @@ pub(super) struct StartedContainer {
     pub(super) container: Container,
     pub(super) version: Option<String>,
     pub(super) at: Instant,
-}
-
-#[derive(Clone)]
-pub(super) struct Exit {
-    /// As a history has it.
-    pub(super) status: String,
-    pub(super) is_success: bool,
 }
 
 /// What a node has turned out to be during its first start.

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Container, TimeLimit};
+use ordeal_core::{Container, ExitReason, TimeLimit};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -44,11 +44,11 @@ impl LocalCluster {
         let exit = self.state(node).last_exit.clone().filter(|_| self.init_pid(node).is_none());
         let name = self.name(node);
         let ended = match &exit {
-            Some(exit) => format!("{name} exited ({})", exit.status),
+            Some(exit) => format!("{name} exited ({exit})"),
             None => format!("{name} is running"),
         };
         let in_image = self.state(node).container.is_some();
-        let foreground = match exit.is_some_and(|exit| exit.is_success) {
+        let foreground = match exit.is_some_and(|exit| exit.code() == Some(0)) {
             true if self.service(node).is_some() => "",
             true if in_image => {
                 "; a node's program must run in the foreground, or as a job with `once = true`"
@@ -90,7 +90,7 @@ impl LocalCluster {
         let exit = self.state(node).last_exit.clone();
         if let Some(exit) = exit {
             let log = last_output(&self.dir.node(&self.spec.nodes[node].id)).join("\n");
-            return Some(remedy::for_exit(&container, exit.is_success, &log));
+            return Some(remedy::for_exit(&container, exit.code() == Some(0), &log));
         }
         let checked = tokio::time::timeout(EXPLAIN_TIMEOUT, self.container_is_ready(node)).await;
         Some(remedy::for_unready(&container, checked.ok().and_then(Result::err).as_ref()))
@@ -132,13 +132,13 @@ impl LocalCluster {
     /// How a node that is down has ended.
     pub(crate) fn exit_status(&self, node: usize) -> Option<String> {
         let exit = self.state(node).last_exit.clone()?;
-        self.stays_down(node).then_some(exit.status)
+        self.stays_down(node).then(|| exit.to_string())
     }
 
     /// How often a node has ended by itself, and how it ended the last time, also if it runs again.
-    pub(crate) fn exits(&self, node: usize) -> (u64, String) {
+    pub(crate) fn exits(&self, node: usize) -> (u64, Option<ExitReason>) {
         let state = self.state(node);
-        (state.crashes, state.last_exit.as_ref().map(|exit| exit.status.clone()).unwrap_or_default())
+        (state.crashes, state.last_exit.clone())
     }
 
     /// Describes the addresses on which a running node listens.
@@ -165,9 +165,11 @@ impl LocalCluster {
         nodes: Vec<usize>,
         limit: TimeLimit,
     ) -> Result<(), RunError> {
+        let begun = Instant::now();
         let deadline = self.deadline(limit);
         let unready =
             self.wait_ready(nodes, &deadline, OnExit::GiveUp, &self.interrupt, &self.progress).await;
+        self.shared.start_ms.fetch_max(begun.elapsed().as_millis() as u64, Ordering::Relaxed);
         let Some(why) = self.explain_unready(&unready).await else { return Ok(()) };
         match deadline.progressing(Awaited::Programs(&unready)).into_iter().next() {
             Some((node, sign)) if self.exited().is_empty() && !*self.interrupt.borrow() => {

@@ -14,9 +14,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 impl LocalCluster {
-    /// Whether a node that exits by itself with this status is restarted.
-    pub(super) fn is_supervised(&self, node: usize, status: &str) -> bool {
-        self.topology.role_of(node).is_some_and(|role| role.restart.covers(status))
+    /// Whether a node that exits by itself with this code is restarted.
+    pub(super) fn is_supervised(&self, node: usize, code: Option<i32>) -> bool {
+        self.topology.role_of(node).is_some_and(|role| role.restart.covers(code))
     }
 
     /// Restarts a node after a pause, unless a fault or the end of the run has stopped it meanwhile.

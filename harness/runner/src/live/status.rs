@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_core::Cluster;
+use ordeal_core::{Cluster, ExitReason};
 
 use super::LiveCluster;
 use crate::advance::Deadline;
@@ -72,7 +72,7 @@ impl LiveCluster {
     }
 
     /// How often a node has ended by itself, and how it ended the last time, also if it runs again.
-    pub fn exits(&self, node: usize) -> (u64, String) {
+    pub fn exits(&self, node: usize) -> (u64, Option<ExitReason>) {
         self.driver.as_ref().map(|driver| driver.cluster.0.exits(node)).unwrap_or_default()
     }
 

@@ -5,7 +5,7 @@
 use nix::errno::Errno;
 
 /// The command that loads the program's AppArmor profile.
-pub const APPARMOR_COMMAND: &str = "ordeal doctor --apparmor | sudo apparmor_parser --replace";
+const APPARMOR_COMMAND: &str = "ordeal doctor --apparmor | sudo apparmor_parser --replace";
 
 const DOCKER_RUN: &str = include_str!("../../../package/docker-run");
 const SECCOMP: &str = "--security-opt seccomp=unconfined";
@@ -26,11 +26,17 @@ pub(super) enum SetupCall {
 
 /// The most likely remedy on this machine.
 pub(super) fn remedy(step: SetupCall, errno: Errno) -> String {
-    let read = |file: &str| {
-        let bytes = std::fs::read(format!("/proc/{file}")).unwrap_or_default();
-        String::from_utf8_lossy(&bytes).trim().to_owned()
-    };
-    Refusal { step, errno, is_root: nix::unistd::geteuid().is_root(), read: &read }.remedy()
+    Refusal::here(step, errno).remedy()
+}
+
+/// Whether this process gets user namespaces only with an AppArmor profile.
+pub fn needs_apparmor_profile() -> bool {
+    Refusal::here(SetupCall::CreateNamespaces, Errno::EPERM).needs_profile()
+}
+
+fn read_proc(file: &str) -> String {
+    let bytes = std::fs::read(format!("/proc/{file}")).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).trim().to_owned()
 }
 
 /// The remedy if root cannot give a file to a node's user.
@@ -54,6 +60,10 @@ struct Refusal<'a> {
 }
 
 impl Refusal<'_> {
+    fn here(step: SetupCall, errno: Errno) -> Self {
+        Refusal { step, errno, is_root: nix::unistd::geteuid().is_root(), read: &read_proc }
+    }
+
     fn remedy(&self) -> String {
         match (self.step, self.errno) {
             (_, Errno::EPERM | Errno::EACCES | Errno::ENOSYS) => self.for_denial(),

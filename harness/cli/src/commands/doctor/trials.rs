@@ -20,6 +20,7 @@ use ordeal_trial::{MECHANISMS, Mechanism};
 use tokio::sync::Semaphore;
 
 use crate::events::events;
+use crate::exit::print_data;
 
 /// A trial that takes longer shows nothing. It usually takes a fraction of a second.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -82,8 +83,9 @@ async fn try_one(
         return Ok(Answer::Unknown(why));
     };
     let output = output.context("cannot start a trial")?;
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    let lines = Vec::from_iter(stderr.lines().map(|line| line.trim().trim_start_matches("ordeal: ")));
+    // A panic, for example, leaves no error.
+    let why = String::from_utf8_lossy(if output.stdout.is_empty() { &output.stderr } else { &output.stdout });
+    let lines = Vec::from_iter(why.lines().map(str::trim));
     Ok(match output.status.success() {
         true => Answer::Yes(mechanism.ability.to_owned()),
         false if lines.is_empty() => no(&format!("the trial ended with {}", output.status)),
@@ -97,8 +99,12 @@ fn trial_command(name: &str, dir: &Path) -> tokio::process::Command {
     command
 }
 
-/// `ordeal __try MECHANISM DIR`: the process of one trial.
+/// `ordeal __try MECHANISM DIR`: the process of one trial. Its standard output has only its error.
 pub(crate) fn trial(name: &str, dir: &Path) -> anyhow::Result<Exit> {
+    try_here(name, dir).inspect_err(|error| print_data(&format!("{error:#}\n")))
+}
+
+fn try_here(name: &str, dir: &Path) -> anyhow::Result<Exit> {
     let mechanism = MECHANISMS.iter().find(|it| it.name == name).context("there is no such mechanism")?;
     set_pdeathsig(Signal::SIGKILL)?;
     // A node of another user must reach its folder.
