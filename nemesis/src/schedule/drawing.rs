@@ -11,6 +11,8 @@
 //!   short, all periods are shortened in proportion, and each has a fault.
 //! - Kinds that exclude one another never share a period; others can overlap, and mostly begin at different times.
 //! - A fault that stops most nodes would hide the others of its period, so it is brief and begins during one of them.
+//! - Any fault may take the primary away. So one that only disturbs the primary begins with its period, and in a paced
+//!   schedule when writes succeed.
 //! - No variant (such as the number of killed nodes, the shape of a partition, or the order of magnitude of a delay) is
 //!   repeated while another one can be drawn.
 //! - In a paced schedule, the first period and every eighth after it is a failover: see [`super::pacing`]. It is first
@@ -23,7 +25,6 @@ use std::iter::repeat_n;
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{Effect, FaultStep, Rng, Topology};
-use serde_json::Value;
 
 use super::pacing::{Failovers, Pace, wait_for_writes};
 use super::spared::crash_every_role;
@@ -123,11 +124,11 @@ pub(super) fn draw(
             let step = fresh(kinds[index], &mut had[index], || {
                 asked[index].step(&mut whom[index], setting, topology)
             })?;
-            faults.push((stops_most(kinds[index], &step.args, setting.nodes), index, step));
+            faults.push((Turn::of(kinds[index], &step, setting.nodes), index, step));
         }
-        sort_by_key(&mut faults, |(hides, ..)| *hides);
-        for (position, (hides, index, step)) in faults.into_iter().enumerate() {
-            let (delay_ms, for_ms) = place(rng, position, length_ms, hides);
+        sort_by_key(&mut faults, |(turn, ..)| *turn);
+        for (position, (turn, index, step)) in faults.into_iter().enumerate() {
+            let (delay_ms, for_ms) = place(rng, position, length_ms, turn);
             let mut step = FaultStep { at_ms: begin_ms + delay_ms, for_ms, ..step };
             if let Some(failovers) = failovers.as_ref().filter(|_| period.is_failover) {
                 failovers.aim(&mut step, &asked[index], waits, setting.nodes)?;
@@ -135,7 +136,7 @@ pub(super) fn draw(
                 kills.push(steps.len());
             }
             if pace != Pace::Fixed && position == 0 {
-                wait_for_writes(&mut step, steps.is_empty(), waits);
+                wait_for_writes(&mut step, steps.is_empty() || turn == Turn::NeedsPrimary, waits);
             }
             steps.push(step);
         }
@@ -164,10 +165,25 @@ fn with_failovers(periods: Vec<Period>, failovers: &Failovers) -> Vec<Period> {
     all
 }
 
-/// Whether an injection stops a majority of the nodes.
-fn stops_most(kind: &Kind, args: &Value, nodes: usize) -> bool {
-    let stops = kind.has(Effect::Suspended) || kind.is(Feature::Crash);
-    stops && Selection::of(args).is_ok_and(|selection| selection.known(nodes).len() > nodes / 2)
+/// The order in which the faults of a period begin, so that none hides another.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    /// It disturbs the primary, but does not force a failover.
+    NeedsPrimary,
+    Any,
+    /// It stops a majority of the nodes.
+    StopsMost,
+}
+
+impl Turn {
+    fn of(kind: &Kind, step: &FaultStep, nodes: usize) -> Turn {
+        let stops = kind.has(Effect::Suspended) || kind.is(Feature::Crash);
+        match Registry::BUILT_IN.subject(step) {
+            Some(selection) if stops && selection.known(nodes).len() > nodes / 2 => Turn::StopsMost,
+            Some(Selection::Primary) if !stops && !kind.is(Feature::FailsOver) => Turn::NeedsPrimary,
+            _ => Turn::Any,
+        }
+    }
 }
 
 /// Draws steps until the variant of one is new. If that fails too often, all variants can be used again.
@@ -259,13 +275,13 @@ fn subset(rng: &mut Rng, decks: &mut [Deck], left: usize) -> Vec<usize> {
 
 /// When a fault begins within its period, and how long it lasts. The first fills the period; others are mostly shorter,
 /// and brief if they would hide the first.
-fn place(rng: &mut Rng, position: usize, length_ms: u64, hides: bool) -> (u64, u64) {
-    if position == 0 {
+fn place(rng: &mut Rng, position: usize, length_ms: u64, turn: Turn) -> (u64, u64) {
+    if position == 0 || turn == Turn::NeedsPrimary {
         return (0, length_ms.max(1));
     }
     let delay_ms = rng.between(0, length_ms / 2);
     let rest_ms = (length_ms - delay_ms).max(1);
-    let (least_ms, most_ms) = if hides { BRIEF_MS } else { (rest_ms.div_ceil(2), rest_ms) };
+    let (least_ms, most_ms) = if turn == Turn::StopsMost { BRIEF_MS } else { (rest_ms.div_ceil(2), rest_ms) };
     (delay_ms, rng.between(least_ms, most_ms).min(rest_ms))
 }
 

@@ -88,10 +88,10 @@ impl Failovers {
     }
 }
 
-/// Makes most of the steps that begin a period wait for successful writes, and the first in any case. One on a minority
+/// Makes most of the steps that begin a period wait for successful writes, and some in any case. One on a minority
 /// also waits for the nodes, because it could otherwise only take those that are still away.
-pub(super) fn wait_for_writes(step: &mut FaultStep, is_first: bool, rng: &mut Rng) {
-    if (rng.chance(WAITS) || is_first) && step.marks.after.is_none() {
+pub(super) fn wait_for_writes(step: &mut FaultStep, must_wait: bool, rng: &mut Rng) {
+    if (rng.chance(WAITS) || must_wait) && step.marks.after.is_none() {
         let is_on_minority = !step.marks.minority.is_empty();
         step.marks.after = Some(if is_on_minority { Condition::Ready } else { Condition::Writes });
     }

@@ -175,6 +175,21 @@ fn stopping_most_nodes_hides_a_partition_only_briefly() {
 }
 
 #[test]
+fn no_fault_takes_the_primary_away_before_a_delay_has_found_it() {
+    let mut aimed = 0;
+    for seed in 0..100 {
+        let steps = with("kill, pause, partition, delay", 20_000, seed);
+        for delay in
+            steps.iter().filter(|it| it.fault == "delay" && it.args["links"].get("primary").is_some())
+        {
+            aimed += 1;
+            assert!(!steps.iter().any(|it| it.at_ms < delay.at_ms && delay.at_ms < it.end_ms()), "{steps:?}");
+        }
+    }
+    assert!(aimed > 10);
+}
+
+#[test]
 fn the_first_variants_are_all_different() {
     for seed in 0..50 {
         let steps = with(THREE, 30_000, seed);
