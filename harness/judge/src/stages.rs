@@ -1,7 +1,7 @@
 //! Which stages of its plan a run has completed, and what brings back the others.
 
 use ordeal_core::{
-    BURST_STAGE, Event, FaultReport, Injection, Marks, Plan, RANDOM_STAGE, StageSpan, Timeline,
+    BURST_STAGE, Event, FaultReport, Injection, Marks, Plan, RANDOM_STAGE, Reach, StageSpan, Timeline,
 };
 
 use crate::obligations::clauses::attempts;
@@ -66,10 +66,15 @@ impl Stages {
             _ if is_cut_short && (needs_all_steps || !has_effect) => {
                 "the load ended too early; give a longer `--for`".to_owned()
             }
-            _ if !has_effect => "none of its faults took effect".to_owned(),
             Some(FaultReport { fault, error, .. }) if needs_all_steps => {
-                self.completed.push(name.to_owned());
+                if has_effect {
+                    self.completed.push(name.to_owned());
+                }
                 format!("`{fault}` was skipped: {}", error.as_deref().unwrap_or_default())
+            }
+            _ if !has_effect => "none of its faults took effect".to_owned(),
+            _ if reports.iter().all(|report| Reach::of(&report.seen).unused.is_some()) => {
+                "the system sent nothing over the links of its faults".to_owned()
             }
             _ => return self.completed.push(name.to_owned()),
         };
@@ -106,6 +111,10 @@ mod tests {
 
     /// A kill at random, and two outages of 15 s. Each entry of `lasted_ms` is the injection of one of these steps.
     fn stages(lasted_ms: &[u64]) -> Stages {
+        stages_with(lasted_ms, &Reach::default())
+    }
+
+    fn stages_with(lasted_ms: &[u64], reach: &Reach) -> Stages {
         let step = |(stage, for_ms)| {
             FaultStep::marked("kill", json!({ "nodes": [0], "stage": stage }), 0, for_ms).unwrap()
         };
@@ -118,7 +127,9 @@ mod tests {
         let mut now_ms = 1;
         for (step, lasted_ms) in plan.faults.iter().zip(lasted_ms) {
             let fault = step.fault.clone();
-            let report = FaultReport { fault: fault.clone(), proved: true, ..FaultReport::default() };
+            let mut report =
+                FaultReport { fault: fault.clone(), proved: true, seen: json!({}), ..FaultReport::default() };
+            reach.write(&mut report.seen);
             events.push(
                 HarnessEvent::Inject { fault: fault.clone(), args: step.marked_args() }.at(now_ms * MS),
             );
@@ -130,6 +141,16 @@ mod tests {
             ]);
         }
         Stages::of(&plan, &events).unwrap()
+    }
+
+    #[test]
+    fn a_stage_whose_links_carry_nothing_is_not_tested() {
+        let idle = stages_with(
+            &[100, 15_000, 15_000],
+            &Reach { unused: Some("why".to_owned()), ..Reach::default() },
+        );
+        assert!(idle.completed.is_empty());
+        assert!(idle.lacking_in_words()[1].contains("random, outage (the system sent nothing"));
     }
 
     #[test]
