@@ -46,7 +46,6 @@ impl Requests {
     }
 
     /// Asks the initial members, one after another, to remove this node.
-    #[cfg(feature = "reference-systems")]
     pub(crate) fn leave<'a>(
         &self,
         node: &'a NodeSpec,

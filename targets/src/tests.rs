@@ -6,7 +6,6 @@ use ordeal_core::{ClusterSpec, Key, NodeSpec, Op, Outcome};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::patterns::reference;
 
 fn config(nodes: usize) -> Config {
     Config { nodes, ordeal: PathBuf::from("/opt/ordeal"), ..Config::default() }
@@ -176,9 +175,9 @@ async fn node_that_says(leads: bool) -> std::net::SocketAddr {
 
 #[tokio::test]
 async fn a_node_leads_only_if_it_reports_so() {
-    assert!(reference::leads(node_that_says(true).await, "/raft/status").await);
-    assert!(!reference::leads(node_that_says(false).await, "/raft/status").await);
-    assert!(!reference::leads("127.0.0.1:1".parse().unwrap(), "/raft/status").await);
+    assert!(crate::probe::leads(node_that_says(true).await, "/raft/status").await);
+    assert!(!crate::probe::leads(node_that_says(false).await, "/raft/status").await);
+    assert!(!crate::probe::leads("127.0.0.1:1".parse().unwrap(), "/raft/status").await);
 }
 
 #[test]

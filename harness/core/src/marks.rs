@@ -84,6 +84,13 @@ marks! {
     follower: Option<bool> = FLAG;
     /// The step takes the standby at this position, counted from 0, for at least as long as a failover has taken.
     standby: Option<usize> = "a number";
+    /// The step takes the one of these nodes that says it leads. If none does, a partition takes them in turn, until the
+    /// others cannot write without one.
+    leader_among: Vec<usize> = NODES;
+    /// Whether its node gets a burst of clients, and stays cut off while the next steps begin.
+    deposes: Option<bool> = FLAG;
+    /// Whether the step is for the other replicas of the node that the last step with `deposes` has cut off.
+    after_deposing: Option<bool> = FLAG;
     /// The nodes that `primary` stood for when a fault on links was aimed. Plans never have it.
     primaries: Option<Vec<usize>> = NODES;
     /// The limits of a fault on a minority; the first has the nodes from which it is drawn.
@@ -128,6 +135,11 @@ impl Marks {
     /// Whether the step waits for the system, before it begins or ends.
     pub fn has_conditions(&self) -> bool {
         self.after.is_some() || self.until.is_some()
+    }
+
+    /// Whether the run puts the nodes that it has chosen into `among`, to take the place of those that the step lists.
+    pub fn is_aimed_by_run(&self) -> bool {
+        self.standby.is_some() || !self.leader_among.is_empty() || self.after_deposing == Some(true)
     }
 
     /// Checks that the conditions can be waited for.

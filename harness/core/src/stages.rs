@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 pub const BURST_STAGE: &str = "burst";
 /// The stage whose effect the judge looks for itself.
 pub const FAILOVER_STAGE: &str = "failover";
+/// How long a deposed leader stays cut off once another node has taken over.
+pub const DEPOSED_MS: u64 = 2_000;
 /// The stage whose violations may be no news to a system that is only meant to survive kills.
 pub const POWER_LOSS_STAGE: &str = "power-loss";
 /// The stage that fills the time which the others leave.

@@ -212,6 +212,11 @@ pub trait Target: Send + Sync {
         None
     }
 
+    /// Support for asking who leads, even if only a run shows whether the nodes answer that.
+    fn leaders(&self) -> Option<&dyn Primary> {
+        self.primary()
+    }
+
     /// Support for adding nodes at runtime.
     fn membership(&self) -> Option<&dyn Membership> {
         None

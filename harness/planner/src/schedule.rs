@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ordeal_core::{FaultStep, TIME_MS_MAX};
 use ordeal_nemesis::{Clause, FaultContext, Kind, Pace, Setting, When, schedule_at_pace};
-use ordeal_workloads::find_pattern;
+use ordeal_workloads::{find_pattern, has_pattern};
 
 use crate::allowed::AllowedFaults;
 use crate::error::{PlanError, invalid};
@@ -95,6 +95,7 @@ fn lay_out(
     } else {
         Some(AllowedFaults::new(requested.clauses(plan, load_ms)?, &**target, plan))
     };
+    let pattern = find_pattern(&plan.workload);
     let facts = Facts {
         setting: Setting { duration_ms: usual_ms, ..setting(plan, &**target) },
         topology: target.topology(),
@@ -104,7 +105,10 @@ fn lay_out(
         has_client_programs: target.has_client_programs(),
         properties: workload.properties(plan),
         has_writes: workload.functions().iter().any(|f| workload.mutates(f)),
-        is_durable: find_pattern(&plan.workload).is_some_and(|pattern| pattern.is_durable),
+        is_durable: pattern.is_some_and(|it| it.is_durable),
+        is_leaderless: has_pattern(plan) && pattern.is_some_and(|it| !it.has_leader),
+        may_name_leader: has_pattern(plan) && target.leaders().is_some(),
+        has_layers: has_pattern(plan) && pattern.is_some_and(|it| it.has_layers),
         limits_outages: burst::is_excluded(plan),
         has_timetable: has_times(&faults.clauses()),
         burst_clients: burst::clients(plan, may_add_clients),

@@ -7,6 +7,7 @@ mod broken_connections;
 pub(crate) mod burst;
 mod dependencies;
 mod dependency_faults;
+mod double_failover;
 mod failover;
 mod hang;
 mod interrupted_writes;
@@ -24,6 +25,7 @@ mod slow_calls;
 mod split;
 pub(crate) mod stage;
 mod standbys;
+mod store_restart;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;

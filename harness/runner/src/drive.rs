@@ -1,6 +1,7 @@
 //! Executes the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
 mod conditions;
+mod failovers;
 mod first_use;
 mod held;
 mod injections;
@@ -18,6 +19,7 @@ use ordeal_core::{
     Aimed, Condition, Decision, Expectation, FaultStep, HarnessEvent, InjectionId, Nemesis, Observation,
     Order, RANDOM_STAGE, Reach, RunEvent, Scheduler, TrialPart, Trigger, WriteOutage, names, outage_ms_min,
 };
+use ordeal_os::mutex::lock;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -49,6 +51,8 @@ struct Primaries {
     writers: Vec<usize>,
     /// Whether several of one group have outlasted a wait.
     have_stayed: bool,
+    /// The node that a step has left cut off for the steps after it.
+    deposed: Option<usize>,
 }
 
 /// The state shared by the tasks of all faults.
@@ -64,6 +68,8 @@ pub(crate) struct Driver {
     /// The kinds of fault that can be injected.
     pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
     primaries: Arc<Mutex<Primaries>>,
+    /// What steps have begun, and no scheduler waits for.
+    background: Arc<Mutex<JoinSet<Result<(), RunError>>>>,
     promises_failover: bool,
     /// The promised time of recovery, if former primaries must resign between the faults.
     resignation: Option<Duration>,
@@ -91,6 +97,7 @@ impl Driver {
             locks: Arc::default(),
             faults: config.faults.iter().cloned().collect(),
             primaries: Arc::default(),
+            background: Arc::default(),
             promises_failover: plan.settings.failover_ms.is_some(),
             resignation: (plan.settings.recovery_ms.is_some() && !plan.has_scenarios())
                 .then(|| plan.recovery_wait()),
@@ -121,7 +128,6 @@ impl Driver {
         let kind_of = |order: &Order| self.fault(&order.step.fault);
         let (reports, mut reported) = mpsc::unbounded_channel();
         let abandon = watch::Sender::new(());
-        let mut bursts = JoinSet::new();
         let mut releases: BTreeMap<usize, watch::Sender<bool>> = BTreeMap::new();
         loop {
             if delay_ms != scheduler.delay_ms() {
@@ -132,12 +138,7 @@ impl Driver {
             let wake_ms = match scheduler.next(ended_ms.unwrap_or_else(|| since(start))) {
                 Decision::Inject(order) => {
                     for &node in &order.step.marks.crowded {
-                        let source = Arc::clone(&self.source);
-                        bursts.spawn(Arc::clone(&self.clients).burst(
-                            source,
-                            SpikeTarget::Slow(node),
-                            stop.clone(),
-                        ));
+                        self.crowd(SpikeTarget::Slow(node), &stop);
                     }
                     tasks.spawn(self.clone().execute(kind_of(&order)?, order, start, stop.clone(), None));
                     continue;
@@ -169,7 +170,8 @@ impl Driver {
                 _ => None,
             };
             if ended_ms.is_some() && tasks.is_empty() {
-                return join_workers(&mut bursts).await;
+                let mut background = std::mem::take(&mut *lock(&self.background));
+                return join_workers(&mut background).await;
             }
             let wake = start + Duration::from_millis(wake_ms.unwrap_or(0));
             tokio::select! {
@@ -196,6 +198,12 @@ impl Driver {
                 event = events.recv() => event.iter().for_each(|event| scheduler.observe(Observation::Event(event))),
             }
         }
+    }
+
+    /// Sends a burst of clients to a node.
+    fn crowd(&self, target: SpikeTarget, stop: &watch::Receiver<bool>) {
+        let burst = Arc::clone(&self.clients).burst(Arc::clone(&self.source), target, stop.clone());
+        lock(&self.background).spawn(burst);
     }
 
     /// Asks for the primary between faults, so that the history has its changes, until it is cancelled. While a node
@@ -241,12 +249,16 @@ impl Driver {
         let is_long_outage = step.marks.after == Some(Condition::Ready) && step.is_long();
         let finished =
             |injected, proved| Observation::Finished { tag, injected, proved, now_ms: since(start) };
-        if let Some(position) = step.marks.standby
-            && !self.aim_at_standby(&mut step, position).await
-        {
-            let why = "the primary has no further standby".to_owned();
-            return self.injections.skip(&step, why).await.map(|()| vec![finished(false, false)]);
-        }
+        let search = match self.choose_nodes(&mut step, &mut stop).await {
+            Ok(search) => search,
+            Err(why) => {
+                return self
+                    .injections
+                    .skip(&step, why.to_owned())
+                    .await
+                    .map(|()| vec![finished(false, false)]);
+            }
+        };
         let is_trial = step.marks.until == Some(Condition::Service);
         let step = step.without_conditions();
         let mark = step.marks.scenario.clone().unwrap_or_default();
@@ -259,7 +271,7 @@ impl Driver {
         if let Some(moment) = &step.marks.first_use {
             first_use::wait(moment, &self.cluster, &mut stop).await;
         }
-        let has_waited = drain.is_some() || step.marks.first_use.is_some();
+        let has_waited = drain.is_some() || step.marks.first_use.is_some() || step.marks.is_aimed_by_run();
         let due = if has_waited { Instant::now() } else { start + Duration::from_millis(step.at_ms) };
         let planned = Duration::from_millis(step.for_ms);
         let aim_timeout = if is_last_chance { Duration::MAX } else { planned / 2 };
@@ -281,7 +293,7 @@ impl Driver {
         }
         // A fault that others have delayed is shortened, so that the schedule catches up.
         let mut end = Instant::now() + planned.saturating_sub(delay);
-        let hit = permit.aim.targets.clone();
+        let mut hit = permit.aim.targets.clone();
         let injection = async {
             match &held {
                 Some(held) => {
@@ -295,7 +307,13 @@ impl Driver {
             None => injection.await,
         };
         drop(drain);
-        let Some(mut attempt) = attempt? else {
+        let attempt = match (attempt?, &search) {
+            (Some(first), Some(search)) => {
+                self.find_leader(search, first, &fault, &step, &mut hit, &mut stop).await?
+            }
+            (attempt, _) => attempt,
+        };
+        let Some(mut attempt) = attempt else {
             return Ok(vec![finished(false, false)]);
         };
         if let Some(spoiler) = attempt.spoilt_by
@@ -308,6 +326,11 @@ impl Driver {
                 None => return Ok(vec![finished(true, false)]),
             }
             end = Instant::now() + planned;
+        }
+        let deposed =
+            hit.first().copied().filter(|_| step.marks.deposes == Some(true) && attempt.report.proved);
+        if let Some(node) = deposed {
+            self.crowd(SpikeTarget::Deposed(node), &stop);
         }
         let mut observations = Vec::new();
         if fault.profile().lasts && (attempt.report.proved || held.is_none()) {
@@ -324,8 +347,10 @@ impl Driver {
                 let _ = stop.wait_for(|stopped| *stopped).await;
             }
             if let Some(wait) = until.filter(|_| attempt.report.proved) {
+                let condition = wait.condition;
+                let wait = self.wait_for_successor(wait, &step, search.is_some(), since(start));
                 let met = self.wait_for(&Expectation { hit, ..wait.into() }, start, &stop, None).await?;
-                observations.push(Observation::Waited { condition: wait.condition, met });
+                observations.push(Observation::Waited { condition, met });
                 if let (Condition::NewPrimary, true, Some(began)) =
                     (wait.condition, met, attempt.in_force_since)
                 {
@@ -333,6 +358,11 @@ impl Driver {
                     *longest = began.elapsed().max(*longest);
                 }
             }
+        }
+        if let Some(node) = deposed {
+            self.leave_cut_off(node, attempt.id, stop);
+            observations.push(finished(true, true));
+            return Ok(observations);
         }
         let (healed, _) = self.injections.heal(attempt.id).await?;
         observations.push(finished(true, attempt.report.proved && Reach::of(&healed.seen).missed.is_none()));

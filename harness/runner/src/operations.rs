@@ -18,6 +18,8 @@ pub(crate) struct Awaited {
     pub(crate) f: Option<String>,
     /// The node that they are sent to; `None`: any.
     pub(crate) node: Option<usize>,
+    /// The nodes at which they do not count.
+    pub(crate) except: Vec<usize>,
 }
 
 /// An operation that was just sent or acknowledged.
@@ -34,6 +36,7 @@ impl Awaited {
     fn counts(&self, seen: ObservedOperation<'_>) -> bool {
         self.acknowledged == seen.acknowledged
             && self.node.is_none_or(|node| node == seen.node)
+            && !self.except.contains(&seen.node)
             && self.f.as_ref().map_or(seen.mutates, |f| f == seen.f)
     }
 }

@@ -59,7 +59,7 @@ pub(crate) async fn wait(
     match trigger {
         Trigger::Acknowledged { f, .. } | Trigger::During { f, .. } => {
             let count = if let Trigger::Acknowledged { count, .. } = trigger { *count } else { 1 };
-            let awaited = Awaited { acknowledged, f: f.clone(), node };
+            let awaited = Awaited { acknowledged, f: f.clone(), node, except: Vec::new() };
             let waited = cluster.operations().wait(awaited, count, stop).await;
             waited.map_err(|seen| if count > 1 { format!("{} ({seen} were)", over()) } else { over() })
         }

@@ -25,8 +25,8 @@ pub(crate) fn check(marks: &Marks, spec: &Spec, nodes: usize) -> Result<(), Args
         selection::checked(&[first_use.node], nodes)?;
         selection::checked(&first_use.to, nodes)?;
     }
-    if !marks.crowded.is_empty() {
-        selection::checked(&marks.crowded, nodes)?;
+    for list in [&marks.crowded, &marks.leader_among].into_iter().filter(|list| !list.is_empty()) {
+        selection::checked(list, nodes)?;
     }
     let mut lists = marks.among.iter().chain(marks.minority.iter().map(|limit| &limit.nodes));
     Ok(lists.try_for_each(|list| selection::checked(list, nodes).map(drop))?)

@@ -31,6 +31,7 @@ use crate::fault::args::ArgsError;
 use crate::fault::context::FaultContext;
 use crate::fault::in_force::PARTITION;
 use crate::fault::kinds::{Excludes, Feature, Group, Spec, Targets};
+use crate::fault::link_ends::pairs;
 use crate::fault::selection::{self, Selection};
 use crate::fault::typed::{Change, Draw, FaultError, Installed, Request, Site, TypedFault};
 
@@ -127,6 +128,9 @@ impl TypedFault for Partition {
             }
             (Change::Relist(nodes), Shape::Minority { left } | Shape::MinorityThird { left }) => {
                 *left = nodes.to_vec();
+            }
+            (Change::Relist(nodes), Shape::Cut { pairs: cut }) => {
+                *cut = pairs(nodes.len()).map(|(from, to)| (nodes[from], nodes[to])).collect();
             }
             (Change::Relist(&[node]), shape) => *shape = Shape::One { node },
             (Change::Relist(nodes), shape) => *shape = Shape::Sides { sides: vec![nodes.to_vec()] },

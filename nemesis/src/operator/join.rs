@@ -64,8 +64,9 @@ impl TypedFault for Join {
     }
 
     fn unavailable(&self, context: &FaultContext, _: usize) -> Option<&'static str> {
-        (context.joining == 0)
-            .then_some("the target does not support adding nodes at runtime, or was given none (--join)")
+        (context.joining == 0).then_some(
+            "the target does not support adding nodes, or has none to add; give its manifest `joining = 2`",
+        )
     }
 
     /// Each node joins once, in the first part of the load, so that the rest of the load runs with all nodes.

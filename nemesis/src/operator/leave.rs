@@ -50,7 +50,9 @@ const fn spec(name: &'static str, about: &'static str) -> Spec {
 /// `only_joined`: whether the fault can only hit nodes that join during the run.
 fn unavailable(context: &FaultContext, only_joined: bool) -> Option<&'static str> {
     if context.leaving_from.is_none() {
-        return Some("the target does not support removing nodes at runtime");
+        return Some(
+            "the target does not support removing nodes; give its manifest `leave = [\"./remove\", \"{id}\"]`",
+        );
     }
     (context.joining == 0 && only_joined)
         .then_some("only nodes that joined can leave: add `join` to the faults")

@@ -191,8 +191,11 @@ impl Nemesis for Fault {
                 let reserved = self.in_force.away.reserve(cluster, &step.marks.minority, &wanted).await;
                 self.fault.relist(&mut step.args, &reserved.map_err(FaultError::NoTarget)?);
             }
-            if let (Some(_), Some(standby)) = (step.marks.standby, &step.marks.among) {
-                self.fault.relist(&mut step.args, standby);
+            if let Some(chosen) = &step.marks.among
+                && step.marks.is_aimed_by_run()
+                && self.fault.subject(&step.args)? != Some(Selection::Primary)
+            {
+                self.fault.relist(&mut step.args, chosen);
             }
             if step.marks.follower == Some(true) {
                 self.spare_primaries(cluster, &mut step).await;

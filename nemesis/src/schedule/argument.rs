@@ -3,6 +3,8 @@
 
 use ordeal_core::names;
 
+use crate::network::link::which::EVERYWHERE;
+
 /// One argument of a fault.
 #[derive(Clone, Copy, Debug)]
 pub enum Argument<'a> {
@@ -12,6 +14,8 @@ pub enum Argument<'a> {
     Primary,
     /// All nodes, or all links between them.
     All,
+    /// All links, also those to the clients.
+    Everywhere,
     /// The links to the clients.
     Clients,
     /// These nodes.
@@ -42,6 +46,7 @@ impl Argument<'_> {
             }
             Argument::AnyNode => "one".to_owned(),
             Argument::All => "all".to_owned(),
+            Argument::Everywhere => EVERYWHERE.to_owned(),
             Argument::Clients => "clients".to_owned(),
             Argument::Role(name) => name.to_owned(),
             Argument::Side(nodes) => node_names(nodes).join("+"),

@@ -15,7 +15,7 @@ use ordeal_core::{
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
 use ordeal_workloads::forward::Contract;
-use ordeal_workloads::{Entry, Service, objects};
+use ordeal_workloads::{Entry, Pattern, Service, find_pattern, objects};
 
 use super::client::{CommandClient, Survivors};
 use super::commands::Values;
@@ -138,6 +138,11 @@ impl ManifestTarget {
             let mut commands = of_node.chain(own.into_iter().flatten()).chain(probe);
             commands.try_for_each(|command| role.check_program(command, &self.options))
         })
+    }
+
+    /// The patterns of the use cases that it serves.
+    fn patterns(&self) -> impl Iterator<Item = &'static Pattern> {
+        self.names.iter().filter_map(|name| find_pattern(name))
     }
 
     /// The manifest of this node's role.
@@ -414,6 +419,11 @@ impl Target for ManifestTarget {
 
     fn primary(&self) -> Option<&dyn Primary> {
         self.layout.manifests.iter().any(|role| role.primary.is_some()).then_some(self as &dyn Primary)
+    }
+
+    fn leaders(&self) -> Option<&dyn Primary> {
+        let has_health = !self.has_client_programs() && self.patterns().any(|it| it.has_leader);
+        self.primary().or(has_health.then_some(self as &dyn Primary))
     }
 
     fn membership(&self) -> Option<&dyn Membership> {

@@ -9,7 +9,6 @@ use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::panic;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context;
 use clap::{ArgMatches, Command};
@@ -17,21 +16,17 @@ use ordeal_core::{
     BoxFuture, Bug, Client, ClusterSpec, Launch, Membership, NodeSpec, Primary, Role, Target, TargetError,
     Topology, Versions, Workload,
 };
-use ordeal_workloads::http::{HttpClient, Method};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use crate::config::{Config, VERSION};
 use crate::membership::Requests;
 use crate::names::not_served;
+use crate::probe::{leads, state};
 
 /// The port that nodes listen on, for clients and for one another.
 pub(crate) const PORT: u16 = 8080;
-
-/// The timeout of asking a node whether it leads.
-const LEADS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How soon the patterns serve without a minority. They need about two seconds, and a load of the usual length outlasts it.
 pub(crate) const SERVE_MS: u64 = 15_000;
@@ -220,7 +215,7 @@ impl Target for ReferenceTarget {
             ready: bool,
         }
         Box::pin(
-            async move { probe(address(node), "/health").await.is_some_and(|health: Health| health.ready) },
+            async move { state(address(node), "/health").await.is_some_and(|health: Health| health.ready) },
         )
     }
 
@@ -303,21 +298,4 @@ impl Primary for ReferenceTarget {
             leaders
         })
     }
-}
-
-/// Whether the node considers itself the leader.
-pub(crate) async fn leads(address: SocketAddr, path: &str) -> bool {
-    #[derive(Deserialize)]
-    struct Status {
-        leads: bool,
-    }
-    let status = tokio::time::timeout(LEADS_TIMEOUT, probe(address, path)).await;
-    status.ok().flatten().is_some_and(|status: Status| status.leads)
-}
-
-/// A node's answer about its state; `None` if there is none or it has another form.
-async fn probe<T: DeserializeOwned>(address: SocketAddr, path: &str) -> Option<T> {
-    let mut http = HttpClient::new(address);
-    let reply = crate::probe::send(&mut http, Method::GET, path, &[]).await.ok()?;
-    serde_json::from_slice(&reply.body).ok().filter(|_| reply.status == 200)
 }

@@ -15,6 +15,12 @@ pub struct Pattern {
     pub workload: &'static str,
     /// Whether its contract says that an acknowledged change is durable, or on disk.
     pub is_durable: bool,
+    /// Whether its nodes elect a leader, so that `/health` may say who leads.
+    pub has_leader: bool,
+    /// Whether some of its nodes use others, as caches use their database.
+    pub has_layers: bool,
+    /// Whether nodes join and leave by `POST /nodes` and `POST /leaving`.
+    pub has_members: bool,
     /// The rest of that workload.
     pub use_case: &'static dyn UseCase,
 }
@@ -27,6 +33,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "a read sees every acknowledged write",
         workload: patients::NAME,
         is_durable: true,
+        has_leader: false,
+        has_layers: false,
+        has_members: false,
         use_case: &patients::Patients,
     },
     Pattern {
@@ -34,7 +43,10 @@ pub const PATTERNS: &[Pattern] = &[
         subject: "insurance claims",
         guarantee: "a claim has one decision, which never changes",
         workload: claims::NAME,
-        is_durable: false,
+        is_durable: true,
+        has_leader: true,
+        has_layers: true,
+        has_members: false,
         use_case: &claims::Claims,
     },
     Pattern {
@@ -43,6 +55,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "all replicas make the same transitions in one order",
         workload: iot::NAME,
         is_durable: true,
+        has_leader: true,
+        has_layers: false,
+        has_members: false,
         use_case: &iot::Iot,
     },
     Pattern {
@@ -51,6 +66,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "one writer at a time; a former holder is fenced off",
         workload: stocks::NAME,
         is_durable: true,
+        has_leader: true,
+        has_layers: true,
+        has_members: false,
         use_case: &stocks::Stocks,
     },
     Pattern {
@@ -59,6 +77,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "replicas converge, and no movement is lost",
         workload: inventory::NAME,
         is_durable: true,
+        has_leader: false,
+        has_layers: false,
+        has_members: false,
         use_case: &inventory::Inventory,
     },
     Pattern {
@@ -67,6 +88,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "a cache never serves an outdated score",
         workload: scores::NAME,
         is_durable: true,
+        has_leader: false,
+        has_layers: true,
+        has_members: false,
         use_case: &scores::Scores,
     },
     Pattern {
@@ -74,7 +98,10 @@ pub const PATTERNS: &[Pattern] = &[
         subject: "bank accounts",
         guarantee: "transfers stay atomic while partitions move",
         workload: accounts::NAME,
-        is_durable: false,
+        is_durable: true,
+        has_leader: true,
+        has_layers: false,
+        has_members: true,
         use_case: &accounts::Accounts,
     },
     Pattern {
@@ -82,7 +109,10 @@ pub const PATTERNS: &[Pattern] = &[
         subject: "online orders",
         guarantee: "events apply once, in the order of their timestamps",
         workload: orders::NAME,
-        is_durable: false,
+        is_durable: true,
+        has_leader: true,
+        has_layers: false,
+        has_members: false,
         use_case: &orders::Orders,
     },
     Pattern {
@@ -91,6 +121,9 @@ pub const PATTERNS: &[Pattern] = &[
         guarantee: "no call is lost or billed twice while shards move",
         workload: telecom::NAME,
         is_durable: false,
+        has_leader: true,
+        has_layers: true,
+        has_members: true,
         use_case: &telecom::Telecom,
     },
     Pattern {
@@ -98,7 +131,10 @@ pub const PATTERNS: &[Pattern] = &[
         subject: "securities trades",
         guarantee: "a confirmed trade is executed exactly once",
         workload: trades::NAME,
-        is_durable: false,
+        is_durable: true,
+        has_leader: false,
+        has_layers: true,
+        has_members: false,
         use_case: &trades::Trades,
     },
 ];

@@ -10,7 +10,7 @@ use ordeal_targets::compose::Imported;
 use ordeal_targets::manifest::plain_name;
 use ordeal_targets::shipped::{EXAMPLES, SYSTEMS, Shipped, TEMPLATE};
 use ordeal_targets::{Selection, write_use_case};
-use ordeal_workloads::{PATTERNS, find_pattern};
+use ordeal_workloads::{PATTERNS, Pattern, find_pattern};
 
 use crate::exit::{print, print_wrapped, usage};
 use crate::terminal::style;
@@ -35,7 +35,7 @@ pub(crate) fn target(folder: &Path, from: &[String], without: &[String]) -> anyh
             usage("--without and a second --from are only for Compose files")
         }
         (Some(system), _) => from_system(folder, system),
-        (None, Some(pattern)) => from_use_case(folder, pattern.workload),
+        (None, Some(pattern)) => from_use_case(folder, pattern),
     }
 }
 
@@ -65,12 +65,13 @@ fn from_system(folder: &Path, system: &Shipped) -> anyhow::Result<Exit> {
     Ok(Exit::Valid)
 }
 
-fn from_use_case(folder: &Path, workload: &str) -> anyhow::Result<Exit> {
-    let at = create(folder, || write_use_case(workload, folder))?;
+fn from_use_case(folder: &Path, pattern: &Pattern) -> anyhow::Result<Exit> {
+    let workload = pattern.workload;
+    let at = create(folder, || write_use_case(pattern, folder))?;
     adapt(folder)?;
     print_wrapped(&format!(
         "{at}/openapi.yaml is the contract of the business core of `{workload}`.\n\
-         {at}/openapi-with-pattern.yaml is the whole contract, for the promise `pattern = true`.\n\
+         {at}/openapi-with-pattern.yaml is the whole contract, and {at}/pattern.toml a manifest for your own nodes of it.\n\
          {at}/{workload}.py implements the business core; it needs PostgreSQL and Python's psycopg2.\n"
     ));
     print_next_steps(&at);

@@ -2,7 +2,7 @@
 
 use ordeal_core::Condition;
 use ordeal_core::arguments::log_between;
-use ordeal_nemesis::Argument::{All, Bytes, Nodes};
+use ordeal_nemesis::Argument::{Bytes, Nodes};
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -25,7 +25,7 @@ const AT_ONCE_MS: u64 = 100;
 const BREAK_MS: u64 = 750;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
-    if facts.lasting_nodes().len() < 2 {
+    if facts.lasting_nodes().len() < 2 && !facts.topology.client_routes() {
         return Err(LeftOut::Unsuited);
     }
     let mut script = Script::new(facts, "broken connections");
@@ -39,10 +39,10 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         at_ms += RECOVERY_MS;
     }
     // This also reaches idle connections, so all that are open after it are new.
-    script.add(&[FAULT], &[All], at_ms, AT_ONCE_MS);
+    script.add(&[FAULT], &[facts.all_links()], at_ms, AT_ONCE_MS);
     for (least, most) in [EARLY_BYTES, LATE_BYTES] {
         let bytes = log_between(&mut script.rng, least, most);
-        script.add(&[FAULT], &[All, Bytes(bytes)], script.end_ms(), BREAK_MS);
+        script.add(&[FAULT], &[facts.all_links(), Bytes(bytes)], script.end_ms(), BREAK_MS);
     }
     if let [.., late] = &mut script.steps[..] {
         late.marks.after = Some(Condition::Ready);

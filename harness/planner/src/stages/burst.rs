@@ -38,14 +38,14 @@ pub(crate) fn clients(plan: &Plan, may_add_clients: bool) -> Result<u16, LeftOut
     Err(LeftOut::Setting(remedy))
 }
 
-/// Sets the clients of a run with these stages. A server that a step slows down gets them even without this stage.
+/// Sets the clients of a run with these stages. A server that a step slows down or deposes gets them even without this stage.
 pub(crate) fn record(settings: &mut Settings, clients: Option<u16>, stages: &[&str], steps: &[FaultStep]) {
     let Some(clients) = clients else { return };
-    let has_slow_server = steps.iter().any(|step| !step.marks.crowded.is_empty());
+    let has_crowd = steps.iter().any(|step| !step.marks.crowded.is_empty() || step.marks.deposes.is_some());
     if stages.contains(&BURST_STAGE) {
         settings.burst_clients = Some(clients);
     } else {
         settings.burst_clients = None;
-        settings.spike_clients = has_slow_server.then_some(clients);
+        settings.spike_clients = has_crowd.then_some(clients);
     }
 }

@@ -29,13 +29,23 @@ pub(super) struct Dependencies {
 impl Dependencies {
     /// The servers are the nodes that use a store; only those with clients if there are any.
     pub(super) fn of(facts: &Facts<'_>) -> Result<Self, LeftOut> {
-        let all = between_roles(facts);
+        let mut all = between_roles(facts);
+        if all.is_empty() && facts.has_layers {
+            all = between_all(&facts.lasting_nodes());
+        }
         let has_clients = all.iter().any(|it| it.has_clients);
         let servers = all.iter().filter(|it| it.has_clients == has_clients).flat_map(|it| &it.servers);
         let mut servers = Vec::from_iter(BTreeSet::from_iter(servers.copied()));
         Rng::fork(facts.setting.seed, "servers").shuffle(&mut servers);
         let first = *servers.first().ok_or(LeftOut::Unsuited)?;
         Ok(Dependencies { all, first, slow: servers.get(1).copied() })
+    }
+
+    /// The nodes of each store that no client uses.
+    pub(super) fn stores_without_clients(self, facts: &Facts<'_>) -> BTreeSet<Vec<usize>> {
+        let serving = facts.topology.serving(facts.initial_members());
+        let stores = self.all.into_iter().map(|it| it.store);
+        stores.filter(|store| store.iter().all(|node| !serving.contains(node))).collect()
     }
 
     /// The links between the stores and all servers but the slow one.
@@ -68,6 +78,16 @@ impl Dependencies {
         }
         links.into_iter().collect()
     }
+}
+
+/// Any node may use any other.
+fn between_all(nodes: &[usize]) -> Vec<Dependency> {
+    let using_others = |&node: &usize| Dependency {
+        servers: vec![node],
+        has_clients: true,
+        store: nodes.iter().copied().filter(|other| *other != node).collect(),
+    };
+    nodes.iter().map(using_others).filter(|it| !it.store.is_empty()).collect()
 }
 
 /// A role uses those in its `after`. If that has none, a role with clients uses those without. If no role uses another

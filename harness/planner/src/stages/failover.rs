@@ -1,35 +1,36 @@
 //! A failover by each kind of fault. Random faults are too short to replace most primaries.
 
-use ordeal_core::{Condition, FAILOVER_STAGE};
-use ordeal_nemesis::Argument::Primary;
+use ordeal_core::FAILOVER_STAGE;
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
 pub(super) const STAGE: Stage = Stage {
     name: FAILOVER_STAGE,
-    about: "The primary is cut off, paused and killed, each time until another node has taken over.",
+    about: "The primary is cut off, paused and killed, each time until another node has taken over. If nobody says \
+            who leads, each replica is cut off in turn until the others write.",
     plan,
 };
 
 /// A partition is first, because only there the former primary keeps working.
 const FAULTS: [&str; 3] = ["partition", "pause", "kill"];
-/// The time before each fault.
-const REST_MS: u64 = 500;
 /// The planned time of a failover. It lasts longer if the system needs that.
 const FAILOVER_MS: u64 = 1_000;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
-    if !facts.can_fail_over() {
+    let mut script = Script::new(facts, "failovers");
+    let possible = facts.possible_leaders(&mut script.rng);
+    if !facts.can_fail_over() && possible.is_empty() {
         return Err(LeftOut::Unsuited);
     }
-    let mut script = Script::new(facts, "failovers");
-    for fault in FAULTS {
-        if let Some(step) = script.add(&[fault], &[Primary], script.end_ms() + REST_MS, FAILOVER_MS) {
-            step.marks.after = Some(Condition::Ready);
-            step.marks.until = Some(Condition::NewPrimary);
-        }
+    let is_named = possible.is_empty() || facts.may_name_leader;
+    for fault in if is_named { &FAULTS[..] } else { &FAULTS[..1] } {
+        script.add_failover(fault, &possible, FAILOVER_MS);
     }
     let duration_ms = script.end_ms();
-    script.finish(duration_ms)
+    let mut steps = script.finish(duration_ms)?;
+    if !is_named && !facts.is_leaderless {
+        steps.lacking = Some(facts.without_leader());
+    }
+    Ok(steps)
 }

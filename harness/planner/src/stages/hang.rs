@@ -1,7 +1,5 @@
 //! A store that stops answering. Unlike after an outage, the servers' timeouts fire, and their calls still arrive.
 
-use std::collections::BTreeSet;
-
 use ordeal_nemesis::Argument::Nodes;
 
 use super::dependencies::Dependencies;
@@ -15,12 +13,9 @@ pub(super) const STAGE: Stage = Stage {
 };
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
-    let mut stores = BTreeSet::from_iter(Dependencies::of(facts)?.all.into_iter().map(|it| it.store));
-    let serving = facts.topology.serving(facts.initial_members());
-    stores.retain(|store| store.iter().all(|node| !serving.contains(node)));
     let mut script = Script::new(facts, "hang");
     let mut duration_ms = 0;
-    for store in stores {
+    for store in Dependencies::of(facts)?.stores_without_clients(facts) {
         if script.add_long(&["pause"], &[Nodes(&store)], duration_ms).is_some() {
             duration_ms += LONG_MS + RECOVERY_MS;
         }

@@ -1,6 +1,6 @@
 //! Slow and uneven links. A change then reaches one node long before another, and requests meet it on its way.
 
-use ordeal_nemesis::Argument::{All, JitterMs, LatencyMs};
+use ordeal_nemesis::Argument::{JitterMs, LatencyMs};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -21,7 +21,11 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
-    script.append_long("delay", &[LatencyMs(LATENCY_MS), JitterMs(LATENCY_MS), All], DURATION_MS);
+    script.append_long(
+        "delay",
+        &[LatencyMs(LATENCY_MS), JitterMs(LATENCY_MS), facts.all_links()],
+        DURATION_MS,
+    );
     script.mark_as_extra();
     script.finish(DURATION_MS)
 }

@@ -25,7 +25,7 @@ impl Layout {
         for (stage, priority) in STAGES {
             match (stage.plan)(facts) {
                 Err(LeftOut::Unsuited) => {}
-                Ok(_) if !facts.is_selected(stage) => {
+                _ if !facts.is_selected(stage) => {
                     stages.push((stage, *priority, Err(LeftOut::NotSelected)));
                 }
                 planned => stages.push((stage, *priority, planned)),

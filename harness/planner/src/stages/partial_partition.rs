@@ -1,13 +1,14 @@
 //! Two groups of replicas cannot reach each other, but both reach one more node. So each may count a majority.
 
-use ordeal_nemesis::Argument::Links;
+use ordeal_nemesis::Argument::{Clients, Links, Nodes, Percent};
 
 use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
 pub(super) const STAGE: Stage = Stage {
     name: "partial-partition",
-    about: "Of three replicas or more, two groups cannot reach each other, but both reach a third: twice for 6 s.",
+    about: "Of three replicas or more, two groups cannot reach each other, but both reach a third: twice for 6 s. \
+            Clients that route their requests lose one replica too.",
     plan,
 };
 
@@ -18,15 +19,21 @@ const TURN_MS: u64 = 6_000;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "partial partition");
-    let mut groups = facts.replicas(&mut script.rng);
-    groups.retain(|replicas| replicas.len() >= 3);
+    let mut groups = facts.quorums(&mut script.rng);
     if groups.is_empty() {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
     for _ in 0..TURNS {
         let links = Vec::from_iter(groups.iter().flat_map(|replicas| links_around_the_first(replicas)));
+        let at_ms = script.end_ms();
         script.append_long("partition", &[Links(&links)], TURN_MS);
+        if facts.topology.client_routes()
+            && let Some(step) =
+                script.add(&["loss"], &[Percent(100), Clients, Nodes(&groups[0][1..2])], at_ms, TURN_MS)
+        {
+            step.marks.extra = Some(true);
+        }
         groups.iter_mut().for_each(|replicas| replicas.rotate_left(1));
     }
     let duration_ms = script.end_ms() + RECOVERY_MS;

@@ -10,6 +10,8 @@ use super::stage::{Facts, LeftOut, MissingFault, Steps};
 pub(super) const LONG_MS: u64 = 15_000;
 /// The time after a fault in which the nodes reconnect and repair, and the load meets that.
 pub(super) const RECOVERY_MS: u64 = 3_000;
+/// The time before a failover.
+const REST_MS: u64 = 500;
 
 pub(super) struct Script<'a> {
     facts: &'a Facts<'a>,
@@ -66,6 +68,25 @@ impl<'a> Script<'a> {
         if let Some(step) = self.add_long(&[fault], arguments, self.end_ms()) {
             step.for_ms = for_ms;
         }
+    }
+
+    /// Adds a fault that takes the leader away until the others have replaced it: the primary, or else one of `possible`.
+    pub(super) fn add_failover(
+        &mut self,
+        fault: &str,
+        possible: &[usize],
+        for_ms: u64,
+    ) -> Option<&mut FaultStep> {
+        let (node, reaction) = if possible.is_empty() {
+            (Argument::Primary, Condition::NewPrimary)
+        } else {
+            (Argument::AnyNode, Condition::Writes)
+        };
+        let step = self.add(&[fault], &[node], self.end_ms() + REST_MS, for_ms)?;
+        step.marks.after = Some(Condition::Ready);
+        step.marks.until = Some(reaction);
+        step.marks.leader_among = possible.to_vec();
+        Some(step)
     }
 
     fn step(&mut self, name: &str, arguments: &[Argument<'_>]) -> Result<FaultStep, MissingFault> {

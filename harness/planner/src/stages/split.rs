@@ -3,7 +3,7 @@
 //! It is also the long trial of a promised availability: what the others queue for the minority may fill a buffer.
 
 use ordeal_core::{Condition, Rng};
-use ordeal_nemesis::Argument::{Primary, Side};
+use ordeal_nemesis::Argument::{Clients, Primary, Side};
 
 use super::long_partition;
 use super::script::{LONG_MS, RECOVERY_MS, Script};
@@ -25,11 +25,16 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let covered = (1..=away.len()).rfind(|count| facts.must_serve_without(&away[..*count]));
     away.truncate(covered.unwrap_or(away.len()));
     // A primary has more to get wrong, and it falls behind like any other node.
-    let side = if away.len() == 1 && facts.can_fail_over() { Primary } else { Side(&away) };
-    if let Some(step) = script.add_long(&["partition"], &[side], 0)
-        && covered.is_some()
-    {
-        step.marks.until = Some(Condition::Service);
+    let mut arguments = vec![if away.len() == 1 && facts.can_fail_over() { Primary } else { Side(&away) }];
+    let mut possible = facts.possible_leaders(&mut script.rng);
+    possible.retain(|node| away.len() == 1 && (covered.is_none() || facts.must_serve_without(&[*node])));
+    // Without a primary, the nodes of such clients may exchange nothing themselves.
+    if facts.topology.client_routes() && !facts.can_fail_over() {
+        arguments.push(Clients);
+    }
+    if let Some(step) = script.add_long(&["partition"], &arguments, 0) {
+        step.marks.until = covered.map(|_| Condition::Service);
+        step.marks.leader_among = possible;
     }
     script.finish(LONG_MS + RECOVERY_MS)
 }

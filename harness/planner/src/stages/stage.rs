@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ordeal_core::{Condition, Disruption, FaultStep, Properties, Rng, Topology};
-use ordeal_nemesis::{Fault, Kind, Setting};
+use ordeal_core::{Condition, Disruption, FaultStep, Properties, Reads, Rng, Topology};
+use ordeal_nemesis::{Argument, Fault, Kind, Setting};
 
 use crate::allowed::AllowedFaults;
 
 pub(super) const WITHOUT_LIMITS: &str = "leave out `--max-outage` and `availability`";
+/// With fewer replicas, the others are no majority.
+const QUORUM_MIN: usize = 3;
 
 /// A named part of a run.
 pub struct Stage {
@@ -35,6 +37,12 @@ pub(crate) struct Facts<'a> {
     pub(crate) has_writes: bool,
     /// Whether a contract says that acknowledged writes are on disk.
     pub(crate) is_durable: bool,
+    /// Whether a contract says that no node leads.
+    pub(crate) is_leaderless: bool,
+    /// Whether the nodes may say during the run who leads, even if the target cannot name its primary.
+    pub(crate) may_name_leader: bool,
+    /// Whether a contract says that some nodes use others, even if no roles say which.
+    pub(crate) has_layers: bool,
     /// Whether the run limits outages or failures, whatever the faults are.
     pub(crate) limits_outages: bool,
     /// Whether the random faults follow a timetable, which only works as a whole.
@@ -88,6 +96,30 @@ impl Facts<'_> {
     pub(super) fn can_fail_over(&self) -> bool {
         let has_primary = self.setting.has_primary && !self.topology.has_fixed_primary();
         has_primary && self.initial_members() > 1 && self.has_writes
+    }
+
+    /// The replicas that could elect a leader, in a random order, if the target cannot name its primary.
+    pub(super) fn possible_leaders(&self, rng: &mut Rng) -> Vec<usize> {
+        if self.setting.has_primary || !self.has_writes || self.properties.reads == Reads::Eventual {
+            return Vec::new();
+        }
+        self.quorums(rng).concat()
+    }
+
+    /// The nodes of each role that has a majority without one of them, in a random order.
+    pub(super) fn quorums(&self, rng: &mut Rng) -> Vec<Vec<usize>> {
+        self.replicas(rng).into_iter().filter(|replicas| replicas.len() >= QUORUM_MIN).collect()
+    }
+
+    /// Why a stage that must know the leader is left out, if no node can say who leads.
+    pub(super) fn without_leader(&self) -> LeftOut {
+        const REMEDY: &str = r#"if a node leads, give the manifest a command that succeeds there: `primary = ["./leads", "{ip}"]`"#;
+        if self.is_leaderless { LeftOut::Unsuited } else { LeftOut::Setting(REMEDY.to_owned()) }
+    }
+
+    /// The links that carry the system's own messages. Clients that route their requests are a part of the system.
+    pub(super) fn all_links(&self) -> Argument<'static> {
+        if self.topology.client_routes() { Argument::Everywhere } else { Argument::All }
     }
 
     pub(crate) fn is_selected(&self, stage: &Stage) -> bool {

@@ -21,13 +21,18 @@ const AWAY_MS: u64 = 1_000;
 const REST_MS: u64 = 500;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
+    let mut script = Script::new(facts, "standbys");
     if !facts.can_fail_over() {
-        return Err(LeftOut::Unsuited);
+        if facts.possible_leaders(&mut script.rng).is_empty() {
+            return Err(LeftOut::Unsuited);
+        }
+        if !facts.may_name_leader {
+            return Err(facts.without_leader());
+        }
     }
     if facts.is_selected(&STAGE) && !facts.is_selected(&failover::STAGE) {
         return Err(LeftOut::Setting("add `failover` to `--stages`, which measures its time".to_owned()));
     }
-    let mut script = Script::new(facts, "standbys");
     let mut duration_ms = 0;
     for position in 0..STANDBYS_MAX.min(facts.initial_members() - 1) {
         // The run puts the standby in the place of this node.

@@ -88,10 +88,10 @@ fn each_stage_has_its_own_name_and_priority() {
 fn each_system_gets_its_stages_and_each_step_names_one() {
     let expected = [
         "burst random partial-partition long-partition",
-        "burst failover random split partial-partition standbys",
-        "burst random dependency-faults outage hang split",
-        "burst availability failover random split partial-partition standbys",
-        "burst failover random split partial-partition standbys",
+        "burst failover random double-failover split partial-partition standbys",
+        "burst random dependency-faults outage hang split store-restart",
+        "burst availability failover random double-failover split partial-partition standbys",
+        "burst failover random double-failover dependency-faults split partial-partition standbys",
     ];
     for (system, expected) in systems().iter().zip(expected) {
         let plan = plan(system, "", |_| {});
@@ -381,6 +381,60 @@ fn no_restart_follows_the_broken_connections() {
             assert!(last.iter().all(|step| step.fault == "end-connections" && step.args["links"] == "all"));
         } else {
             assert!(ordeal_nemesis::machine().no_switch.is_some());
+        }
+    }
+}
+
+#[test]
+fn a_store_restarts_after_the_last_kill_of_its_servers() {
+    for seed in 0..20 {
+        let plan = plan(&servers(2), "", |request| request.seed = Some(seed));
+        let last = plan.faults.iter().rfind(|step| step.fault == "kill").unwrap();
+        assert_eq!((&last.args["nodes"], last.for_ms), (&json!([2]), 1_000));
+    }
+}
+
+#[test]
+fn replicas_without_a_primary_are_cut_off_in_turn_and_the_rest_is_named() {
+    let unnamed = plan(&("register", format!("nodes = 3\n{NODE}")), "", |_| {});
+    for stage in ["failover", "double-failover", "split"] {
+        let first = steps(&unnamed, stage)[0];
+        assert_eq!(BTreeSet::from_iter(&first.marks.leader_among), BTreeSet::from([&0, &1, &2]), "{stage}");
+    }
+    assert_eq!(kinds(&unnamed, "failover"), ["partition"]);
+    for stage in ["failover", "standbys"] {
+        assert!(remedy(&unnamed, stage).unwrap().contains("`primary = ["), "{stage}");
+    }
+    let by_health = plan(&("claims", format!("nodes = 3\n{NODE}")), "", |_| {});
+    assert_eq!(kinds(&by_health, "failover"), ["partition", "pause", "kill"]);
+    assert_eq!((remedy(&by_health, "failover"), remedy(&by_health, "standbys")), (None, None));
+    let leaderless = plan(&("patients", format!("nodes = 3\n{NODE}")), "", |_| {});
+    assert_eq!((remedy(&leaderless, "failover"), remedy(&leaderless, "standbys")), (None, None));
+}
+
+#[test]
+fn a_double_failover_kills_only_the_successor_if_that_is_known() {
+    let kill =
+        |plan: &Plan| steps(plan, "double-failover").into_iter().find(|it| it.fault == "kill").cloned();
+    assert_eq!(kill(&plan(&with_primary(), "", |_| {})).unwrap().args["nodes"], "primary");
+    let unnamed = ("register", format!("nodes = 3\n{NODE}"));
+    assert_eq!(kill(&plan(&unnamed, "", |_| {})).unwrap().args["nodes"], json!([0, 1, 2]));
+    let limited = plan(&unnamed, "survives = 'partition, kill(minority)'", |_| {});
+    assert!(kill(&limited).is_none() && remedy(&limited, "double-failover").is_some());
+}
+
+#[test]
+fn network_stages_hit_the_links_of_clients_that_route() {
+    let plan = plan(
+        &("register", format!("nodes = 3\nclient = ['true']\nclient-routes = true\n{NODE}")),
+        "",
+        |_| {},
+    );
+    assert_eq!(steps(&plan, "split")[0].args["clients"], true);
+    if ordeal_nemesis::machine().no_switch.is_none() {
+        assert_eq!(kinds(&plan, "partial-partition"), ["partition", "loss"].repeat(2));
+        for stage in ["jitter", "broken-connections"] {
+            assert_eq!(steps(&plan, stage).last().unwrap().args["links"], "everywhere", "{stage}");
         }
     }
 }

@@ -207,7 +207,10 @@ impl Cluster for Handle {
             if let Some((Trigger::Primary { .. }, node)) = self.1 {
                 return Some(vec![node]);
             }
-            let primaries = self.0.primaries(self.0.target.primary()?).await;
+            let primaries = self.0.primaries(self.0.target.leaders()?).await;
+            if primaries.is_empty() && self.0.target.primary().is_none() && !self.0.shared.has_had_primary() {
+                return None;
+            }
             if self.0.shared.set_primaries(&primaries) {
                 let nodes = primaries.iter().copied().map(names::node).collect();
                 // A failure of the journal ends the run elsewhere.

@@ -101,6 +101,21 @@ impl Driver {
         }
     }
 
+    /// Waits for so many acknowledged writes at nodes other than these, if others have clients. `false`: it was stopped.
+    pub(super) async fn others_write(
+        &self,
+        hit: &[usize],
+        count: u64,
+        stop: &mut watch::Receiver<bool>,
+    ) -> bool {
+        let asked = &self.clients.serving[..self.clients.serving_founders];
+        let has_others =
+            asked.iter().any(|node| !hit.contains(node)) && !self.clients.topology.client_routes();
+        let except = if has_others { hit.to_vec() } else { Vec::new() };
+        let writes = Awaited { acknowledged: true, except, ..Awaited::default() };
+        self.cluster.0.operations().wait(writes, count, stop).await.is_ok()
+    }
+
     /// Waits until no node runs, and no fault is active whose healing could start one.
     async fn all_have_exited(&self) {
         loop {
@@ -155,8 +170,7 @@ impl Driver {
         }
         let _load = self.clients.bursts.demand();
         let since_ns = self.journal.now();
-        let acknowledged = Awaited { acknowledged: true, ..Awaited::default() };
-        if cluster.operations().wait(acknowledged, *writes, &mut stop).await.is_err() {
+        if !self.others_write(hit, *writes, &mut stop).await {
             return false;
         }
         if *condition == Condition::NewPrimary && self.promises_failover {

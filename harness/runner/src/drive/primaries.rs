@@ -2,7 +2,7 @@
 
 use std::sync::MutexGuard;
 
-use ordeal_core::{Cluster, FaultStep};
+use ordeal_core::Cluster;
 
 use super::{Driver, Primaries};
 
@@ -36,17 +36,5 @@ impl Driver {
         let topology = &self.clients.topology;
         let is_peer = |other: &usize| topology.role_of(*other) == topology.role_of(node);
         (0..self.clients.spec.founders).filter(is_peer).collect()
-    }
-
-    /// Gives the step the standby at this position, and its duration. Returns whether there is such a standby.
-    pub(super) async fn aim_at_standby(&self, step: &mut FaultStep, position: usize) -> bool {
-        let primaries = self.ask_for_primaries().await.unwrap_or_default();
-        let known = self.known_primaries();
-        let Some(&primary) = known.usual.first().or(primaries.first()) else { return false };
-        let mut standbys = self.group_of(primary).into_iter().filter(|node| !primaries.contains(node));
-        step.marks.among = standbys.nth(position).map(|node| vec![node]);
-        // The primary's session may have been a third through its time when it was lost, and the standby's just renewed.
-        step.for_ms = step.for_ms.max(known.longest_failover.as_millis() as u64 * 3 / 2);
-        step.marks.among.is_some()
     }
 }

@@ -4,6 +4,7 @@
 //! to the checkers.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use ordeal_core::{BURST_STAGE, EventKind, RunEvent, Settings, names};
@@ -21,6 +22,8 @@ const OPERATIONS_MAX: usize = 24;
 const DURATION_MAX: Duration = Duration::from_secs(2);
 /// The clients of a slow node arrive over this time, so that each step of a request is under way in one of them.
 const ARRIVAL: Duration = Duration::from_millis(1_500);
+/// A read holds up a client of a deposed leader too, so it may take this many clients to send one write.
+const CLIENTS_PER_WRITE: u32 = 8;
 
 /// Which node gets a burst.
 #[derive(Clone, Copy)]
@@ -29,6 +32,8 @@ pub(crate) enum SpikeTarget {
     Writer,
     /// This one, which a fault slows down.
     Slow(usize),
+    /// This leader, which is cut off. It gets one write for each client of a burst, at once, before it resigns.
+    Deposed(usize),
 }
 
 impl Clients {
@@ -48,6 +53,7 @@ impl Clients {
                 Duration::ZERO,
             ),
             SpikeTarget::Slow(node) => (place_of(node), spike_clients.or(burst_clients), ARRIVAL),
+            SpikeTarget::Deposed(node) => (place_of(node), spike_clients.or(burst_clients), Duration::ZERO),
         };
         let (Some(place), Some(count @ 1..)) = (place, count) else { return Ok(()) };
         if matches!(target, SpikeTarget::Writer) {
@@ -61,15 +67,24 @@ impl Clients {
         let start = Instant::now();
         let end = start + DURATION_MAX;
         let mut tasks = JoinSet::new();
-        for (number, thread) in (0..u32::from(count)).zip(threads) {
+        let (arrivals, writes_max) = match target {
+            SpikeTarget::Deposed(_) if !self.target.has_client_programs() => {
+                (u32::from(count) * CLIENTS_PER_WRITE, u32::from(count))
+            }
+            _ => (u32::from(count), u32::MAX),
+        };
+        let writes = Arc::new(AtomicU32::new(0));
+        for (number, thread) in (0..arrivals).zip(threads) {
+            let writes = Arc::clone(&writes);
             let clients = Arc::clone(&self);
             let source = Arc::clone(&source);
             let mut stop = stop.clone();
             tasks.spawn(async move {
                 wait_until(start + arrival * number / u32::from(count), &mut stop).await;
                 let mut worker = Worker::new(&clients, &source, thread);
-                for _ in 0..OPERATIONS_MAX {
+                for _ in (0..OPERATIONS_MAX).take_while(|_| writes.load(Ordering::Relaxed) < writes_max) {
                     let Ok(Some(op)) = timeout_at(end, worker.next(&stop)).await else { break };
+                    writes.fetch_add(clients.workload.is_write(&op.f, &op.value).into(), Ordering::Relaxed);
                     let ended = worker.invoke(&op).await?;
                     let is_overloaded = ended.kind == EventKind::Info || ended.cause == Some(Cause::Timeout);
                     if is_overloaded || Instant::now() >= end {

@@ -293,6 +293,7 @@ paths:
                 properties:
                   id: {type: string, x-pattern: true, description: The node's name.}
                   ready: {type: boolean}
+                  leads: {type: boolean, x-pattern: true, description: "Whether this node considers itself the leader. Ordeal aims its failovers by it."}
               example: {id: n1, ready: true}  # x-pattern: true
   /operator/status:
     get:

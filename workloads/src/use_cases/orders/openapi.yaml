@@ -304,6 +304,7 @@ paths:
                 properties:
                   id: {type: string, x-pattern: true}
                   ready: {type: boolean}
+                  leads: {type: boolean, x-pattern: true, description: "Whether this node considers itself the leader. Ordeal aims its failovers by it."}
 components:
   schemas:
     Id:

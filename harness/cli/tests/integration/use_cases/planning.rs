@@ -41,6 +41,29 @@ fn a_new_target_has_one_use_case_and_its_contract() {
 }
 
 #[test]
+fn the_manifest_for_a_pattern_gets_every_stage_and_fault_of_the_reference() {
+    need_sandbox();
+    let folder = Folder::new();
+    for pattern in PATTERNS {
+        let name = pattern.workload;
+        folder.call(&format!("new target {name} --from {name}")).exits(0);
+        folder.replace(&format!("{name}/pattern.toml"), "./node", "true");
+        let plan =
+            |target: &str| folder.call(&format!("run --target {target} --seed 1 --dry-run")).exits(0).json();
+        let own = plan(&format!("{name}/pattern.toml"));
+        let reference = plan(pattern.name);
+        assert_eq!(own["stages"], reference["stages"], "{name}");
+        for kind in reference["fault_kinds"].as_array().unwrap() {
+            assert!(own["fault_kinds"].as_array().unwrap().contains(kind), "{name} lacks {kind}");
+        }
+        let contract = folder.read(&format!("{name}/openapi-with-pattern.yaml"));
+        assert_eq!(pattern.is_durable, contract.contains("durabl") || contract.contains("on disk"), "{name}");
+        assert_eq!(pattern.has_members, contract.contains("/leaving:"), "{name}");
+        assert_eq!(pattern.has_leader, contract.contains("considers itself the leader"), "{name}");
+    }
+}
+
+#[test]
 fn default_faults_fit_a_target_without_primary_roles_or_new_members() {
     need_sandbox();
     let folder = Folder::new();
