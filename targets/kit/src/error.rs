@@ -5,12 +5,13 @@ use std::fmt::Display;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// An error response: a status code, a reason, and whether the request certainly had no effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiError {
     /// The status code.
+    #[serde(serialize_with = "write_status", deserialize_with = "read_status")]
     pub status: StatusCode,
     /// The reason, for the client.
     pub reason: String,
@@ -69,24 +70,10 @@ impl IntoResponse for ApiError {
     }
 }
 
-/// An [`ApiError`] as nodes send it to each other.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Failure {
-    status: u16,
-    reason: String,
-    /// See [`ApiError::definite`].
-    pub definite: bool,
+fn write_status<S: Serializer>(status: &StatusCode, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_u16(status.as_u16())
 }
 
-impl From<ApiError> for Failure {
-    fn from(error: ApiError) -> Self {
-        Failure { status: error.status.as_u16(), reason: error.reason, definite: error.definite }
-    }
-}
-
-impl From<Failure> for ApiError {
-    fn from(failure: Failure) -> Self {
-        let status = StatusCode::from_u16(failure.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        ApiError { status, reason: failure.reason, definite: failure.definite }
-    }
+fn read_status<'de, D: Deserializer<'de>>(from: D) -> Result<StatusCode, D::Error> {
+    Ok(StatusCode::from_u16(u16::deserialize(from)?).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR))
 }

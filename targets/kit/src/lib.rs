@@ -25,7 +25,7 @@ pub mod tables;
 pub mod testing;
 mod throttle;
 
-pub use error::{ApiError, Failure};
+pub use error::ApiError;
 pub use extract::{Json, PageQuery, Path, Query, page_limit};
 pub use helpers::{JsonResult, fnv1a, locked, post_json, wall_clock};
 pub use id::{ID_BYTES_MAX, Id, IdError, RequestIds};

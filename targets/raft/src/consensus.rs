@@ -4,14 +4,14 @@
 
 use std::any::Any;
 use std::marker::PhantomData;
+use std::ops::Deref;
 
-use axum::Router;
 use serde::Deserialize;
 use tokio::sync::watch;
 
 use crate::log::Log;
 use crate::machine::{Machine, MachineType};
-use crate::node::{Node, Status};
+use crate::node::Node;
 use crate::options::{Options, Refused, StartError};
 use crate::types::{Applied, Position};
 
@@ -24,15 +24,18 @@ pub struct Done<A> {
     pub answer: A,
 }
 
-/// One node of a replicated machine.
+/// One node of a replicated machine. What does not depend on the machine is in [`Node`].
+#[derive(Clone)]
 pub struct Consensus<M: Machine> {
     node: Node,
     machine: PhantomData<fn() -> M>,
 }
 
-impl<M: Machine> Clone for Consensus<M> {
-    fn clone(&self) -> Self {
-        Consensus { node: self.node.clone(), machine: PhantomData }
+impl<M: Machine> Deref for Consensus<M> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
     }
 }
 
@@ -50,12 +53,6 @@ impl<M: Machine> Consensus<M> {
     pub(crate) async fn start_on(log: Log, options: Options) -> Result<Self, StartError> {
         let node = Node::start_on(log, options, MachineType::of::<M>()).await?;
         Ok(Consensus { node, machine: PhantomData })
-    }
-
-    /// The routes for the other nodes, and two for everybody: `GET /health` (`{"id", "ready"}`, ready if a leader is
-    /// known) and `GET /raft/status` ([`Status`]).
-    pub fn routes(&self) -> Router {
-        self.node.routes()
     }
 
     /// Replicates and applies a command, once per request id.
@@ -80,33 +77,13 @@ impl<M: Machine> Consensus<M> {
 
     /// Reads this node's copy of the machine, which may be stale.
     pub fn local<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        let replica = self.node.shared.replica();
+        let replica = self.node.store.replica();
         let machine: &dyn Any = &*replica.machine;
         look(machine.downcast_ref().expect("the machine has the type that the node was started with"))
     }
 
     /// Watches the index of the last entry that this node has applied.
     pub fn follow(&self) -> watch::Receiver<u64> {
-        self.node.shared.follow()
-    }
-
-    /// This node's view of the cluster.
-    pub fn status(&self) -> Status {
-        self.node.status()
-    }
-
-    /// Whether this node believes itself to be the leader.
-    pub fn leads(&self) -> bool {
-        self.node.leads()
-    }
-
-    /// Completes with the reason when this node's storage has failed for good.
-    pub async fn failed(&self) -> String {
-        self.node.failed().await
-    }
-
-    /// Stops the node, and waits until all writes are finished and the files are closed.
-    pub async fn shutdown(self) {
-        self.node.shutdown().await;
+        self.node.store.follow()
     }
 }

@@ -82,7 +82,7 @@ pub use consensus::{Consensus, Done};
 pub use defects::Defects;
 pub use log::LogError;
 pub use machine::{Machine, REMEMBERED};
-pub use node::{COMMAND_BYTES_MAX, Status};
+pub use node::{COMMAND_BYTES_MAX, Node, Status};
 pub use options::{Options, RaftArgs, Refused, StartError};
 pub use types::Position;
 

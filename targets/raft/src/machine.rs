@@ -186,14 +186,8 @@ impl Replica {
 /// The last entry covered by the saved snapshot, if there is one; `None` after a snapshot could not be saved.
 pub(crate) type Covered = Option<Option<LogId>>;
 
-/// The state machine storage that openraft uses: the replica and its snapshots.
-#[derive(Clone)]
+/// The state machine storage that openraft uses: the replica and its snapshots. Readers share it.
 pub(crate) struct Store {
-    shared: Arc<Shared>,
-}
-
-/// State shared by the store, its snapshot builder and readers.
-pub(crate) struct Shared {
     machine_type: MachineType,
     replica: Mutex<Replica>,
     applied: watch::Sender<u64>,
@@ -206,7 +200,29 @@ pub(crate) struct Shared {
     defects: Defects,
 }
 
-impl Shared {
+impl Store {
+    /// Opens the store in this directory, and loads its snapshot if there is one.
+    pub(crate) fn open(dir: &Path, machine_type: MachineType, defects: Defects) -> io::Result<Arc<Store>> {
+        std::fs::create_dir_all(dir)?;
+        let (replica, saved) = match load(dir)? {
+            Some(Saved { meta, replica }) => {
+                (Replica::load(machine_type, &replica).map_err(|e| damaged(dir, e))?, meta.last_log_id)
+            }
+            None => (Replica::new((machine_type.new)()), None),
+        };
+        let store = Store {
+            machine_type,
+            replica: Mutex::new(replica),
+            applied: watch::Sender::new(0),
+            dir: dir.to_owned(),
+            saved: Mutex::new(saved),
+            covered: watch::Sender::new(Some(saved)),
+            defects,
+        };
+        store.announce();
+        Ok(Arc::new(store))
+    }
+
     pub(crate) fn replica(&self) -> MutexGuard<'_, Replica> {
         locked(&self.replica)
     }
@@ -223,13 +239,13 @@ impl Shared {
 
     /// Saves a snapshot on a blocking thread, unless a newer one exists.
     async fn save(self: &Arc<Self>, snapshot: Saved) -> io::Result<()> {
-        let shared = Arc::clone(self);
+        let store = Arc::clone(self);
         let saving = tokio::task::spawn_blocking(move || {
-            let mut newest = locked(&shared.saved);
+            let mut newest = locked(&store.saved);
             if snapshot.meta.last_log_id >= *newest {
-                save(&shared.dir, &snapshot)?;
+                save(&store.dir, &snapshot)?;
                 *newest = snapshot.meta.last_log_id;
-                shared.covered.send_replace(Some(*newest));
+                store.covered.send_replace(Some(*newest));
             }
             Ok(())
         });
@@ -264,34 +280,6 @@ struct Saved {
 }
 
 const SNAPSHOT: &str = "snapshot";
-
-impl Store {
-    /// Opens the store in this directory, and loads its snapshot if there is one.
-    pub(crate) fn open(dir: &Path, machine_type: MachineType, defects: Defects) -> io::Result<Store> {
-        std::fs::create_dir_all(dir)?;
-        let (replica, saved) = match load(dir)? {
-            Some(Saved { meta, replica }) => {
-                (Replica::load(machine_type, &replica).map_err(|e| damaged(dir, e))?, meta.last_log_id)
-            }
-            None => (Replica::new((machine_type.new)()), None),
-        };
-        let shared = Shared {
-            machine_type,
-            replica: Mutex::new(replica),
-            applied: watch::Sender::new(0),
-            dir: dir.to_owned(),
-            saved: Mutex::new(saved),
-            covered: watch::Sender::new(Some(saved)),
-            defects,
-        };
-        shared.announce();
-        Ok(Store { shared: Arc::new(shared) })
-    }
-
-    pub(crate) fn shared(&self) -> Arc<Shared> {
-        Arc::clone(&self.shared)
-    }
-}
 
 /// Adds the snapshot's path to an error.
 fn in_file(dir: &Path, kind: io::ErrorKind, why: impl Display) -> io::Error {
@@ -335,10 +323,10 @@ fn failed(e: &io::Error) -> StorageError {
     openraft::StorageIOError::write_snapshot(None, e).into()
 }
 
-impl RaftSnapshotBuilder<Types> for Store {
+impl RaftSnapshotBuilder<Types> for Arc<Store> {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let (bytes, meta) = {
-            let replica = self.shared.replica();
+            let replica = self.replica();
             let position = replica.applied.map_or(0, |id| id.index);
             let meta = SnapshotMeta {
                 last_log_id: replica.applied,
@@ -349,16 +337,16 @@ impl RaftSnapshotBuilder<Types> for Store {
         };
         let bytes = bytes.map_err(|e| failed(&e.into()))?;
         let saved = Saved { meta: meta.clone(), replica: bytes.clone() };
-        self.shared.save(saved).await.map_err(|e| failed(&e))?;
+        self.save(saved).await.map_err(|e| failed(&e))?;
         Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(bytes)) })
     }
 }
 
-impl RaftStateMachine<Types> for Store {
-    type SnapshotBuilder = Store;
+impl RaftStateMachine<Types> for Arc<Store> {
+    type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
-        let replica = self.shared.replica();
+        let replica = self.replica();
         Ok((replica.applied, replica.membership.clone()))
     }
 
@@ -368,23 +356,23 @@ impl RaftStateMachine<Types> for Store {
         I::IntoIter: OptionalSend,
     {
         let mut entries: Vec<Entry> = entries.into_iter().collect();
-        if self.shared.defects.out_of_order {
+        if self.defects.out_of_order {
             entries.reverse();
         }
         let mut answers: Vec<Applied> = {
-            let mut replica = self.shared.replica();
-            entries.iter().map(|entry| replica.apply(entry, self.shared.defects)).collect()
+            let mut replica = self.replica();
+            entries.iter().map(|entry| replica.apply(entry, self.defects)).collect()
         };
-        if self.shared.defects.out_of_order {
+        if self.defects.out_of_order {
             answers.reverse();
             let last = entries.first().map(|entry| entry.log_id);
-            self.shared.replica().applied = last;
+            self.replica().applied = last;
         }
-        self.shared.announce();
+        self.announce();
         Ok(answers)
     }
 
-    async fn get_snapshot_builder(&mut self) -> Store {
+    async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
@@ -398,19 +386,18 @@ impl RaftStateMachine<Types> for Store {
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let bytes = snapshot.into_inner();
-        let replica =
-            Replica::load(self.shared.machine_type, &bytes).inspect_err(|_| self.shared.not_saved());
+        let replica = Replica::load(self.machine_type, &bytes).inspect_err(|_| self.not_saved());
         let replica = replica.map_err(|e| failed(&e.into()))?;
         let saved = Saved { meta: meta.clone(), replica: bytes };
-        self.shared.save(saved).await.map_err(|e| failed(&e))?;
-        *self.shared.replica() = replica;
-        self.shared.announce();
+        self.save(saved).await.map_err(|e| failed(&e))?;
+        *self.replica() = replica;
+        self.announce();
         tracing::info!(index = meta.last_log_id.map(|id| id.index), "caught up from the leader's snapshot");
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
-        let saved = load(&self.shared.dir).map_err(|e| failed(&e))?;
+        let saved = load(&self.dir).map_err(|e| failed(&e))?;
         Ok(saved.map(|saved| Snapshot { meta: saved.meta, snapshot: Box::new(Cursor::new(saved.replica)) }))
     }
 }

@@ -28,7 +28,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use crate::log::{Log, LogError};
-use crate::machine::{MachineType, Shared, Store};
+use crate::machine::{MachineType, Store};
 use crate::network::{self, MESSAGE_BYTES_MAX, Network};
 use crate::options::{Options, Refused, StartError};
 use crate::types::{Applied, Envelope, LogId, Position, Raft};
@@ -55,12 +55,12 @@ const HEALTH: &str = "/health";
 
 /// A node with any type of machine.
 #[derive(Clone)]
-pub(crate) struct Node {
+pub struct Node {
     pub(crate) raft: Raft,
     log: Log,
     /// The last log entry when the node started.
     last_at_start: Option<LogId>,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) store: Arc<Store>,
     proposals: Arc<Semaphore>,
     peers: Arc<PeerClient>,
     options: Arc<Options>,
@@ -107,19 +107,18 @@ impl Node {
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
             let store = Store::open(&options.dir, machine, options.defects).map_err(StartError::Snapshot)?;
-            let shared = store.shared();
-            if log.purged() > shared.saved() {
+            if log.purged() > store.saved() {
                 let why = "the entries up to it were purged, but no snapshot covers them".to_owned();
                 let at = log.purged().map_or(0, |id| id.index).to_string();
                 return Err(LogError::Damaged { at, why }.into());
             }
-            log.keep_behind(shared.covered());
+            log.keep_behind(store.covered());
             let peer_options = PeerOptions::usual(options.timeout, MESSAGE_BYTES_MAX);
             let peers = Arc::new(PeerClient::new(&options.peers, peer_options).map_err(raft_error)?);
             let last_at_start = log.last();
             let config = Arc::new(config(&options).validate().map_err(raft_error)?);
             let network = Network { peers: Arc::clone(&peers) };
-            let raft = Raft::new(options.own as u64, config, network, log.clone(), store)
+            let raft = Raft::new(options.own as u64, config, network, log.clone(), Arc::clone(&store))
                 .await
                 .map_err(raft_error)?;
             crate::elections::log(&raft, options.peers.clone());
@@ -133,11 +132,13 @@ impl Node {
                 }
             }
             let proposals = Arc::new(Semaphore::new(PROPOSALS_MAX));
-            Ok(Node { raft, log, last_at_start, shared, proposals, peers, options: Arc::new(options) })
+            Ok(Node { raft, log, last_at_start, store, proposals, peers, options: Arc::new(options) })
         })
     }
 
-    pub(crate) fn routes(&self) -> Router {
+    /// The routes for the other nodes, and two for everybody: `GET /health` (`{"id", "ready"}`, ready if a leader is
+    /// known) and `GET /raft/status` ([`Status`]).
+    pub fn routes(&self) -> Router {
         let own = Router::new()
             .route(
                 PROPOSE,
@@ -215,7 +216,7 @@ impl Node {
                     Ok(None) | Err(_) => return Err(late()),
                 }
             };
-            let mut applied = self.shared.follow();
+            let mut applied = self.store.follow();
             match timeout_at(deadline, applied.wait_for(|applied| *applied >= index)).await {
                 Ok(Ok(_)) => Ok(()),
                 _ => Err(late()),
@@ -223,25 +224,27 @@ impl Node {
         })
     }
 
-    pub(crate) fn status(&self) -> Status {
+    /// This node's view of the cluster.
+    pub fn status(&self) -> Status {
         let metrics = self.raft.metrics().borrow().clone();
         Status {
             id: self.options.peers[self.options.own].id.clone(),
             leads: self.leads(),
             leader: self.leader().and_then(|at| self.options.peers.get(at)).map(|peer| peer.id.clone()),
             term: metrics.current_term,
-            applied: self.shared.applied(),
+            applied: self.store.applied(),
             last: metrics.last_log_index.unwrap_or(0),
             purged: metrics.purged.map_or(0, |id| id.index),
         }
     }
 
-    pub(crate) fn leads(&self) -> bool {
+    /// Whether this node believes itself to be the leader.
+    pub fn leads(&self) -> bool {
         self.raft.metrics().borrow().state == ServerState::Leader
     }
 
     /// Completes with the reason when this node has failed for good.
-    pub(crate) fn failed(&self) -> BoxFuture<'_, String> {
+    pub fn failed(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
             let mut metrics = self.raft.metrics();
             loop {
@@ -260,15 +263,15 @@ impl Node {
     }
 
     /// Stops the node, and waits until all writes are finished and the files are closed.
-    pub(crate) fn shutdown(self) -> BoxFuture<'static, ()> {
+    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let Err(e) = self.raft.shutdown().await {
                 tracing::warn!(%e, "raft did not stop cleanly");
             }
             self.log.close().await;
-            let shared = self.shared;
+            let store = Arc::clone(&self.store);
             // Waits for a snapshot that is being saved. A panic has already been reported.
-            let _ = tokio::task::spawn_blocking(move || shared.saved()).await;
+            let _ = tokio::task::spawn_blocking(move || store.saved()).await;
         })
     }
 
@@ -296,7 +299,7 @@ impl Node {
     /// Proposes a command if this node is the leader.
     async fn propose_here(&self, envelope: Envelope) -> Proposed {
         if !self.options.defects.no_dedupe
-            && let Some(applied) = self.shared.replica().answered(&envelope.request)
+            && let Some(applied) = self.store.replica().answered(&envelope.request)
         {
             return Proposed::Done(applied.clone());
         }
@@ -330,8 +333,8 @@ impl Node {
 
     /// A planted bug: answers as if the command had been applied, before it is replicated.
     async fn ack_early(&self, envelope: Envelope) -> Proposed {
-        let at = { self.shared.replica().applied.map(Position::from).unwrap_or_default() };
-        let mut ahead = self.shared.replica().clone();
+        let at = { self.store.replica().applied.map(Position::from).unwrap_or_default() };
+        let mut ahead = self.store.replica().clone();
         let applied = ahead.command(Position { index: at.index + 1, ..at }, &envelope.command);
         match self.raft.client_write_ff(envelope).await {
             Ok(_) => Proposed::Done(applied),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use ordeal_kit::{ApiError, Failure, Id, PeerClient, encode};
+use ordeal_kit::{ApiError, Id, PeerClient, encode};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -184,7 +184,7 @@ impl DataNode {
         let mut asked = JoinSet::new();
         for home in self.placement.homes(policy.as_str()).filter(|home| *home != self.own) {
             let (peers, body) = (Arc::clone(&self.peers), body.clone());
-            asked.spawn(async move { peers.post::<Result<A, Failure>>(home, path, body).await });
+            asked.spawn(async move { peers.post::<Result<A, ApiError>>(home, path, body).await });
         }
         let mut answers = Vec::new();
         while answers.len() + 1 < enough

@@ -79,7 +79,7 @@ impl Node {
             let exchange = tokio::spawn(async move { peers.post::<Reply>(candidate, FORWARD, body).await });
             last = match timeout_at(deadline, exchange).await.ok().and_then(Result::ok) {
                 Some(Ok(Ok(value))) => return Ok(value),
-                Some(Ok(Err(failure))) => failure.into(),
+                Some(Ok(Err(failure))) => failure,
                 Some(Err(e @ (PeerError::Busy | PeerError::Unreachable))) => ApiError::unavailable(e),
                 Some(Err(e)) => ApiError::maybe_done(e),
                 None => ApiError::maybe_done("no node answered in time"),

@@ -140,7 +140,7 @@ async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     let outcome = server.run(routes::router(&node), failed).await;
     background.abort_all();
     if let Role::Core(core) = &node.role {
-        core.core.clone().shutdown().await;
+        core.core.shutdown().await;
     }
     tracing::info!(%id, "stopped");
     Ok(outcome?)

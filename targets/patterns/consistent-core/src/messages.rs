@@ -1,6 +1,6 @@
 //! Requests of clients, as nodes forward them, and messages between nodes (not part of the contract).
 
-use ordeal_kit::{Failure, Id};
+use ordeal_kit::{ApiError, Id};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -90,7 +90,7 @@ pub(crate) struct Document {
 }
 
 /// The answer to [`FORWARD`].
-pub(crate) type Reply = Result<Value, Failure>;
+pub(crate) type Reply = Result<Value, ApiError>;
 
 /// Body of [`WATCH`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -105,14 +105,14 @@ pub(crate) struct Watched {
     pub(crate) changes: Vec<Change>,
 }
 
-/// Body of [`STORE`]; the answer is `Result<(), Failure>`.
+/// Body of [`STORE`]; the answer is `Result<(), ApiError>`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Store {
     pub(crate) policy: Id,
     pub(crate) document: Document,
 }
 
-/// Body of [`HELD`]; the answer is `Result<Vec<Document>, Failure>`.
+/// Body of [`HELD`]; the answer is `Result<Vec<Document>, ApiError>`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Held {
     pub(crate) policy: Id,

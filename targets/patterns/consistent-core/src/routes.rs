@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{get, post, put};
-use ordeal_kit::{ApiError, Failure, Id, Json, JsonResult, Path, Query, health, limited, strict};
+use ordeal_kit::{ApiError, Id, Json, JsonResult, Path, Query, health, limited, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -208,7 +208,7 @@ async fn adjust(State(node): Shared, Json(new): Json<NewAdjustment>) -> JsonResu
 }
 
 async fn forwarded(State(node): Shared, Json(request): Json<Request>) -> Json<Reply> {
-    Json(node.answer(request).await.map_err(Failure::from))
+    Json(node.answer(request).await)
 }
 
 async fn watch(State(node): Shared, Json(watch): Json<Watch>) -> JsonResult<Watched> {
@@ -219,10 +219,10 @@ async fn fetch(State(node): Shared) -> JsonResult<Policies> {
     Ok(Json(node.role.core()?.core.local(|core| core.policies().clone())))
 }
 
-async fn store(State(node): Shared, Json(new): Json<Store>) -> JsonResult<Result<(), Failure>> {
-    Ok(Json(node.role.data()?.store_copy(new.policy, new.document).await.map_err(Failure::from)))
+async fn store(State(node): Shared, Json(new): Json<Store>) -> JsonResult<Result<(), ApiError>> {
+    Ok(Json(node.role.data()?.store_copy(new.policy, new.document).await))
 }
 
-async fn held(State(node): Shared, Json(held): Json<Held>) -> JsonResult<Result<Vec<Document>, Failure>> {
-    Ok(Json(node.role.data()?.held(&held).map_err(Failure::from)))
+async fn held(State(node): Shared, Json(held): Json<Held>) -> JsonResult<Result<Vec<Document>, ApiError>> {
+    Ok(Json(node.role.data()?.held(&held)))
 }

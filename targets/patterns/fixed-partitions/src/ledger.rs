@@ -35,6 +35,7 @@ pub(crate) struct Account {
 
 /// A requested transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct Order {
     pub(crate) request_id: Id,
     pub(crate) from: Id,

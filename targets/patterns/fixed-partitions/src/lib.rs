@@ -137,7 +137,7 @@ async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     // These tasks use the store, which must be closed when this function returns.
     background.shutdown().await;
     if let Some(consensus) = &node.map_cache.consensus {
-        consensus.clone().shutdown().await;
+        consensus.shutdown().await;
     }
     tracing::info!(%id, "stopped");
     Ok(outcome?)

@@ -72,7 +72,7 @@ pub(crate) type Reply = Result<Value, Failure>;
 /// An error of a node, for another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failure {
-    pub(crate) error: ordeal_kit::Failure,
+    pub(crate) error: ApiError,
     /// Whether a retry may succeed, at this or another node.
     pub(crate) again: bool,
 }
@@ -90,7 +90,7 @@ impl Failure {
 
     /// The error for the client; `unknown_outcome`: an earlier attempt may have taken effect, or may do so later.
     pub(crate) fn into_error(self, unknown_outcome: bool) -> ApiError {
-        let error = ApiError::from(self.error);
+        let error = self.error;
         match (unknown_outcome, error.definite) {
             (true, true) => ApiError::maybe_done(error.reason),
             (false, false) => ApiError::unavailable(error.reason),
@@ -101,7 +101,7 @@ impl Failure {
 
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Failure {
-        Failure { error: error.into(), again: false }
+        Failure { error, again: false }
     }
 }
 

@@ -101,22 +101,12 @@ async fn account(State(node): Shared, Path(id): Path<Id>) -> JsonResult<Value> {
     node.handle(Request::Read { id }).await.map(Json)
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewTransfer {
-    request_id: Id,
-    from: Id,
-    to: Id,
-    amount: i64,
-}
-
-async fn transfer(State(node): Shared, Json(new): Json<NewTransfer>) -> JsonResult<Value> {
-    let NewTransfer { request_id, from, to, amount: cents } = new;
-    if from == to {
+async fn transfer(State(node): Shared, Json(order): Json<Order>) -> JsonResult<Value> {
+    if order.from == order.to {
         return Err(ApiError::malformed("a transfer needs two different accounts"));
     }
-    let amount = amount(cents, 1)?;
-    node.handle(Request::Transfer(Order { request_id, from, to, amount })).await.map(Json)
+    amount(order.amount, 1)?;
+    node.handle(Request::Transfer(order)).await.map(Json)
 }
 
 /// `ids=a1,a2`.

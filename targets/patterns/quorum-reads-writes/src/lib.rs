@@ -57,39 +57,24 @@ pub struct Args {
 /// # Errors
 /// If the arguments are contradictory, the address or the directory cannot be used, or the storage fails.
 pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(async move {
-        let plan = Plan::new(&args)?;
-        serve(Server::bind(args.node.listen).await?, args, plan).await
-    })
+    Box::pin(async move { serve(Server::bind(args.node.listen).await?, args).await })
 }
 
-/// Validated arguments.
-#[derive(Clone, Copy, Debug)]
-struct Plan {
-    own: usize,
-    quorums: Quorums,
-}
-
-impl Plan {
-    fn new(args: &Args) -> anyhow::Result<Self> {
-        let own = args.node.own()?;
-        let nodes = args.node.peers.len();
-        let write = args.write_quorum.unwrap_or(nodes / 2 + 1);
-        let read = if args.node.has(Bug::RPlusW) {
-            nodes.saturating_sub(write).max(1)
-        } else {
-            args.read_quorum.unwrap_or(nodes / 2 + 1)
-        };
-        let quorums = Quorums { nodes, read, write };
-        if !args.node.has(Bug::RPlusW) {
-            quorums.check()?;
-        }
-        Ok(Plan { own, quorums })
+/// The quorums that the arguments ask for, if they overlap.
+fn quorums(args: &Args) -> anyhow::Result<Quorums> {
+    let nodes = args.node.peers.len();
+    let write = args.write_quorum.unwrap_or(nodes / 2 + 1);
+    if args.node.has(Bug::RPlusW) {
+        return Ok(Quorums { nodes, read: nodes.saturating_sub(write).max(1), write });
     }
+    let quorums = Quorums { nodes, read: args.read_quorum.unwrap_or(nodes / 2 + 1), write };
+    quorums.check()?;
+    Ok(quorums)
 }
 
-async fn serve(server: Server, args: Args, plan: Plan) -> anyhow::Result<()> {
-    let Plan { own, quorums } = plan;
+async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
+    let own = args.node.own()?;
+    let quorums = quorums(&args)?;
     let NodeArgs { id, listen, peers, data_dir, bug } = args.node;
     let options = StoreOptions {
         node: id.clone(),

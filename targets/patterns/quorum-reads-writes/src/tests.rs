@@ -43,8 +43,7 @@ impl TestCluster {
     async fn start(&mut self, nodes: impl IntoIterator<Item = usize>) {
         for node in nodes {
             let args = Args { catch_up: self.catches_up, ..self.args[node].clone() };
-            let plan = Plan::new(&args).unwrap();
-            self.nodes.start(node, |server| serve(server, args, plan)).await;
+            self.nodes.start(node, |server| serve(server, args)).await;
             self.ready([node]).await;
         }
     }
@@ -277,15 +276,15 @@ fn quorums_that_do_not_overlap_are_rejected() {
         quorum_timeout_ms: 1_000,
         catch_up: true,
     };
-    let refusal = |args: &Args| Plan::new(args).unwrap_err().to_string();
-    assert!(Plan::new(&args("n1", None, None, None)).is_ok());
+    let refusal = |args: &Args| quorums(args).unwrap_err().to_string();
+    assert!(quorums(&args("n1", None, None, None)).is_ok());
     assert!(refusal(&args("n1", Some(2), Some(3), None)).contains("2 + 3 is not more than 5"));
     assert!(refusal(&args("n1", Some(4), Some(2), None)).contains("2 * 2 is not more than 5"));
-    assert!(refusal(&args("n9", None, None, None)).contains("not one of"));
-    let broken = Plan::new(&args("n1", None, None, Some("r-plus-w"))).unwrap();
-    assert_eq!((broken.quorums.read, broken.quorums.write), (2, 3));
+    assert!(args("n9", None, None, None).node.own().unwrap_err().to_string().contains("not one of"));
+    let broken = quorums(&args("n1", None, None, Some("r-plus-w"))).unwrap();
+    assert_eq!((broken.read, broken.write), (2, 3));
     for (name, _) in BUGS {
-        assert!(Plan::new(&args("n1", None, None, Some(name))).is_ok(), "{name}");
+        assert!(quorums(&args("n1", None, None, Some(name))).is_ok(), "{name}");
     }
 }
 

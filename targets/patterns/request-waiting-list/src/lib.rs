@@ -44,33 +44,22 @@ pub struct Args {
 /// # Errors
 /// If the arguments are contradictory, the address or the directory cannot be used, or the storage fails.
 pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(async move {
-        let place = Place::new(&args)?;
-        serve(Server::bind(args.node.listen).await?, args, place).await
-    })
+    Box::pin(async move { serve(Server::bind(args.node.listen).await?, args).await })
 }
 
-/// The node's index and the roles of all nodes.
-#[derive(Clone, Debug)]
-struct Place {
-    own: usize,
-    roles: Vec<Role>,
+/// The roles of this many nodes, if they are enough.
+fn checked_roles(nodes: usize) -> anyhow::Result<Vec<Role>> {
+    anyhow::ensure!(
+        nodes >= NODES_MIN,
+        "--peers: trading, clearing and settlement need at least {NODES_MIN} nodes, not {nodes}"
+    );
+    Ok(roles(nodes))
 }
 
-impl Place {
-    fn new(args: &Args) -> anyhow::Result<Self> {
-        let nodes = args.node.peers.len();
-        anyhow::ensure!(
-            nodes >= NODES_MIN,
-            "--peers: trading, clearing and settlement need at least {NODES_MIN} nodes, not {nodes}"
-        );
-        Ok(Place { own: args.node.own()?, roles: roles(nodes) })
-    }
-}
-
-async fn serve(server: Server, args: Args, place: Place) -> anyhow::Result<()> {
+async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
+    let roles = checked_roles(args.node.peers.len())?;
+    let own = args.node.own()?;
     let Args { node: NodeArgs { id, listen, peers, data_dir, bug }, expiry_ms } = args;
-    let Place { own, roles } = place;
     let store = Store::open(&data_dir, &id, bug)
         .with_context(|| format!("cannot open the store in {}", data_dir.display()))?;
     let failed = store.failed();

@@ -39,8 +39,7 @@ impl TestCluster {
                 assert!(begun.elapsed() < PATIENCE, "the store is still open");
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
-            let place = Place::new(&args).unwrap();
-            self.nodes.start(node, |server| serve(server, args, place)).await;
+            self.nodes.start(node, |server| serve(server, args)).await;
             self.ready([node]).await;
         }
     }
@@ -252,9 +251,8 @@ async fn bugs_execute_a_trade_again() {
 
 #[test]
 fn too_few_nodes_for_all_roles_are_rejected() {
-    let args = |nodes: usize| Args { node: Nodes::new(nodes).args(0, None), expiry_ms: 400 };
-    assert!(Place::new(&args(2)).unwrap_err().to_string().contains("at least 3 nodes"));
-    assert_eq!(Place::new(&args(3)).unwrap().roles, roles(3));
+    assert!(checked_roles(2).unwrap_err().to_string().contains("at least 3 nodes"));
+    assert_eq!(checked_roles(3).unwrap(), roles(3));
 }
 
 /// The contract lists exactly the node's paths, and its status codes.

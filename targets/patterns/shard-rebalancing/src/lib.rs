@@ -135,7 +135,7 @@ async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
     let outcome = server.run(routes::router(Arc::clone(&node)), failed).await;
     background.abort_all();
     match &node.role {
-        Role::Metadata(metadata) => metadata.core.clone().shutdown().await,
+        Role::Metadata(metadata) => metadata.core.shutdown().await,
         Role::Data(data) => data.stop(),
     }
     tracing::info!(%id, "stopped");

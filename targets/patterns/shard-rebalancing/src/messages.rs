@@ -15,7 +15,7 @@ use crate::routing::{Routing, ShardId};
 pub(crate) const TELL: &str = "/internal/tell";
 /// From the target of a copy to its source: [`RowsOf`] → [`Page`].
 pub(crate) const ROWS: &str = "/internal/rows";
-/// From any node to a metadata node: [`Ask`] → `Result<serde_json::Value, Failure>`.
+/// From any node to a metadata node: [`Ask`] → `Result<serde_json::Value, ApiError>`.
 pub(crate) const ASK: &str = "/internal/ask";
 
 /// The longest message: a page of rows that ends with the largest possible customer.

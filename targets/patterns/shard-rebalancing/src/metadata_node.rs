@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard};
 
-use ordeal_kit::{ApiError, Failure, Id, PeerClient, RequestIds, locked, post_json};
+use ordeal_kit::{ApiError, Id, PeerClient, RequestIds, locked, post_json};
 use ordeal_raft::Consensus;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
@@ -134,10 +134,6 @@ impl MetadataNode {
 
 /// Forwards a request to a metadata node.
 pub(crate) async fn pass_on(peers: &PeerClient, to: usize, ask: &Ask) -> Result<Value, ApiError> {
-    match post_json::<Result<Value, Failure>>(peers, to, ASK, ask).await {
-        Ok(Ok(value)) => Ok(value),
-        Ok(Err(failure)) => Err(failure.into()),
-        // Indefinite even if nothing was sent: a join or leave can be repeated safely.
-        Err(why) => Err(ApiError::maybe_done(why)),
-    }
+    // Indefinite even if nothing was sent: a join or leave can be repeated safely.
+    post_json(peers, to, ASK, ask).await.map_err(ApiError::maybe_done)?
 }

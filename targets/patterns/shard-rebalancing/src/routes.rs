@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use ordeal_kit::{ApiError, Failure, Id, Json, JsonResult, Path, Query, health, limited, strict};
+use ordeal_kit::{ApiError, Id, Json, JsonResult, Path, Query, health, limited, strict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -174,9 +174,9 @@ async fn rows(State(node): Shared, Json(of): Json<RowsOf>) -> JsonResult<Page> {
     Ok(Json(node.data().ok_or_else(not_mine)?.rows(&of)?))
 }
 
-async fn ask(State(node): Shared, Json(ask): Json<Ask>) -> JsonResult<Result<Value, Failure>> {
+async fn ask(State(node): Shared, Json(ask): Json<Ask>) -> JsonResult<Result<Value, ApiError>> {
     let Role::Metadata(metadata) = &node.role else { return Err(not_mine()) };
-    Ok(Json(metadata.answer(ask).await.map_err(Failure::from)))
+    Ok(Json(metadata.answer(ask).await))
 }
 
 fn not_mine() -> ApiError {

@@ -60,13 +60,11 @@ pub struct Args {
 /// # Errors
 /// Contradictory arguments, an unusable address or directory, a damaged log, or a store that fails.
 pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(async move {
-        check_idle(&args)?;
-        serve(Server::bind(args.node.listen).await?, args).await
-    })
+    Box::pin(async move { serve(Server::bind(args.node.listen).await?, args).await })
 }
 
 async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
+    check_idle(&args)?;
     let rules = rules(&args);
     let options = Options::new(&args.node, args.raft, defects(&args.node))?;
     let consensus = Consensus::<Sale>::start(options).await?;

@@ -45,10 +45,7 @@ pub struct Args {
 /// # Errors
 /// Contradictory arguments, an unusable address or directory, or a store that fails.
 pub fn run(args: Args) -> BoxFuture<'static, anyhow::Result<()>> {
-    Box::pin(async move {
-        let own = check_args(&args)?;
-        serve(Server::bind(args.node.listen).await?, args, own).await
-    })
+    Box::pin(async move { serve(Server::bind(args.node.listen).await?, args).await })
 }
 
 /// Checks the arguments, and returns this node's position among the peers.
@@ -60,7 +57,8 @@ fn check_args(args: &Args) -> anyhow::Result<usize> {
     Ok(args.node.own()?)
 }
 
-async fn serve(server: Server, args: Args, own: usize) -> anyhow::Result<()> {
+async fn serve(server: Server, args: Args) -> anyhow::Result<()> {
+    let own = check_args(&args)?;
     let Args { node: NodeArgs { id, listen, peers, data_dir, bug }, priority: priorities, exchange_ms } =
         args;
     let options = StoreOptions { node: id.clone(), priorities: priorities.clone(), bug };

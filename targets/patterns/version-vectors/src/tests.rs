@@ -31,8 +31,7 @@ impl TestCluster {
     async fn start(&mut self, nodes: impl IntoIterator<Item = usize>) {
         for node in nodes {
             let args = self.args(node);
-            let own = check_args(&args).unwrap();
-            self.nodes.start(node, |server| serve(server, args, own)).await;
+            self.nodes.start(node, |server| serve(server, args)).await;
             self.ready([node]).await;
         }
     }
