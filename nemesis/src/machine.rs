@@ -84,10 +84,7 @@ impl Powers {
     /// namespace if it may change mounts and networks.
     fn inside(set: u64, root: bool) -> Self {
         let has = |power: u32| set >> power & 1 == 1;
-        match root && has(NET_ADMIN) && has(SYS_ADMIN) {
-            true => Powers::AsNow(set),
-            false => Powers::All,
-        }
+        if root && has(NET_ADMIN) && has(SYS_ADMIN) { Powers::AsNow(set) } else { Powers::All }
     }
 }
 

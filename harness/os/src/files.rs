@@ -17,6 +17,15 @@ pub fn copy_contents(from: &Path, to: &Path) -> io::Result<()> {
     copy_children(from, to, &|_| false, &|_, _| Ok(()))
 }
 
+/// Deletes the contents of a folder, but not the folder, because it may be a mount point.
+pub fn delete_contents(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.symlink_metadata()?.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }
+    }
+    Ok(())
+}
+
 /// Copies a file or a directory with its permissions, but nothing below it that `skip` accepts. `finish` gets each
 /// file and directory once it is complete, with the metadata of the original.
 ///

@@ -1,18 +1,22 @@
-//! Keeps the end of a stream or file, however long it is.
+//! Keeps or follows the end of a stream or file, however long it is.
 
+use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use ordeal_core::Lines;
 use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::beneath::open_log;
 
 const PART_BYTES: usize = 8192;
 
-/// The last bytes of a [log](crate::beneath::open_log), as text without secrets.
+/// The last bytes of a [log](open_log), as text without secrets.
 ///
 /// # Errors
 /// If it cannot be read.
 pub fn of_file(path: &Path, bytes_max: u64) -> io::Result<String> {
-    let mut file = crate::beneath::open_log(path)?;
+    let mut file = open_log(path)?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(bytes_max)))?;
     let mut bytes = Vec::new();
     file.take(bytes_max).read_to_end(&mut bytes)?;
@@ -66,6 +70,35 @@ impl Tail {
 
     fn excess(&self) -> usize {
         self.bytes.len().saturating_sub(self.bytes_max)
+    }
+}
+
+/// A log file that is read while it grows.
+pub struct GrowingLog {
+    path: PathBuf,
+    /// Positioned after the last read byte; `None` while the file does not exist.
+    file: Option<File>,
+    lines: Lines,
+}
+
+impl GrowingLog {
+    /// Skips what has been logged so far.
+    pub fn at_end(path: PathBuf) -> Self {
+        let file = open_log(&path).ok().filter(|mut file| file.seek(SeekFrom::End(0)).is_ok());
+        GrowingLog { path, file, lines: Lines::default() }
+    }
+
+    /// The lines that were completed since the last call, or why the file cannot be read.
+    pub fn fresh(&mut self) -> Result<Vec<String>, String> {
+        if self.file.is_none() {
+            // A log does not exist before its node first starts.
+            self.file = open_log(&self.path).ok();
+        }
+        let mut text = Vec::new();
+        if let Some(file) = &mut self.file {
+            file.read_to_end(&mut text).map_err(|e| format!("cannot read {}: {e}", self.path.display()))?;
+        }
+        Ok(self.lines.add(&text))
     }
 }
 

@@ -76,7 +76,7 @@ impl TypedFault for ConnectionFault {
     }
 
     fn subject(&self, args: &Args) -> Option<Selection> {
-        matches!(args.links, Which::Primary(_)).then_some(Selection::Primary)
+        matches!(args.links, Which::Primary { .. }).then_some(Selection::Primary)
     }
 
     /// A link counts as cut if new connections are no way out, or if the harness's clients would have to find it.

@@ -138,7 +138,7 @@ impl<P: Serialize + DeserializeOwned + Send + Sync + 'static> TypedFault for Lin
     }
 
     fn subject(&self, args: &Args<P>) -> Option<Selection> {
-        matches!(args.links, Which::Primary(_)).then_some(Selection::Primary)
+        matches!(args.links, Which::Primary { .. }).then_some(Selection::Primary)
     }
 
     fn effects(&self, args: &Args<P>) -> Vec<Effect> {

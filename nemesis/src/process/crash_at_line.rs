@@ -5,12 +5,11 @@
 //! the first complete line that contains the text. Of several nodes, only the first one that logs it is killed.
 //! Proof: see [`crate::process::lifecycle`]. If the line never appears, that is an error.
 
-use std::io::{self, Read, Seek, SeekFrom};
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use ordeal_core::arguments::time_us;
-use ordeal_core::{Effect, Lines, Words, names};
+use ordeal_core::{Effect, Words, names};
+use ordeal_os::tail::GrowingLog;
 use ordeal_os::threads;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -72,16 +71,16 @@ struct Found {
 }
 
 /// A node's trigger, and its logs by stream.
-type Watched = (Trigger, Vec<(&'static str, Tail)>);
+type Watched = (Trigger, Vec<(&'static str, GrowingLog)>);
 
 /// Reads what is added to all logs until one has a line with the text, and kills that node.
 fn read_logs(mut watched: Vec<Watched>, text: &str, wait: &PointWait) -> Result<Option<Found>, FaultError> {
     let start = Instant::now();
     loop {
         let is_over = wait.is_over();
-        for (trigger, tails) in &mut watched {
-            for (stream, tail) in tails {
-                let lines = tail.fresh().map_err(|e| format!("cannot read {}: {e}", tail.path.display()))?;
+        for (trigger, logs) in &mut watched {
+            for (stream, log) in logs {
+                let lines = log.fresh()?;
                 let read_at = Instant::now();
                 if let Some(line) = lines.into_iter().find(|line| line.contains(text)) {
                     trigger.pull();
@@ -95,35 +94,6 @@ fn read_logs(mut watched: Vec<Watched>, text: &str, wait: &PointWait) -> Result<
             return Ok(None);
         }
         std::thread::sleep(POLL);
-    }
-}
-
-/// A log that is read as it grows.
-struct Tail {
-    path: PathBuf,
-    /// The position up to which it was read.
-    at: u64,
-    lines: Lines,
-}
-
-impl Tail {
-    fn at_end(path: PathBuf) -> Self {
-        let at = std::fs::metadata(&path).map_or(0, |m| m.len());
-        Tail { path, at, lines: Lines::default() }
-    }
-
-    /// The lines that were completed since the last call.
-    fn fresh(&mut self) -> io::Result<Vec<String>> {
-        // It does not exist before the node first starts.
-        let length = std::fs::metadata(&self.path).map_or(0, |m| m.len());
-        if length <= self.at {
-            return Ok(Vec::new());
-        }
-        let mut file = ordeal_os::beneath::open_log(&self.path)?;
-        file.seek(SeekFrom::Start(self.at))?;
-        let mut text = Vec::new();
-        self.at += file.take(length - self.at).read_to_end(&mut text)? as u64;
-        Ok(self.lines.add(&text))
     }
 }
 
@@ -186,7 +156,8 @@ impl TypedFault for CrashAtLine {
         let streams = args.stream.names();
         let limit = args.within_ms.map_or(half, |ms| half.min(Duration::from_millis(ms)));
         let (triggers, watch) = triggers(alive);
-        let file = |node: usize, stream: &'static str| (stream, Tail::at_end(cluster.log_file(node, stream)));
+        let file =
+            |node: usize, stream: &'static str| (stream, GrowingLog::at_end(cluster.log_file(node, stream)));
         let watched: Vec<Watched> = triggers
             .into_iter()
             .map(|trigger| {

@@ -64,10 +64,7 @@ impl Project<'_> {
     }
 
     fn context(&self, text: &str) -> String {
-        match is_remote(text) {
-            true => text.to_owned(),
-            false => normal(&self.folder.join(text)).display().to_string(),
-        }
+        if is_remote(text) { text.to_owned() } else { normal(&self.folder.join(text)).display().to_string() }
     }
 
     /// The flags that have a value.

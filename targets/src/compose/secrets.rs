@@ -80,10 +80,7 @@ impl Secrets {
 
     /// An entry of a service's environment, which may be written in the file.
     pub(crate) fn environment(&mut self, name: &str, value: &str) {
-        match is_name_of_secret(name) {
-            true => self.add(name, value, true),
-            false => self.settings(name, value),
-        }
+        if is_name_of_secret(name) { self.add(name, value, true) } else { self.settings(name, value) }
     }
 
     /// The keys of a manifest that a plan repeats, or that logs must match.

@@ -1,5 +1,7 @@
 //! Network links: the disturbances that faults can set on them.
 
+use serde::{Deserialize, Serialize};
+
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum End {
@@ -10,7 +12,8 @@ pub enum End {
 }
 
 /// The distribution of delays around their mean.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Distribution {
     /// Uniform between mean minus jitter and mean plus jitter.
     #[default]

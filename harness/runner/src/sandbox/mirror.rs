@@ -5,13 +5,13 @@
 //! those of the node's own program. Neither needs a packet filter.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use nix::libc::{AF_INET, AF_INET6, IPPROTO_TCP};
 use nix::net::if_::if_nametoindex;
 use nix::sys::socket::SockProtocol;
-use ordeal_os::netlink::{Message, Socket};
+use ordeal_os::netlink::Socket;
+use ordeal_os::tcp::diag_request;
 
 use super::net::{HARNESS_IP, PREFIX_BITS, inside, new_namespace, node_ip, own_namespace};
 use super::netlink::{Netlink, Veth};
@@ -90,18 +90,7 @@ impl Mirror {
     }
 
     fn inode(&self, from: SocketAddr, to: SocketAddr) -> Option<u32> {
-        let padded = |address: SocketAddr| match address.ip() {
-            IpAddr::V4(ip) => (u128::from(ip.to_bits()) << 96).to_be_bytes(),
-            IpAddr::V6(ip) => ip.octets(),
-        };
-        let family = if from.is_ipv4() { AF_INET } else { AF_INET6 };
-        // struct inet_diag_req_v2: family, protocol, any state, ports, addresses, any interface, no cookie
-        let request = Message::new(SOCK_DIAG_BY_FAMILY, 0)
-            .bytes(&[family as u8, IPPROTO_TCP as u8, 0, 0, 0xff, 0xff, 0xff, 0xff])
-            .bytes(&[from.port().to_be_bytes(), to.port().to_be_bytes()].concat())
-            .bytes(&[padded(from), padded(to)].concat())
-            .bytes(&[0; 4])
-            .bytes(&[0xff; 8]);
+        let request = diag_request(SOCK_DIAG_BY_FAMILY, 0, from, to, 0);
         let answer =
             inside(self.suite(), || Socket::open(SockProtocol::NetlinkSockDiag)?.get(request)).ok()?;
         Some(u32::from_ne_bytes(*answer.get(INODE_AT..)?.first_chunk()?))

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ordeal_core::{Cluster, Probe, Words, names};
-use ordeal_os::files::copy_contents;
+use ordeal_os::files::{copy_contents, delete_contents};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -177,25 +177,13 @@ fn restore(root: &Path, copy: &Path) -> io::Result<Changes> {
     // Refuses a copy that a node has replaced with a link.
     ordeal_os::beneath::list(copy.parent().unwrap_or(copy), copy)?;
     let changes = compare(copy, root)?;
-    empty(root)?;
+    delete_contents(root)?;
     copy_contents(copy, root)?;
     copy_marks(copy, root)?;
     match compare(copy, root)? {
         left if left.any() => Err(io::Error::other(format!("files still differ: {left:?}"))),
         _ => Ok(changes),
     }
-}
-
-/// Deletes the contents of a directory.
-pub(crate) fn empty(root: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(root)? {
-        let path = entry?.path();
-        match fs::symlink_metadata(&path)?.is_dir() {
-            true => fs::remove_dir_all(&path)?,
-            false => fs::remove_file(&path)?,
-        }
-    }
-    Ok(())
 }
 
 /// How `new` differs from `old`.

@@ -9,10 +9,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use ordeal_core::{Cluster, Effect, Probe, Words};
+use ordeal_os::files::delete_contents;
 use serde_json::{Value, json};
 
 use crate::disk::faults::damage::start_those_down;
-use crate::disk::faults::rollback::{empty, offline};
+use crate::disk::faults::rollback::offline;
 use crate::fault::args::{ArgsError, parse};
 use crate::fault::kinds::{Feature, Group, Severity, Spec};
 use crate::fault::selection::OnlyNodes;
@@ -70,7 +71,7 @@ impl TypedFault for Wipe {
 /// Deletes the files of a node that is down, so that no power loss brings them back.
 pub(crate) async fn empty_disk(site: &Site<'_>, node: usize, stays_away: bool) -> Result<(), String> {
     if let Ok(disk) = site.context.disks.of(node) {
-        offline(node, &disk, empty).await?;
+        offline(node, &disk, delete_contents).await?;
     }
     site.cluster.discard(node, stays_away).await
 }

@@ -34,13 +34,25 @@ pub(crate) enum Direction {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, deny_unknown_fields)]
 pub(crate) enum Which {
     Word(Word),
-    Nodes(Nodes),
-    Pairs(Pairs),
-    Clients(Clients),
-    Primary(Primary),
+    Nodes {
+        nodes: Vec<usize>,
+        #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+        direction: Option<Direction>,
+    },
+    Pairs {
+        pairs: Vec<(usize, usize)>,
+    },
+    Clients {
+        clients: Vec<usize>,
+        #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+        direction: Option<Direction>,
+    },
+    Primary {
+        primary: Direction,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,62 +63,34 @@ pub(crate) enum Word {
     Everywhere,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Nodes {
-    nodes: Vec<usize>,
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    direction: Option<Direction>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Pairs {
-    pairs: Vec<(usize, usize)>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Clients {
-    clients: Vec<usize>,
-    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    direction: Option<Direction>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Primary {
-    primary: Direction,
-}
-
 impl Which {
     /// The links between these nodes and the others.
     fn of_nodes(nodes: Vec<usize>, direction: Direction) -> Self {
-        Which::Nodes(Nodes { nodes, direction: Some(direction) })
+        Which::Nodes { nodes, direction: Some(direction) }
     }
 
     fn of_clients(clients: Vec<usize>, direction: Direction) -> Self {
-        Which::Clients(Clients { clients, direction: Some(direction) })
+        Which::Clients { clients, direction: Some(direction) }
     }
 
     /// The nodes whose links are selected, if they are listed.
     pub(crate) fn listed(&mut self) -> Option<&mut Vec<usize>> {
         match self {
-            Which::Nodes(Nodes { nodes, .. }) | Which::Clients(Clients { clients: nodes, .. }) => Some(nodes),
+            Which::Nodes { nodes, .. } | Which::Clients { clients: nodes, .. } => Some(nodes),
             _ => None,
         }
     }
 
     /// Whether links with clients are among them.
     pub(crate) fn has_clients(&self) -> bool {
-        matches!(self, Which::Clients(_) | Which::Word(Word::Clients | Word::Everywhere))
+        matches!(self, Which::Clients { .. } | Which::Word(Word::Clients | Word::Everywhere))
     }
 
     /// Makes a change that a search asks for, if that is about links.
     pub(crate) fn change(&mut self, change: Change<'_>) {
         match change {
             Change::Isolate(node) => *self = Which::of_nodes(vec![node.unwrap_or(0)], Direction::Both),
-            Change::DelayPrimary(_) => *self = Which::Primary(Primary { primary: Direction::Both }),
+            Change::DelayPrimary(_) => *self = Which::Primary { primary: Direction::Both },
             Change::Relist(nodes) => self.listed().into_iter().for_each(|listed| *listed = nodes.to_vec()),
             _ => {}
         }
@@ -121,13 +105,11 @@ impl Which {
         };
         match self {
             Which::Word(Word::Everywhere) => vec![Which::Word(Word::Clients), Which::Word(Word::All)],
-            Which::Pairs(Pairs { pairs }) => {
-                parts(pairs).into_iter().map(|pairs| Which::Pairs(Pairs { pairs })).collect()
-            }
-            Which::Nodes(Nodes { nodes, .. }) | Which::Clients(Clients { clients: nodes, .. }) => {
+            Which::Pairs { pairs } => parts(pairs).into_iter().map(|pairs| Which::Pairs { pairs }).collect(),
+            Which::Nodes { nodes, .. } | Which::Clients { clients: nodes, .. } => {
                 parts(nodes).into_iter().map(with_nodes).collect()
             }
-            Which::Word(_) | Which::Primary(_) => Vec::new(),
+            Which::Word(_) | Which::Primary { .. } => Vec::new(),
         }
     }
 
@@ -152,17 +134,15 @@ fn links(which: &Which, primaries: &[usize], nodes: usize) -> Result<Links, Stri
         Which::Word(Word::All) => between_nodes(nodes).collect(),
         Which::Word(Word::Everywhere) => all(nodes).collect(),
         Which::Word(Word::Clients) => with_clients(0..nodes).collect(),
-        Which::Nodes(Nodes { nodes: these, direction }) => {
-            of_nodes(these, direction.unwrap_or_default(), nodes)?
-        }
-        Which::Primary(Primary { primary }) => of_nodes(primaries, *primary, nodes)?,
-        Which::Clients(Clients { clients, direction }) => {
+        Which::Nodes { nodes: these, direction } => of_nodes(these, direction.unwrap_or_default(), nodes)?,
+        Which::Primary { primary } => of_nodes(primaries, *primary, nodes)?,
+        Which::Clients { clients, direction } => {
             let these = selection::checked(clients, nodes)?;
             with_clients(these)
                 .filter(|(from, _)| goes(direction.unwrap_or_default(), *from != End::Clients))
                 .collect()
         }
-        Which::Pairs(Pairs { pairs }) => {
+        Which::Pairs { pairs } => {
             pairs.iter().try_for_each(|&(from, to)| check_pair(from, to, nodes))?;
             pairs.iter().map(|&(from, to)| (End::Node(from), End::Node(to))).collect()
         }
@@ -208,10 +188,10 @@ pub(crate) fn draw(rng: &mut Rng, nodes: usize, has_primary: bool, with_clients:
     match *rng.pick(&choices) {
         "one" => Which::of_nodes(vec![node], direction),
         "clients" => Which::of_clients(vec![node], direction),
-        "primary" => Which::Primary(Primary { primary: direction }),
+        "primary" => Which::Primary { primary: direction },
         "pair" => {
             let other = (node + rng.between(1, nodes as u64 - 1) as usize) % nodes;
-            Which::Pairs(Pairs { pairs: vec![(node, other)] })
+            Which::Pairs { pairs: vec![(node, other)] }
         }
         _ => Which::Word(Word::All),
     }
@@ -224,7 +204,7 @@ pub(crate) fn draw_both_ways(rng: &mut Rng, nodes: usize, has_primary: bool) -> 
         0 => Which::Word(Word::Clients),
         1..=2 => Which::Word(Word::Everywhere),
         3..=5 => Which::Word(Word::All),
-        6 if has_primary => Which::Primary(Primary { primary: Direction::Both }),
+        6 if has_primary => Which::Primary { primary: Direction::Both },
         _ => Which::of_nodes(selection::some(rng, nodes, 1), Direction::Both),
     }
 }
@@ -241,7 +221,7 @@ pub(crate) fn read(
     }
     let pairs = read_pairs(words, nodes)?;
     if !pairs.is_empty() {
-        return Ok(Some(Which::Pairs(Pairs { pairs })));
+        return Ok(Some(Which::Pairs { pairs }));
     }
     let direction = match (words.flag("from"), words.flag("to")) {
         (true, false) => Some(Direction::From),
@@ -262,7 +242,7 @@ pub(crate) fn read(
         (Some(Selection::These(these)), true) => Which::of_clients(these, way),
         (Some(Selection::These(these)), false) => Which::of_nodes(these, way),
         (Some(_), true) => return Err("with `clients`, select all nodes or name them".to_owned()),
-        (Some(Selection::Primary), false) => Which::Primary(Primary { primary: way }),
+        (Some(Selection::Primary), false) => Which::Primary { primary: way },
         (Some(Selection::All), false) if direction.is_none() => Which::Word(Word::All),
         (Some(Selection::All), false) => return Err("`all` already includes both directions".to_owned()),
     }))

@@ -157,8 +157,5 @@ pub(super) fn classify_reply(answer: Result<Reply, HttpError>) -> Result<Reply, 
         let row = |&(code, message): &(u32, &str)| error.code == code && error.message.starts_with(message);
         NOT_PROPOSED.iter().any(row)
     });
-    Err(match not_proposed {
-        true => Failure::NotDone(reply.quote()),
-        false => Failure::Unknown(reply.quote()),
-    })
+    Err(if not_proposed { Failure::NotDone(reply.quote()) } else { Failure::Unknown(reply.quote()) })
 }

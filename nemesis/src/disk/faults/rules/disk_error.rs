@@ -5,7 +5,7 @@
 
 use std::num::NonZero;
 
-use nix::errno::Errno;
+use nix::errno::Errno::{self, EACCES, EDQUOT, EFBIG, EIO, ENFILE, ENOMEM, ENOSPC, EROFS, ETIMEDOUT};
 use ordeal_core::arguments::share;
 use ordeal_core::{Effect, Words};
 use serde::{Deserialize, Serialize};
@@ -22,17 +22,7 @@ use crate::fault::typed::{Change, Draw, Installed, Request, Site, TypedFault};
 const WORDS: &str = "calls (open, create, read, write, fsync, rename, unlink, truncate, mkdir), an error (EIO, ENOSPC, EDQUOT, EROFS, EFBIG, ENFILE, ENOMEM, EACCES, ETIMEDOUT), path=*.wal, nth=number, a probability (30%), seed=number";
 const EXPECTED: &str = r#"{"nodes": …, "calls": ["fsync", …] (none: all), "path": "*.wal" or null, "errno": "EIO", "chance": 0 to 1, "seed": number}, optionally with "nth": 1 or more"#;
 /// The errors that a disk can return.
-const ERRORS: [(&str, Errno); 9] = [
-    ("EIO", Errno::EIO),
-    ("ENOSPC", Errno::ENOSPC),
-    ("EDQUOT", Errno::EDQUOT),
-    ("EROFS", Errno::EROFS),
-    ("EFBIG", Errno::EFBIG),
-    ("ENFILE", Errno::ENFILE),
-    ("ENOMEM", Errno::ENOMEM),
-    ("EACCES", Errno::EACCES),
-    ("ETIMEDOUT", Errno::ETIMEDOUT),
-];
+const ERRORS: [Errno; 9] = [EIO, ENOSPC, EDQUOT, EROFS, EFBIG, ENFILE, ENOMEM, EACCES, ETIMEDOUT];
 
 pub(crate) struct DiskError;
 
@@ -57,7 +47,7 @@ pub(crate) struct Args {
 }
 
 fn errno(name: &str) -> Option<Errno> {
-    ERRORS.iter().find(|(known, _)| *known == name).map(|(_, errno)| *errno)
+    ERRORS.into_iter().find(|errno| format!("{errno:?}") == name)
 }
 
 impl TypedFault for DiskError {
@@ -104,10 +94,8 @@ impl TypedFault for DiskError {
     fn parse(&self, json: &Value) -> Result<Args, ArgsError> {
         let args: Args = parse(json, EXPECTED)?;
         if errno(&args.errno).is_none() {
-            return Err(unexpected(
-                &format!("one of {} as `errno`", ERRORS.map(|(name, _)| name).join(", ")),
-                json,
-            ));
+            let names = ERRORS.map(|errno| format!("{errno:?}")).join(", ");
+            return Err(unexpected(&format!("one of {names} as `errno`"), json));
         }
         check_share("chance", args.chance, json).map(|()| args)
     }
@@ -125,7 +113,7 @@ impl TypedFault for DiskError {
         let rule = if let Some(watch) = &watch {
             Rule { countdown: Countdown::to_class(watch), chance: args.chance, action: Action::TypicalError }
         } else {
-            let action = Action::Error(errno(&args.errno).unwrap_or(Errno::EIO));
+            let action = Action::Error(errno(&args.errno).unwrap_or(EIO));
             let nth = args.nth.map_or(1, NonZero::get);
             let countdown = Countdown::to_nth(nth, &args.calls, args.path.as_deref()).exact(args.exact);
             Rule { countdown, chance: args.chance, action }

@@ -34,16 +34,6 @@ pub(crate) static DELAY: LinkKind<Parameters> = LinkKind {
     judge,
 };
 
-/// The distribution of the jitter, as written in plans and on the command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Scatter {
-    #[default]
-    Uniform,
-    Normal,
-    Pareto,
-}
-
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Parameters {
@@ -51,7 +41,7 @@ pub(crate) struct Parameters {
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     jitter_ms: Option<Number>,
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
-    distribution: Option<Scatter>,
+    distribution: Option<Distribution>,
 }
 
 fn draw(rng: &mut Rng) -> Parameters {
@@ -62,11 +52,11 @@ fn draw(rng: &mut Rng) -> Parameters {
         0 => 0,
         part => delay_us / [10, 2][part as usize - 1] / 100 * 100,
     };
-    let scatter = *rng.pick(&[Scatter::Uniform, Scatter::Normal, Scatter::Pareto]);
+    let distribution = *rng.pick(&[Distribution::Uniform, Distribution::Normal, Distribution::Pareto]);
     Parameters {
         delay_ms: Number::ms(delay_us),
         jitter_ms: Some(Number::ms(jitter_us)),
-        distribution: Some(scatter),
+        distribution: Some(distribution),
     }
 }
 
@@ -79,8 +69,8 @@ fn read(words: &mut Words, parameters: &mut Parameters) -> Result<(), String> {
     if let Some(us) = words.value("jitter", "a time like 20ms", time_us)? {
         parameters.jitter_ms = Some(Number::ms(us));
     }
-    let scatter = words.take(|word| Scatter::deserialize(&serde_json::Value::from(word)).ok());
-    parameters.distribution = scatter.or(parameters.distribution);
+    let distribution = words.take(|word| Distribution::deserialize(&serde_json::Value::from(word)).ok());
+    parameters.distribution = distribution.or(parameters.distribution);
     Ok(())
 }
 
@@ -92,11 +82,7 @@ fn rule(parameters: &Parameters) -> Result<LinkRule, String> {
         let delay_ms = parameters.delay_ms.get();
         return Err(format!("`jitter_ms` ({}) must not exceed `delay_ms` ({delay_ms})", jitter_ms.get()));
     }
-    let distribution = match parameters.distribution.unwrap_or_default() {
-        Scatter::Uniform => Distribution::Uniform,
-        Scatter::Normal => Distribution::Normal,
-        Scatter::Pareto => Distribution::Pareto,
-    };
+    let distribution = parameters.distribution.unwrap_or_default();
     Ok(LinkRule { delay_us, jitter_us, distribution, ..LinkRule::default() })
 }
 
