@@ -24,7 +24,7 @@ impl Analysis {
         let mut described: Vec<Anomaly> = Vec::new();
         let mut found = 0;
         if visibility >= Visibility::Committed {
-            found += self.lists.odd_reads;
+            found += self.lists.odd.len();
             described.extend(self.lists.odd.iter().take(REPORTED).map(|odd| self.incompatible(odd)));
         } else if !self.lists.odd.is_empty() {
             let impossible = self.impossible_whatever_was_undone();
@@ -154,18 +154,19 @@ impl Analysis {
 
     fn incompatible(&self, odd: &OddRead) -> Anomaly {
         let list = &self.lists.keys[odd.key as usize].list;
+        let read = [&list[..odd.at], &odd.rest].concat();
         let (txn, other) = (self.txn(odd.txn), self.txn(odd.other));
         let mut message = Message::new(format!(
             "{} read `{}`{}, but {} read `{}`, and neither list begins with the other.",
             txn.full_name(),
-            until(&odd.list, odd.at),
+            until(&read, odd.at),
             txn.at_time(),
             other.full_name(),
             until(list, odd.at),
         ));
         let mut cited = vec![*other, *txn];
         // What the earlier read has where the two differ.
-        let (earlier, later) = if other.end <= txn.end { (list, &odd.list) } else { (&odd.list, list) };
+        let (earlier, later) = if other.end <= txn.end { (list, &read) } else { (&read, list) };
         let element = earlier[odd.at];
         if let Some((writer, outcome)) = self.append_of(odd.key, element) {
             let fate = if later.contains(&element) { "has moved" } else { "has vanished" };

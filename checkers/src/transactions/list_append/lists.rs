@@ -16,8 +16,6 @@ use crate::transactions::steps::{StepFunction, Txn, steps};
 pub(super) const NONE: u32 = u32::MAX;
 /// An ambiguous place: the same element was appended more than once.
 pub(super) const UNCLEAR: u32 = u32::MAX - 1;
-/// The number of reads kept that contradict the longest list.
-const ODD_MAX: usize = 100;
 
 /// A step of a transaction.
 #[derive(Clone, Copy, Debug)]
@@ -43,9 +41,10 @@ pub(super) struct OddRead {
     /// The transaction that had read the longest list.
     pub(super) other: u32,
     pub(super) key: u32,
-    pub(super) list: Vec<Atom>,
     /// The first position at which the two differ.
     pub(super) at: usize,
+    /// Its elements from there on.
+    pub(super) rest: Vec<Atom>,
 }
 
 /// The longest list read of one key, and the transaction that read it.
@@ -65,8 +64,9 @@ pub(crate) struct Lists {
     pub(super) steps: Vec<ListStep>,
     pub(super) keys: Vec<Longest>,
     key_numbers: FastMap<Atom, u32>,
+    /// All are kept, because at read uncommitted only the whole history tells which are violations.
     pub(super) odd: Vec<OddRead>,
-    pub(super) odd_reads: usize,
+    odd_bytes: usize,
     pub(super) reads: usize,
     /// Failed appends, with their transactions.
     pub(super) failed: FastMap<(u32, Atom), Txn>,
@@ -136,11 +136,9 @@ impl Lists {
         let longest = &mut self.keys[key as usize];
         let differs = list.iter().zip(&longest.list).position(|(a, &b)| Atom::from(a) != b);
         if let Some(at) = differs {
-            self.odd_reads += 1;
-            if self.odd.len() < ODD_MAX {
-                let list = list.iter().map(Atom::from).collect();
-                self.odd.push(OddRead { txn, other: longest.reader, key, list, at });
-            }
+            let rest = Vec::from_iter(list[at..].iter().map(Atom::from));
+            self.odd_bytes += size_of::<OddRead>() + size_of_val(rest.as_slice());
+            self.odd.push(OddRead { txn, other: longest.reader, key, at, rest });
             return Ok(StepEffect::Odd);
         }
         if list.len() > longest.list.len() {
@@ -159,7 +157,7 @@ impl Lists {
     pub(super) fn bytes(&self) -> usize {
         // An element that was read is also in one of the lists.
         let step = size_of::<ListStep>() + size_of::<Atom>();
-        self.txns.len() * size_of::<Txn>() + self.steps.len() * step
+        self.txns.len() * size_of::<Txn>() + self.steps.len() * step + self.odd_bytes
     }
 
     pub(super) fn chances(&self) -> Chances {

@@ -221,3 +221,29 @@ fn malformed_histories_are_unknown_and_those_without_reads_vacuous() {
     assert_eq!(checked(&[]).verdict, Verdict::Vacuous);
     assert!(Level::named("eventually").unwrap_err().contains("strict-serializable"));
 }
+
+#[test]
+fn many_reads_of_undone_appends_neither_hide_nor_cause_a_violation() {
+    let append = |key: u64, element: u64| json!(["append", key, element]);
+    let read = |key: u64, list: &[u64]| (1, "-", json!([["r", key, list]]));
+    let verdict = |later: &[(u64, &'static str, Value)]| {
+        let failed = json!([append(0, 1)]);
+        let mut lines = vec![(0, "invoke", failed.clone()), read(0, &[1]), (0, "fail", failed)];
+        lines.push((0, "-", json!([append(0, 2)])));
+        lines.extend(std::iter::repeat_n(read(0, &[2]), 500).chain(later.iter().cloned()));
+        ListAppend::new(Level::ReadUncommitted).check(&script(&lines)).verdict
+    };
+    assert_eq!(verdict(&[]), Verdict::Valid);
+    let appends = [(0, "-", json!([append(1, 1)])), (0, "-", json!([append(1, 2)]))];
+    assert_eq!(verdict(&[&appends[..], &[read(1, &[1, 2]), read(1, &[2, 1])]].concat()), Verdict::Invalid);
+    // The longest list has an append that was undone, so it does not show the order of the others.
+    let failed = json!([append(1, 9)]);
+    let undone = [
+        (0, "invoke", failed.clone()),
+        read(1, &[9]),
+        (0, "fail", failed),
+        appends[0].clone(),
+        read(1, &[1]),
+    ];
+    assert_eq!(verdict(&undone), Verdict::Valid);
+}

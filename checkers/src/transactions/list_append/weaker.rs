@@ -142,8 +142,8 @@ impl Analysis {
             .collect();
         let differs = |odd: &&OddRead| {
             let kept = |element: &&Atom| kept.contains(&(odd.key, **element));
-            let longest = lists.keys[odd.key as usize].list.iter().filter(kept);
-            odd.list.iter().filter(kept).zip(longest).any(|(a, b)| a != b)
+            let longest = lists.keys[odd.key as usize].list[odd.at..].iter().filter(kept);
+            odd.rest.iter().filter(kept).zip(longest).any(|(a, b)| a != b)
         };
         lists.odd.iter().filter(differs).collect()
     }
