@@ -113,6 +113,7 @@ pub use selection::{DUMP, WIDENING, contract_document, contradiction, read_back,
 pub use use_cases::http_exchange::{HttpExchange, http_exchange, http_request, probe_requests};
 pub use use_cases::parts::serving::SERVING;
 pub use use_cases::parts::serving::derived::checker as derived_availability;
+pub use use_cases::parts::serving::may_be_contended;
 pub use use_cases::parts::use_case::{DefaultFaults, Exchange, UseCase};
 pub use use_cases::patterns::{PATTERNS, Pattern, find_pattern};
 pub use use_cases::{

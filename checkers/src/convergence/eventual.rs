@@ -13,16 +13,16 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Excuse, Ground, Rule};
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, Checker, Event, Finding, Intake, Key, Op, Operation, Remark, Verdict};
+use ordeal_core::{Anomaly, Checker, Event, Finding, Intake, Key, Op, Operation, Verdict};
 use serde_json::Value;
 
 use self::excuses::Excuses;
 pub use self::object::Shape;
-use self::object::{Action, Analysis, ElementOp, Flaw, Object, Problem};
+use self::object::{Action, Analysis, ElementOp, Object, Problem};
 use self::sessions::SessionChances;
 use crate::history::recall::{Keyed, no_array};
 use crate::history::streaming::{CheckState, Streaming, start};
@@ -143,15 +143,18 @@ impl Streaming for Eventual {
     fn conclude(&self, work: CheckState<Gathered>) -> Finding {
         let excuses = Excuses::of(&work.kept.events, self.clock_resolution_ms);
         let mut tally = Tally::default();
+        let mut lost_to_clocks = Excuse::new(CLOCKS);
         for (key, mut object) in work.kept.objects.sorted() {
             object.sort();
             self.confirm(&mut object);
             let analysis = Analysis::of(self.shape, self.can_add_again, &object, &work.who, &excuses);
-            tally.judge(&analysis, key.as_ref(), self.has_sessions);
+            tally.judge(&analysis, key.as_ref(), self.has_sessions, &mut lost_to_clocks);
         }
-        tally.finding(self)
+        tally.finding(self, &lost_to_clocks)
     }
 }
+
+const CLOCKS: Ground = Ground::Allowed("Clocks tied or were wrong, which `clock-resolution-ms` allows");
 
 #[derive(Default)]
 struct Tally {
@@ -161,11 +164,16 @@ struct Tally {
     /// The number of keys with each anomaly.
     violations: BTreeMap<&'static str, usize>,
     anomalies: Vec<(Problem, Anomaly)>,
-    lost_to_clocks: usize,
 }
 
 impl Tally {
-    fn judge(&mut self, analysis: &Analysis<'_>, key: Option<&Key>, has_sessions: bool) {
+    fn judge(
+        &mut self,
+        analysis: &Analysis<'_>,
+        key: Option<&Key>,
+        has_sessions: bool,
+        lost_to_clocks: &mut Excuse,
+    ) {
         let object = analysis.object;
         let mut found = if has_sessions { sessions::flaws(analysis, &mut self.sessions) } else { Vec::new() };
         let mut flaws = Vec::new();
@@ -182,11 +190,13 @@ impl Tally {
         if object.reads().any(|read| read.is_final) {
             self.count_chances_of_end(analysis);
         }
-        let lost = |(_, flaw): (&ElementOp, Flaw<'_>)| Some(flaw.evidence.last()?.op.index());
-        let mut lost = Vec::from_iter(found.extract_if(.., |(_, flaw)| flaw.is_excused).filter_map(lost));
-        lost.sort_unstable();
-        lost.dedup();
-        self.lost_to_clocks += lost.len();
+        let mut lost = BTreeSet::new();
+        for (read, flaw) in found.extract_if(.., |(_, flaw)| flaw.is_excused) {
+            if flaw.evidence.last().is_some_and(|change| lost.insert(change.op.index())) {
+                lost_to_clocks
+                    .note(|| rules::anomaly(analysis, key, read, &flaw).message.headline().to_owned());
+            }
+        }
         sort_by_number(&mut found, |(_, flaw)| flaw.problem as u64);
         found.dedup_by_key(|(_, flaw)| rules::rule(analysis.shape, flaw.problem).anomalies);
         for (read, flaw) in found {
@@ -221,7 +231,7 @@ impl Tally {
         self.count(Problem::Lost, kept);
     }
 
-    fn finding(mut self, checker: &Eventual) -> Finding {
+    fn finding(mut self, checker: &Eventual, lost_to_clocks: &Excuse) -> Finding {
         let keys = count(self.keys_read_back, "key");
         let kinds = Vec::from_iter(self.violations.iter().map(|(name, keys)| format!("{keys} {name}")));
         let (verdict, summary) = match (&kinds[..], self.keys_read_back) {
@@ -252,9 +262,10 @@ impl Tally {
             }
         }
         if checker.clock_resolution_ms.is_some() {
-            let note =
-                format!("{} lost to clocks that tied or were wrong", count(self.lost_to_clocks, "write"));
-            finding = finding.with("lost_to_clocks", self.lost_to_clocks).with_remarks(Remark::Note, [note]);
+            let lost = rules::rule(checker.shape, Problem::Lost);
+            let rules = if matches!(checker.shape, Shape::Set) { rules::OF_SET } else { rules::OF_REGISTER };
+            finding =
+                finding.with("lost_to_clocks", lost_to_clocks.count).excusing(&rules, lost, lost_to_clocks);
         }
         if !self.violations.is_empty() {
             finding = finding.with_counts(self.violations);

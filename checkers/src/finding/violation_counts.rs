@@ -35,10 +35,9 @@ impl Reported {
         self.counts.values().sum()
     }
 
-    /// These violations as excused ones; `None` if there are none.
-    pub(crate) fn excuse(&self, ground: Ground) -> Option<Excuse> {
-        let example = self.anomalies.first()?.message.trim_end_matches('.').to_owned();
-        Some(Excuse { count: self.total(), example, ground })
+    /// These violations as excused ones.
+    pub(crate) fn excuse(&self, ground: Ground) -> Excuse {
+        Excuse { count: self.total(), ..Excuse::of(&self.anomalies, ground) }
     }
 
     /// The finding with these anomalies.

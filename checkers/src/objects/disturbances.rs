@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 
+use ordeal_core::rules::Ground;
 use ordeal_core::{Effect, Event, EventKind, HarnessEvent, Obligation, Operation, RunEvent, Timeline};
 
 use crate::history::hashing::FastMap;
@@ -61,6 +62,10 @@ pub(crate) fn with_aftermath(from_ns: u64, to_ns: u64) -> (u64, u64) {
 }
 
 impl Disturbances {
+    /// Why a repeat with a possible cause is no violation.
+    pub const EXPLAINED: Ground = Ground::Allowed(
+        "A fault, a timeout or a restart can explain that, which `repeats=after-faults` allows",
+    );
     /// What follows the description of a repeat that nothing explains.
     pub const UNEXPLAINED: &str = "No fault, stall, timeout or restart of a client can explain that; if the system \
                                    may do so without one, pass `--promise repeats=any-time`.";

@@ -167,10 +167,9 @@ impl Streaming for LockExclusivity {
         let CheckState { who, kept: Acts { locks, gone, events }, .. } = work;
         let risky = RiskyPeriods::of(&events);
         let mut total = Total::default();
-        // The overlaps of holds as their clients see them.
-        let mut believed = Total::default();
         let gone = Ends::of(&gone, |act| act.process);
-        for (key, mut lock) in locks.sorted() {
+        let mut locks = locks.sorted();
+        for (key, lock) in &mut locks {
             sort_by_numbers(&mut lock.acquired, |act| (act.op.call, act.op.index()));
             let holdings = lock.holdings(self.lease_ns, self.long_holds, &gone, Some(&risky));
             let periods =
@@ -179,22 +178,27 @@ impl Streaming for LockExclusivity {
             total.count_long_holds(&holdings, &lock.attempts, self.lease_ns);
             total.overlaps(&who, key.as_ref(), &holdings);
             total.tokens(&who, key.as_ref(), &lock.acquired);
-            if !risky.disturbed.is_empty() {
-                believed.overlaps(
-                    &who,
-                    key.as_ref(),
-                    &lock.believed_holdings(self.lease_ns, self.long_holds, &gone),
-                );
-            }
         }
         let promised = LongHolds::promised(self.lease_ns, self.long_holds);
-        let finding = total.conclude(promised);
-        match believed.reported.excuse(if promised.may_be_lost { LOST_AS_PROMISED } else { MAYBE_LOST }) {
-            Some(excuse) if finding.verdict == Verdict::Valid => {
-                finding.excusing(&RULES, &EXCLUSIVE, &excuse)
-            }
-            _ => finding,
+        let mut finding = total.conclude(promised);
+        if finding.verdict != Verdict::Valid || risky.is_empty() {
+            return finding;
         }
+        // The overlaps of holds as their clients see them.
+        let mut believed = Total::default();
+        for (key, lock) in &locks {
+            believed.overlaps(
+                &who,
+                key.as_ref(),
+                &lock.believed_holdings(self.lease_ns, self.long_holds, &gone),
+            );
+        }
+        let excuse =
+            believed.reported.excuse(if promised.may_be_lost { LOST_AS_PROMISED } else { MAYBE_LOST });
+        if excuse.count > 0 {
+            finding.summary = format!("two holders only after faults: {}", count(believed.holdings, "hold"));
+        }
+        finding.excusing(&RULES, &EXCLUSIVE, &excuse)
     }
 }
 

@@ -24,7 +24,7 @@ mod standstill;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Rule};
 use ordeal_core::{Event, EventKind, Finding, Key, Operation, Phase, Remark, Verdict};
 use serde_json::Value;
 
@@ -247,6 +247,7 @@ impl Streaming for TotalQueue {
         let is_unfinished = has_load && !has_begun(Phase::FinalReads);
         let mut total = Total { is_unfinished, ..Total::default() };
         let explains = work.kept.disturbances.explains();
+        let mut explained = Excuse::new(Disturbances::EXPLAINED);
         let mut progress = work.kept.progress;
         for (key, mut queue) in work.kept.queues.sorted() {
             if is_unfinished {
@@ -254,13 +255,19 @@ impl Streaming for TotalQueue {
             }
             sort_by_numbers(&mut queue.again, |(number, op)| (u64::from(*number), op.index()));
             let may_repeat = |number| {
-                let is_explained = || queue.repeat(&work.who, number).is_none_or(|repeat| explains(&repeat));
-                !self.exactly_once && (!self.repeats_need_cause || is_explained())
+                if self.exactly_once || !self.repeats_need_cause {
+                    return !self.exactly_once;
+                }
+                let is_explained = queue.repeat(&work.who, number).is_none_or(|repeat| explains(&repeat));
+                if is_explained {
+                    explained.note(|| says(&work.who, &queue, Wrong::Duplicate, number));
+                }
+                is_explained
             };
             total.add(self, &work.who, key.as_ref(), &queue, may_repeat);
             queue.note_progress(&mut progress);
         }
-        let finding = total.conclude(self);
+        let finding = total.conclude(self).excusing(&RULES, &DUPLICATE, &explained);
         match progress.standstill() {
             Some(phrase) if finding.verdict == Verdict::Invalid => {
                 finding.with_remarks(Remark::Standstill, vec![phrase])
@@ -314,7 +321,7 @@ impl Total {
         who: &Witnesses,
         key: Option<&Key>,
         queue: &Queue,
-        may_repeat: impl Fn(u32) -> bool,
+        mut may_repeat: impl FnMut(u32) -> bool,
     ) {
         let mut found: BTreeMap<Wrong, Vec<u32>> = BTreeMap::new();
         let (mut acknowledged, mut missing) = (0, Vec::new());

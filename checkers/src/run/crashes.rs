@@ -10,11 +10,11 @@ pub(crate) mod describe;
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::suite::SuiteEvent;
 use ordeal_core::{
-    Anomaly, Checker, Effect, Event, EventKind, Finding, HarnessEvent, Injection, Intake, LogExcerpt,
-    NodeExit, Operation, Phase, Restart, RunEvent, Timeline, Verdict, finding_names, names,
+    Anomaly, Checker, Effect, Event, EventKind, ExitReason, Finding, HarnessEvent, Injection, Intake,
+    LogExcerpt, NodeExit, Operation, Phase, Restart, RunEvent, Timeline, Verdict, finding_names, names,
 };
 
 use self::describe::{LogCause, Stops, is_fatal_signal};
@@ -35,8 +35,10 @@ const STAYS_UP: Rule = Rule {
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[STAYS_UP]);
 
-/// The harness records SIGKILL as the exit status 128 + 9.
-const SIGKILLED: &str = "137";
+const RESTARTED: Ground = Ground::Undecidable(
+    "`restart` covers that, so it may be on purpose; with `restart = \"never\"`, it is a violation",
+);
+
 /// The number of characters of a panic that a message shows.
 const SHOWN: usize = 120;
 /// The number of incidents reported per log.
@@ -82,7 +84,7 @@ impl CrashReports {
     fn has_failed_by_itself(&self, exit: &NodeExit, event: &Event) -> bool {
         let life = self.lives.get(&exit.node).and_then(|lives| lives.iter().rfind(|it| it.0 <= event.time));
         life.is_some_and(|(_, has_served)| *has_served)
-            && Restart::OnFailure.covers(exit.status.as_deref().unwrap_or_default())
+            && Restart::OnFailure.covers(exit.code())
             && self.disturbed_ns.is_none_or(|disturbed_ns| event.time < disturbed_ns)
     }
 }
@@ -118,14 +120,13 @@ impl Intake for CrashReports {
         self.stops.take(event);
         let Some(HarnessEvent::NodeExited(exit)) = HarnessEvent::of(event) else { return };
         let role = names::index(&exit.node).and_then(|node| self.stops.topology.role_of(node));
-        let status = exit.status.as_deref().unwrap_or_default();
-        let is_restarted = role.is_some_and(|role| role.restart.covers(status));
+        let is_restarted = role.is_some_and(|role| role.restart.covers(exit.code()));
         if exit.disk_full {
             self.excused.push(format!("{} exited when the disk of this machine was full", exit.node));
-        } else if exit.status.as_ref().is_some_and(|status| status.contains(SIGKILLED)) {
+        } else if exit.status == Some(ExitReason::KILLED) {
             // No program sends itself SIGKILL: it came from the kernel (out of memory) or from outside.
             self.excused.push(format!("{} was killed from outside the run (out of memory?)", exit.node));
-        } else if is_restarted && !is_fatal_signal(status) {
+        } else if is_restarted && !is_fatal_signal(exit.code()) {
             self.restarts.push((exit, event.clone()));
         } else {
             self.crashes.push((exit, event.clone()));
@@ -156,12 +157,10 @@ impl Intake for CrashReports {
         let mut finding = Finding::new(ABOUT.name, verdict, summary)
             .tested(&STAYS_UP, operations)
             .with("exits_unexpected", exits);
-        if !restarts.is_empty() {
-            let reason = format!(
-                "`restart` excuses {}; with `restart = \"never\"`, each is a violation",
-                count(restarts.len(), "exit")
-            );
-            finding = finding.not_tested(&STAYS_UP, &reason).with("restarts", restarts.len());
+        if let Some((exit, event)) = restarts.first() {
+            let example = stops.crash(exit, event, &LogCause::default()).message.headline().to_owned();
+            let excuse = Excuse { count: restarts.len(), example, ground: RESTARTED };
+            finding = finding.excusing(&RULES, &STAYS_UP, &excuse).with("restarts", restarts.len());
             finding.run.excused_exits = restarts.iter().map(|(_, event)| event.index).collect();
         }
         Finding { anomalies, ..finding }
@@ -245,7 +244,7 @@ pub fn is_allowed_panic(events: &[Event], node: &str, at_ns: u64) -> bool {
     for event in events {
         match HarnessEvent::of(event) {
             Some(HarnessEvent::NodeStopped { node: stopped, status: Some(status) }) => {
-                ended |= stopped == node && near.contains(&event.time) && !status.contains(SIGKILLED);
+                ended |= stopped == node && near.contains(&event.time) && status != ExitReason::KILLED;
             }
             Some(HarnessEvent::Phase(Phase::Stop)) => over = true,
             _ => {}
@@ -297,20 +296,22 @@ mod tests {
 
     #[test]
     fn a_restart_policy_excuses_exits_but_not_crashes() {
-        let check = |node: &str, code: u8| {
+        let check = |node: &str, code: i32| {
             let mut worker = ordeal_core::Role::new("worker", [1]);
             worker.restart = Restart::OnFailure;
             let topology = Topology::new(vec![ordeal_core::Role::new("db", [0]), worker]);
             let exit = NodeExit {
                 node: node.to_owned(),
-                status: Some(format!("exit status: {code}")),
+                status: Some(ExitReason::Code(code)),
                 ..NodeExit::default()
             };
             let events = vec![RunEvent::Topology(topology).at(0), HarnessEvent::NodeExited(exit).at(1)];
             Crashes.check(&ordeal_core::History { events, truncated: None })
         };
         let outcome = rule_results(&check("n2", 1), Some(&RULES)).remove(0).outcome;
-        assert!(matches!(outcome, RuleOutcome::NotTested { reason } if reason.contains("excuses 1 exit")));
+        assert!(
+            matches!(outcome, RuleOutcome::NotTested { reason } if reason.starts_with("n2 (worker) ended"))
+        );
         assert_eq!(check("n2", 1).verdict, Verdict::Valid);
         assert_eq!([check("n2", 0).verdict, check("n2", 139).verdict], [Verdict::Invalid; 2]);
         assert!(check("n1", 1).anomalies[0].message.starts_with("n1 (db) ended by itself"));
@@ -336,7 +337,7 @@ mod tests {
                         vec![HarnessEvent::Inject { fault: "kill".to_owned(), args: json!({}) }.at(time)]
                     }
                     code => {
-                        let status = Some(format!("exit status: {code}"));
+                        let status = Some(ExitReason::Code(code.parse().unwrap()));
                         vec![
                             HarnessEvent::NodeExited(NodeExit {
                                 node: node.clone(),
@@ -377,12 +378,8 @@ mod tests {
             ]
         };
         let log = ["starting", "fatal: `id` is empty. Bye", ""].map(str::to_owned).to_vec();
-        let exit = NodeExit {
-            node: "n1".to_owned(),
-            status: Some("exit status: 1".to_owned()),
-            log,
-            disk_full: false,
-        };
+        let exit =
+            NodeExit { node: "n1".to_owned(), status: Some(ExitReason::Code(1)), log, disk_full: false };
         let mut events = [
             fault(1, "kill", &["n1"]),
             fault(2, "power-loss", &["n1", "n2"]),
@@ -412,8 +409,9 @@ mod tests {
     #[test]
     fn a_fault_may_end_a_node_with_a_panic() {
         const S: u64 = 1_000_000_000;
-        let stopped = |at_s: u64, status: &str| {
-            HarnessEvent::NodeStopped { node: "n1".to_owned(), status: Some(status.to_owned()) }.at(at_s * S)
+        let stopped = |at_s: u64, code: i32| {
+            HarnessEvent::NodeStopped { node: "n1".to_owned(), status: Some(ExitReason::Code(code)) }
+                .at(at_s * S)
         };
         // From 5 to 10 s, on n1.
         let fault = |kind: &str, signal: &str| {
@@ -432,23 +430,14 @@ mod tests {
             is_allowed_panic(&[fault, &[stopped, over.clone()]].concat(), "n1", at_s * S)
         };
         let limit = fault("memory-limit", "");
-        assert!(allowed(&limit, stopped(8, "exit status: 101"), 8));
-        assert!(
-            !allowed(&limit, stopped(8, "exit status: 137"), 8),
-            "it survived the panic until the harness killed it"
-        );
-        assert!(!allowed(&limit, stopped(40, "exit status: 101"), 40), "long after the fault");
-        assert!(!allowed(&[], stopped(8, "exit status: 101"), 8), "without a fault");
-        assert!(allowed(&fault("truncate", ""), stopped(40, "exit status: 101"), 40), "the damage remains");
-        assert!(
-            allowed(&fault("kill", "SIGQUIT"), stopped(8, "exit status: 2"), 8),
-            "SIGQUIT asks for a crash dump"
-        );
-        assert!(
-            !allowed(&fault("kill", "SIGTERM"), stopped(8, "exit status: 2"), 8),
-            "SIGTERM asks for a normal exit"
-        );
-        let on_another = [&limit[..], &[stopped(8, "exit status: 101"), over.clone()]].concat();
+        assert!(allowed(&limit, stopped(8, 101), 8));
+        assert!(!allowed(&limit, stopped(8, 137), 8), "it survived the panic until the harness killed it");
+        assert!(!allowed(&limit, stopped(40, 101), 40), "long after the fault");
+        assert!(!allowed(&[], stopped(8, 101), 8), "without a fault");
+        assert!(allowed(&fault("truncate", ""), stopped(40, 101), 40), "the damage remains");
+        assert!(allowed(&fault("kill", "SIGQUIT"), stopped(8, 2), 8), "SIGQUIT asks for a crash dump");
+        assert!(!allowed(&fault("kill", "SIGTERM"), stopped(8, 2), 8), "SIGTERM asks for a normal exit");
+        let on_another = [&limit[..], &[stopped(8, 101), over.clone()]].concat();
         assert!(!is_allowed_panic(&on_another, "n2", 8 * S));
         assert!(is_allowed_panic(&limit, "n1", 9 * S), "during a run, the process may still be exiting");
     }

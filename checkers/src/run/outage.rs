@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, FaultWindow, Finding, HarnessEvent, Intake, Operation, Phase,
     Timeline, Verdict, finding_names, sorting,
@@ -22,7 +22,7 @@ use ordeal_core::{
 use serde_json::json;
 
 use crate::finding::about::About;
-use crate::finding::format::ms;
+use crate::finding::format::{ms, seconds};
 use causes::by_fault;
 use figures::{Baseline, error_class, figures};
 use forced::forced;
@@ -58,6 +58,9 @@ const SHORT: Rule = Rule {
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(ABOUT.name, &[]).with_optional(&[SHORT]);
+
+const FORCED: Ground =
+    Ground::Allowed("Faults left no working majority, or slowed the operations, which `--max-outage` allows");
 
 /// The number of bad operations cited for an outage.
 const CITED_MAX: usize = 3;
@@ -250,9 +253,8 @@ impl<'c> AvailabilityLog<'c> {
         let finding = self.judge(&measured, &outages, slices.width_ns(), &faults, &baseline);
         let finding = match self.limit_ms {
             None => finding,
-            Some(limit_ms) if length(load) <= limit_ms.saturating_mul(1_000_000) => {
-                finding.not_tested(&SHORT, "the load was shorter than the limit; a longer run tests it")
-            }
+            Some(limit_ms) if length(load) <= limit_ms.saturating_mul(1_000_000) => finding
+                .unjudged_promise(&SHORT, "the load was shorter than `--max-outage`; a longer run tests it"),
             Some(_) => finding.tested(&SHORT, self.operations.len()),
         };
         finding
@@ -349,6 +351,16 @@ impl<'c> AvailabilityLog<'c> {
             finding = finding
                 .with("longest_without_reads_ms", json!(reads_ms))
                 .with("longest_without_writes_ms", json!(writes_ms));
+        }
+        if let (Verdict::Valid, Some(limit_ms)) = (verdict, self.limit_ms) {
+            let all = measured.iter().flat_map(|of| of.outages.iter().copied());
+            let mut forced = Excuse::new(FORCED);
+            for span in
+                merged(all.filter(|span| length(*span) > limit_ms.saturating_mul(1_000_000)).collect())
+            {
+                forced.note(|| format!("an outage lasted from {} to {}", seconds(span.0), seconds(span.1)));
+            }
+            finding = finding.excusing(&RULES, &SHORT, &forced);
         }
         finding.anomalies.extend(anomaly);
         finding

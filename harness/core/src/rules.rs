@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 pub use crate::rule_result::{Cause, Chances, EarlierFaults, RuleOutcome, RuleResult, UsualCause};
-use crate::text::{count, thousands};
-use crate::{Finding, Remark, Verdict};
+use crate::text::thousands;
+use crate::{Anomaly, Finding, Remark, Verdict};
 
 /// Why a rule without a violation of its own is not held beside the violation of another.
 pub const MAY_BE_HIDDEN: &str = "another violation may hide it; fix that first";
@@ -58,6 +58,39 @@ pub enum Ground {
     Allowed(&'static str),
     /// The history does not show whether they are wrong, so the rule is not held.
     Undecidable(&'static str),
+}
+
+impl Excuse {
+    /// One that covers nothing yet.
+    pub const fn new(ground: Ground) -> Self {
+        Excuse { count: 0, example: String::new(), ground }
+    }
+
+    /// One that covers these violations.
+    pub fn of<'a>(anomalies: impl IntoIterator<Item = &'a Anomaly>, ground: Ground) -> Self {
+        let mut excuse = Excuse::new(ground);
+        for anomaly in anomalies {
+            excuse.note(|| anomaly.message.headline().to_owned());
+        }
+        excuse
+    }
+
+    /// Counts an observation, and describes it if it is the first.
+    pub fn note(&mut self, describe: impl FnOnce() -> String) {
+        if self.count == 0 {
+            self.example = describe();
+        }
+        self.count += 1;
+    }
+}
+
+/// An example of what was excused, and how often that was.
+pub fn cases(example: &str, count: usize) -> String {
+    if count > 1 {
+        format!("{example} ({} such cases in all)", thousands(count as u64))
+    } else {
+        example.to_owned()
+    }
 }
 
 impl CheckerRules {
@@ -123,12 +156,23 @@ impl Finding {
         self
     }
 
-    /// Says what was excused of one of these rules. A main rule that is then not held leaves the finding undecided.
+    /// The user has promised this rule, but no run with this plan can judge it, whatever its faults. That is no pass.
+    #[must_use]
+    pub fn unjudged_promise(mut self, rule: &Rule, reason: &str) -> Self {
+        if self.verdict == Verdict::Valid {
+            self = Finding { verdict: Verdict::Vacuous, summary: reason.to_owned(), ..self };
+        }
+        self.not_tested(rule, reason)
+    }
+
+    /// Says what was excused of one of these rules, if anything; call it after [`Finding::tested()`]. A main rule that is
+    /// then not held leaves the finding undecided.
     #[must_use]
     pub fn excusing(mut self, rules: &CheckerRules, rule: &Rule, excuse: &Excuse) -> Self {
         let (Ground::Allowed(why) | Ground::Undecidable(why)) = excuse.ground;
-        let text = format!("{} ({} in all). {why}", excuse.example, count(excuse.count, "such case"));
+        let text = format!("{}. {why}", cases(&excuse.example, excuse.count));
         match excuse.ground {
+            _ if excuse.count == 0 => {}
             Ground::Allowed(_) => self.remarks.entry(Remark::Note).or_default().push(text),
             Ground::Undecidable(_) if rules.is_main(rule) && self.verdict == Verdict::Valid => {
                 self = Finding { verdict: Verdict::Unknown, summary: text, ..self };
@@ -260,7 +304,6 @@ pub fn rule_results(finding: &Finding, rules: Option<&CheckerRules>) -> Vec<Rule
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Anomaly;
 
     const fn rule(anomalies: &'static [&'static str]) -> Rule {
         Rule { sentence: "", anomalies, causes: &[], evidence: "read(s) after a write" }
@@ -284,6 +327,28 @@ mod tests {
         assert!(is_held(&finding(&[]).tested(&FRESH, 1)));
         assert!(!is_held(&finding(&[]).tested(&FRESH, 0)));
         assert!(!is_held(&finding(&[]).tested(&KEPT, 1)));
+    }
+
+    #[test]
+    fn an_excuse_leaves_a_rule_held_only_if_its_cases_are_allowed() {
+        let plain = CheckerRules::new("reads", &[FRESH]);
+        let excused = |rules: &CheckerRules, ground, examples: &[&str]| {
+            let mut excuse = Excuse::new(ground);
+            for example in examples {
+                excuse.note(|| (*example).to_owned());
+            }
+            finding(&[]).tested(&FRESH, 9).excusing(rules, &FRESH, &excuse)
+        };
+        let text = "first (2 such cases in all). Why";
+        let allowed = excused(&plain, Ground::Allowed("Why"), &["first", "second"]);
+        assert!(is_held(&allowed));
+        assert_eq!(allowed.remarks[&Remark::Note], [text]);
+        for (rules, verdict) in [(plain, Verdict::Valid), (plain.with_main(&[FRESH]), Verdict::Unknown)] {
+            let undecidable = excused(&rules, Ground::Undecidable("Why"), &["first", "second"]);
+            assert_eq!(undecidable.verdict, verdict);
+            assert_eq!(FRESH.outcome(&undecidable), RuleOutcome::NotTested { reason: text.to_owned() });
+            assert_eq!(excused(&rules, Ground::Undecidable("Why"), &[]), finding(&[]).tested(&FRESH, 9));
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::quoted;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::{
     Anomaly, Checker, Effect, Event, EventKind, Finding, Injection, Intake, Message, Operation, Phase,
     Phases, Promise, Settings, Timeline, Verdict,
@@ -30,6 +30,8 @@ const AVAILABLE: Rule = Rule {
     evidence: "operation(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(AVAILABILITY.name, &[AVAILABLE]);
+
+const DISABLED: Ground = Ground::Allowed("Failures do not count at a node that a fault kept from answering");
 
 /// The effects under which a node need not answer.
 const DISABLING: [Effect; 7] = [
@@ -71,18 +73,26 @@ struct Failure {
     text: String,
 }
 
+impl Failure {
+    fn clause(&self, node: &str) -> String {
+        format!("{node} did not serve {}{}", self.text, at_time(self.from_ns))
+    }
+}
+
 impl NodeOutcomes {
-    /// Removes the failures that a fault forced, and returns their number.
-    fn excuse(&mut self, node: &str, injections: &[Injection]) -> usize {
+    /// Moves the failures that a fault forced to the excuse.
+    fn excuse(&mut self, node: &str, injections: &[Injection], forced: &mut Excuse) {
         self.successes_ns.sort_unstable();
-        let before = self.failures.len();
         for injection in injections.iter().filter(|injection| disables(injection, node)) {
             // A node needs time to start, so the excuse lasts until its next success.
             let next = self.successes_ns.partition_point(|time_ns| *time_ns < injection.to_ns);
             let until_ns = self.successes_ns.get(next).copied().unwrap_or(u64::MAX);
-            self.failures.retain(|failure| failure.to_ns < injection.from_ns || failure.from_ns > until_ns);
+            for failure in
+                self.failures.extract_if(.., |it| it.to_ns >= injection.from_ns && it.from_ns <= until_ns)
+            {
+                forced.note(|| failure.clause(node));
+            }
         }
-        before - self.failures.len()
     }
 }
 
@@ -131,7 +141,8 @@ impl Intake for Outcomes {
 
     fn finish(mut self: Box<Self>) -> Finding {
         let injections = Timeline::of(&self.marks).injections;
-        let excused: usize = self.nodes.iter_mut().map(|(name, node)| node.excuse(name, &injections)).sum();
+        let mut forced = Excuse::new(DISABLED);
+        self.nodes.iter_mut().for_each(|(name, node)| node.excuse(name, &injections, &mut forced));
         let succeeded: usize = self.nodes.values().map(|node| node.successes_ns.len()).sum();
         let failures =
             self.nodes.iter().flat_map(|(name, node)| node.failures.iter().map(move |op| (name, op)));
@@ -143,21 +154,19 @@ impl Intake for Outcomes {
         }
         let required = (self.promised * 1e8).round() / 1e6;
         let counts = format!("{succeeded} of {all} operations succeeded, and {required} % must");
-        let mut finding = Finding::new(AVAILABILITY.name, verdict, &counts).tested(&AVAILABLE, all);
+        let mut finding = Finding::new(AVAILABILITY.name, verdict, &counts)
+            .tested(&AVAILABLE, all)
+            .excusing(&RULES, &AVAILABLE, &forced);
         finding.run.ok_fraction = Some(share);
         if self.promised == 0.0 {
             finding = finding.not_tested(&AVAILABLE, "a share of 0 is always reached; promise a higher one");
-        }
-        if excused > 0 {
-            finding.summary += &format!("; {excused} more failed at nodes that a fault kept from answering");
         }
         if verdict == Verdict::Unknown {
             finding.summary += ", but the load did not reach its end";
         }
         let first = failures.min_by_key(|(_, failure)| failure.from_ns);
         let (Verdict::Invalid, Some((node, first))) = (verdict, first) else { return finding };
-        let message = Message::new(format!("{node} did not serve {}{}.", first.text, at_time(first.from_ns)))
-            .and(format!("Only {counts}."));
+        let message = Message::new(first.clause(node) + ".").and(format!("Only {counts}."));
         let anomaly = Anomaly::new("unavailable", message, first.events.to_vec());
         finding
             .anomalies

@@ -178,11 +178,11 @@ impl Doubt {
                 match effect {
                     // The rules of the withdrawn ones must not count as held.
                     _ if !finding.anomalies.is_empty() => {
-                        finding.incomplete = Some(self.to_string());
+                        finding.incomplete = Some(self.summary(finding, &withdrawn[first..]));
                     }
                     Effect::Dropped => return false,
                     Effect::Becomes(verdict) => {
-                        finding.summary = self.summary(finding, withdrawn.get(first));
+                        finding.summary = self.summary(finding, &withdrawn[first..]);
                         finding.verdict = verdict;
                     }
                 }

@@ -2,18 +2,20 @@
 //!
 //! Silence proves nothing. Clients must have tried for all that time, and have failed after it at every node that is
 //! left. If all nodes accept writes in the healthy system, the failover must also reach the clients of each one.
+//! Only errors count against a lock, because dead sessions may hold all locks for long.
 
 mod absences;
 #[cfg(test)]
 pub(crate) mod tests;
 
 use ordeal_checkers::at_time;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
     Anomaly, Checker, Event, EventKind, Finding, Intake, Message, Operation, Plan, Timeline, Topology,
     Verdict, Workload, names,
 };
+use ordeal_workloads::may_be_contended;
 
 use self::absences::Absence;
 use crate::checking::streaming;
@@ -33,6 +35,9 @@ const FAILS_OVER: Rule = Rule {
     evidence: "lost node(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[FAILS_OVER]);
+
+const MAYBE_HELD: Ground =
+    Ground::Undecidable("Some were refused or timed out, so the locks may have been held");
 
 /// `None` if the plan promises no failover, or has no faults.
 pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Option<Box<dyn Checker + 'a>> {
@@ -77,6 +82,8 @@ struct Write {
     /// The node that was asked; `None` if the client chooses it.
     node: Option<u16>,
     is_ok: bool,
+    /// Whether it succeeded, or may have met a lock that was held.
+    is_answered: bool,
 }
 
 impl Write {
@@ -113,6 +120,7 @@ impl Intake for Observed<'_> {
                 index: op.invoke.index,
                 node,
                 is_ok,
+                is_answered: is_ok || self.may_refuse && may_be_contended(end),
             });
         }
     }
@@ -126,25 +134,30 @@ impl Intake for Observed<'_> {
         sort_by_number(&mut self.writes, |write| write.to_ns);
         let timeline = Timeline::of(&self.events);
         let mut absences = absences::all(&timeline, &self.events);
-        absences.retain(|absence| !self.may_refuse && self.was_whole(absence));
+        absences.retain(|absence| self.was_whole(absence));
         let writers = self.writers(&timeline);
         let mut anomalies = Vec::new();
+        let mut contended = Vec::new();
         let mut passed = 0;
         for absence in &absences {
             let others = writers.iter().filter(|node| *node != absence.node).map(|node| Clients::Of(node));
             let mut groups = vec![Clients::All];
             groups.extend(others.filter(|clients| self.were_served(*clients, absence.calm_ns, absence)));
-            anomalies.extend(groups.iter().find_map(|clients| self.late(absence, *clients)));
+            let late = |is_served| groups.iter().find_map(|clients| self.late(absence, *clients, is_served));
+            match late(|write| write.is_answered) {
+                Some(anomaly) => anomalies.push(anomaly),
+                None => contended.extend(late(|write| write.is_ok)),
+            }
             passed += usize::from(groups.iter().all(|clients| self.has_failed_over(absence, *clients)));
         }
         let summary = format!("{passed} in time, {} late", anomalies.len());
         let verdict = if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid };
         let finding = Finding { anomalies, ..Finding::new(NAME, verdict, summary) };
-        match passed {
-            _ if self.may_refuse => finding.not_tested(&FAILS_OVER, "a lock may be refused because it is held; use another workload"),
+        let finding = match passed {
             0 => finding.not_tested(&FAILS_OVER, "no fault took just one node from a working system, and lasted until a failover had or must have ended"),
             _ => finding.tested(&FAILS_OVER, passed),
-        }
+        };
+        finding.excusing(&RULES, &FAILS_OVER, &Excuse::of(&contended, MAYBE_HELD))
     }
 }
 
@@ -215,7 +228,12 @@ impl Observed<'_> {
     }
 
     /// The first time in the absence in which writes have failed for longer than promised.
-    fn late(&self, absence: &Absence<'_>, clients: Clients<'_>) -> Option<Anomaly> {
+    fn late(
+        &self,
+        absence: &Absence<'_>,
+        clients: Clients<'_>,
+        is_served: fn(&Write) -> bool,
+    ) -> Option<Anomaly> {
         let from_ns = absence.fault.in_force_ns;
         let mut left = match clients {
             Clients::All => self.asked(),
@@ -225,13 +243,13 @@ impl Observed<'_> {
         let writes =
             Vec::from_iter(self.between(from_ns, absence.to_ns).iter().filter(|it| clients.have_sent(it)));
         let mut acknowledged_ns = from_ns;
-        writes.split_inclusive(|write| write.is_ok).find_map(|writes| {
+        writes.split_inclusive(|write| is_served(write)).find_map(|writes| {
             let since_ns = std::mem::replace(&mut acknowledged_ns, writes.last()?.to_ns);
             let failed = || {
                 writes
                     .iter()
                     .copied()
-                    .filter(|it| !it.is_ok && it.from_ns >= since_ns && !it.is_at(absence.node))
+                    .filter(|it| !is_served(it) && it.from_ns >= since_ns && !it.is_at(absence.node))
             };
             let first = failed().min_by_key(|write| write.from_ns)?;
             let late =

@@ -6,7 +6,7 @@ use std::io;
 use ordeal_campaign::Impact;
 use ordeal_checkers::format::quoted;
 use ordeal_checkers::{LogCause, crash_with_cause};
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::{count, cut, listed};
 use ordeal_core::{
     Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Remark,
@@ -35,6 +35,8 @@ const NO_PANIC: Rule = Rule {
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(finding_names::LOGS, &[]).with_optional(&[NO_PANIC]);
 
+const MAY_EXIT: Ground = Ground::Allowed("A node may stop like that after the fault that it had");
+
 /// The promise about damaged files, which every workload accepts.
 pub const DAMAGE: Promise = Promise {
     name: Settings::DAMAGE,
@@ -46,6 +48,7 @@ pub const DAMAGE: Promise = Promise {
 /// Searches the nodes' logs for panics, except those with which a fault may end a node.
 pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
     let mut anomalies = Vec::new();
+    let mut allowed = Vec::new();
     let mut unsearched = None;
     // Only needed if there is a panic.
     let times = LazyCell::new(|| LogTimes::read(dir));
@@ -62,17 +65,18 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
             for panic in &mut panics {
                 panic.fatal_line = Some(exceptions::of_panic(panic));
             }
-            anomalies.extend(panics.into_iter().filter(|panic| {
+            allowed.extend(panics.extract_if(.., |panic| {
                 let before = panic.log.as_ref().map_or(0, |log| log.first_line - 1);
                 let begins =
                     bytes.split_inclusive(|byte| *byte == b'\n').take(before).map(<[u8]>::len).sum::<usize>();
                 let at_ns = times.at(&id, name, begins as u64 + 1).or_else(|| time_so_far(history));
-                !at_ns.is_some_and(|at_ns| {
+                at_ns.is_some_and(|at_ns| {
                     ordeal_checkers::is_allowed_panic(&history.events, &id, at_ns)
                         && !(ordeal_checkers::is_runtime_error(panic)
                             && must_handle(plan, history, &id, at_ns))
                 })
             }));
+            anomalies.extend(panics);
         }
     }
     let verdict = match (anomalies.len(), &unsearched) {
@@ -81,7 +85,11 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
         (0, None) => Verdict::Valid,
     };
     let summary = summary(anomalies.len(), unsearched);
-    Finding { anomalies, ..Finding::new(finding_names::LOGS, verdict, summary) }
+    Finding { anomalies, ..Finding::new(finding_names::LOGS, verdict, summary) }.excusing(
+        &RULES,
+        &NO_PANIC,
+        &Excuse::of(&allowed, MAY_EXIT),
+    )
 }
 
 enum Unsearched {
@@ -177,7 +185,8 @@ fn restarts_in_words(
     let mut errors: Vec<LastError> = Vec::new();
     for (exit, cause) in exits {
         let line = cause.line(&exit).map(|line| quoted(cut(line, ERROR_CHARS)));
-        let error = LastError { node: exit.node, line: line.or(exit.status).unwrap_or_default(), times: 1 };
+        let line = line.or(exit.status.map(|status| status.to_string())).unwrap_or_default();
+        let error = LastError { node: exit.node, line, times: 1 };
         match errors.iter_mut().find(|known| known.is_like(&error)) {
             Some(known) => known.times += 1,
             None => errors.push(error),
@@ -214,7 +223,9 @@ mod tests {
             HarnessEvent::Inject { fault: fault.to_owned(), args: json!({}) }.at(1),
             HarnessEvent::Injected(report).at(2),
         ];
-        in_logs(&dir, &plan, &History { events, truncated: None }).anomalies.len()
+        let finding = in_logs(&dir, &plan, &History { events, truncated: None });
+        assert_eq!(finding.remarks.contains_key(&Remark::Note), finding.anomalies.is_empty());
+        finding.anomalies.len()
     }
 
     #[test]

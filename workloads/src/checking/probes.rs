@@ -7,7 +7,7 @@ mod never_done;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_checkers::at_time;
-use ordeal_core::rules::{Cause, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EarlyAnomaly, Event, Finding, Intake, Message, Operation, PROBE_EVENT};
 use serde::{Deserialize, Serialize};
@@ -204,6 +204,8 @@ struct Observed {
     tallies: BTreeMap<Demand, Tally>,
 }
 
+const LENIENT: Ground = Ground::Undecidable("To make that a violation, promise `probes=all`");
+
 #[derive(Default)]
 struct Tally {
     decided: usize,
@@ -224,13 +226,6 @@ impl Tally {
     fn doubt(&self) -> Option<String> {
         if self.decided == 0 {
             return Some(self.reason.to_owned());
-        }
-        if let Some(about) = self.lenient.first() {
-            let values = count(self.lenient.len(), "value");
-            return Some(format!(
-                "the service accepts {values} beyond a technical limit (such as: {about}). To make that a violation, \
-                 promise `probes=all`"
-            ));
         }
         let decided = self.reasons.values().filter(|is_decided| **is_decided).count();
         let probes = count(
@@ -316,6 +311,11 @@ impl Intake for Observed {
                 Some(reason) if tally.anomalies.is_empty() => finding.not_tested(&rule, &reason),
                 _ => finding.tested(&rule, tally.decided).independent_of(&rule, &found),
             };
+            let mut lenient = Excuse::new(LENIENT);
+            for about in &tally.lenient {
+                lenient.note(|| format!("the service accepts a value beyond a technical limit: {about}"));
+            }
+            finding = finding.excusing(&CheckerRules::new(NAME, &[]), &rule, &lenient);
         }
         finding
     }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::seconds;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, Consumer, ConsumerTrial, EarlyAnomaly, Event, EventKind, Finding, Intake, Message, Op,
@@ -19,6 +19,10 @@ use crate::checking::report::{Report, anomaly, ended_ns};
 
 const NAME: &str = "consumers";
 const STOPPED: &str = "stopped-consumer";
+
+const MAYBE_STANDBY: Ground = Ground::Undecidable(
+    "It may be a standby; Ordeal can only tell if the consumers accept jobs, and have a role of their own",
+);
 
 const COMES_BACK: Rule = Rule {
     sentence: "Every consumer takes work again after a fault",
@@ -97,7 +101,7 @@ impl Intake for Observed {
             return report.finding(NAME, "no consumer has met a fault".to_owned(), false);
         };
         let mut standbys = Vec::new();
-        let mut silent = Vec::new();
+        let mut silent = Excuse::new(MAYBE_STANDBY);
         for (node, last) in &self.last {
             let last = last.op();
             match self.trial_of(node) {
@@ -109,7 +113,7 @@ impl Intake for Observed {
                 Some((index, trial)) if trial.stopped.is_some() && trial.offered > 0 => {
                     report.add(stopped(&last, &trial, index));
                 }
-                _ => silent.push(format!("{node} took nothing after {}", seconds(ended_ns(&last)))),
+                _ => silent.note(|| format!("{node} took nothing after {}", seconds(ended_ns(&last)))),
             }
         }
         let checked = [&[count(self.last.len(), "consumer")], &standbys[..]].concat().join(", ");
@@ -119,14 +123,7 @@ impl Intake for Observed {
             finding = finding
                 .with_remarks(Remark::LeftOut, [format!("that all consumers work at once ({standbys})")]);
         }
-        if silent.is_empty() {
-            return finding.tested(&COMES_BACK, self.last.len());
-        }
-        let why = format!(
-            "{}, but may be a standby; Ordeal can only tell if the consumers accept jobs, and have a role of their own",
-            silent.join(", ")
-        );
-        finding.not_tested(&COMES_BACK, &why)
+        finding.tested(&COMES_BACK, self.last.len()).excusing(&RULES, &COMES_BACK, &silent)
     }
 }
 

@@ -66,27 +66,25 @@ pub(super) fn flaws<'o>(
                 (!known.is_null() && step.op.ret < first_deletion).then_some((latest, false))
             } else if let Some(put) = analysis.only_put(value) {
                 let is_replaced = |by: &Atom| overwritten.get(&(value, *by)) == Some(&false);
-                let is_excused = |left: &ElementOp| match left.action {
-                    Action::Read(..) => {
-                        !session.past.keys().chain([&known]).any(is_replaced)
-                            && may_have_lost_sibling(analysis, value, left, step)
+                match session.past.get(&value).copied() {
+                    Some(left @ ElementOp { action: Action::Read(..), .. }) => {
+                        let is_sibling = !session.past.keys().chain([&known]).any(is_replaced)
+                            && may_have_lost_sibling(analysis, value, left, step);
+                        (!is_sibling).then_some((left, false))
                     }
                     // Clocks may have put its own change before that value.
-                    Action::Put(_) | Action::Remove(_) => {
-                        excuses.clocks_may_reorder(put.ended_ns(), &left.op)
-                    }
-                };
-                let left = session.past.get(&value).map(|left| (*left, is_excused(left)));
-                left.or_else(|| Some((latest, *overwritten.get(&(value, known))?)))
+                    Some(left) => Some((left, excuses.clocks_may_reorder(put.ended_ns(), &left.op))),
+                    None => overwritten.get(&(value, known)).map(|is_excused| (latest, *is_excused)),
+                }
             } else {
                 None
             };
-            if let Some((earlier, false)) = contradicted {
+            if let Some((earlier, is_excused)) = contradicted {
                 let problem = match earlier.action {
                     Action::Read(..) => Problem::BehindOwnRead,
                     Action::Put(_) | Action::Remove(_) => Problem::BehindOwnWrite,
                 };
-                flaws.push((step, Flaw { problem, value, evidence: vec![earlier], is_excused: false }));
+                flaws.push((step, Flaw { problem, value, evidence: vec![earlier], is_excused }));
             }
         }
         session.advance(value, step);

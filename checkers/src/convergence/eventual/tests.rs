@@ -174,6 +174,7 @@ fn clocks_excuse_only_ties_and_what_follows_a_skew() {
             (Verdict::Valid, &json!(1)),
             "{text}"
         );
+        assert!(finding.remarks[&Remark::Note][0].contains("`clock-resolution-ms` allows"));
     }
 }
 

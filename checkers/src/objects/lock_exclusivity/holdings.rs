@@ -101,8 +101,8 @@ pub(super) struct Holding {
 
 /// The periods in which a correct system may end a long hold, in nanoseconds.
 pub(super) struct RiskyPeriods {
-    pub(super) disturbed: Vec<(u64, u64)>,
-    clock_wrong: Vec<(u64, u64)>,
+    disturbed: Earliest,
+    clock_wrong: Earliest,
 }
 
 impl RiskyPeriods {
@@ -114,14 +114,32 @@ impl RiskyPeriods {
         let bursts = events.iter().filter(|it| matches!(RunEvent::of(it), Some(RunEvent::Burst { .. })));
         disturbed.extend(bursts.map(|it| with_aftermath(it.time, it.time)));
         let skews = timeline.injections.iter().filter(|fault| fault.effects.has(Effect::ClockWrong));
-        RiskyPeriods { disturbed, clock_wrong: skews.map(|fault| (fault.from_ns, fault.to_ns)).collect() }
+        let clock_wrong = Earliest::of(skews.map(|fault| (fault.from_ns, fault.to_ns)).collect());
+        RiskyPeriods { disturbed: Earliest::of(disturbed), clock_wrong }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.disturbed.0.is_empty()
     }
 }
 
-/// The start of the first period that is not over when this operation begins.
-fn first_start_ns(periods: &[(u64, u64)], op: &OpRecord) -> u64 {
-    let later = periods.iter().filter(|(_, to_ns)| *to_ns >= op.began_ns);
-    later.map(|(from_ns, _)| *from_ns).min().unwrap_or(u64::MAX)
+/// Pairs of a start and an end time, sorted by their ends. Each start is the earliest from there on.
+struct Earliest(Vec<(u64, u64)>);
+
+impl Earliest {
+    fn of(mut pairs: Vec<(u64, u64)>) -> Self {
+        sort_by_numbers(&mut pairs, |&(start, end_ns)| (end_ns, start));
+        for at in (1..pairs.len()).rev() {
+            pairs[at - 1].0 = pairs[at - 1].0.min(pairs[at].0);
+        }
+        Earliest(pairs)
+    }
+
+    /// The earliest start of those that are not over at this time; the largest number if all are.
+    fn start_at(&self, time_ns: u64) -> u64 {
+        let over = self.0.partition_point(|(_, end_ns)| *end_ns < time_ns);
+        self.0.get(over).map_or(u64::MAX, |(start, _)| *start)
+    }
 }
 
 /// When an operation began, in the unit of [`Lock::holdings`].
@@ -143,6 +161,8 @@ impl Lock {
         let by_token = Ends::of(&self.released, |act| act.token);
         let asked = Ends::of(&self.asked_releases, |act| act.process);
         let promised = LongHolds::promised(lease_ns, long_holds);
+        // A hold starts at the position of its grant.
+        let grants = Earliest::of(self.acquired.iter().map(|act| (act.op.ret, act.op.ended_ns())).collect());
         let mut holdings: Vec<Holding> = Vec::with_capacity(self.acquired.len());
         for &by in &self.acquired {
             let Act { op: grant, process, token, .. } = by;
@@ -162,7 +182,7 @@ impl Lock {
             let calm_to_ns = || match release {
                 // The client or its session may have ended at any time before.
                 Some(it @ Act { answer: None, .. }) if it.has_client_failed || risky.is_some() => 0,
-                _ => risky.map_or(u64::MAX, |it| first_start_ns(&it.disturbed, &grant)),
+                _ => risky.map_or(u64::MAX, |it| it.disturbed.start_at(grant.began_ns)),
             };
             let ended = end.map_or(Operation::OPEN, |op| start_of(&op, lease_ns));
             let (from, mut granted_to) = match lease_ns {
@@ -170,8 +190,8 @@ impl Lock {
                 Some(lease_ns) => (grant.ended_ns(), ended.min(grant.began_ns.saturating_add(lease_ns))),
             };
             let safe_to = || match lease_ns {
-                None => self.first_grant_from(calm_to_ns()),
-                Some(_) => risky.map_or(u64::MAX, |it| first_start_ns(&it.clock_wrong, &grant)),
+                None => grants.start_at(calm_to_ns()),
+                Some(_) => risky.map_or(u64::MAX, |it| it.clock_wrong.start_at(grant.began_ns)),
             };
             if is_long || loss.is_some() {
                 granted_to = granted_to.min(safe_to());
@@ -201,17 +221,13 @@ impl Lock {
     ) -> Vec<Holding> {
         let mut holdings = self.holdings(lease_ns, long_holds, gone, None);
         for holding in &mut holdings {
-            if let Some(Act { op, .. }) = holding.release {
+            if let Some(Act { op, .. }) = holding.release
+                && holding.end.is_none_or(|end| op.call < end.call)
+            {
                 holding.to = holding.to.min(start_of(&op, lease_ns));
                 holding.end = Some(op);
             }
         }
         holdings
-    }
-
-    /// The position of the first grant at or after this time.
-    fn first_grant_from(&self, time_ns: u64) -> u64 {
-        let later = self.acquired.iter().filter(|act| act.op.ended_ns() >= time_ns);
-        later.map(|act| act.op.ret).min().unwrap_or(Operation::OPEN)
     }
 }

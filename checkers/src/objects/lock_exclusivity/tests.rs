@@ -91,7 +91,12 @@ fn a_grant_during_a_hold_that_a_fault_may_have_ended_needs_a_promise() {
         let promised = check(text, lease_ms, LongHolds { may_be_lost: true, ..promises });
         assert_eq!(promised.verdict, Verdict::Valid, "{text}");
         assert!(promised.remarks[&Remark::Note][0].contains("2 such cases"));
+        assert!(promised.summary.starts_with("two holders only after faults"), "{}", promised.summary);
     }
+    // The hold has ended with an operation of unknown outcome, before the release.
+    let gone = lost.replace("4000 1 release", "3800 1 acquire info; 4000 1 release");
+    let summary = check(&gone, None, LongHolds::default()).summary;
+    assert!(summary.contains("to 3.800 s"), "{summary}");
     // The client no longer counted on these holds.
     for (text, lease_ms) in [
         ("0 1 acquire; 500 pause; 4000 1 release fail; 30000 2 acquire; 30010 2 release", None),

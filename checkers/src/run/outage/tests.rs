@@ -1,4 +1,4 @@
-use ordeal_core::{FaultReport, History, Process};
+use ordeal_core::{FaultReport, History, Process, Remark};
 use serde_json::Value;
 
 use super::*;
@@ -164,6 +164,11 @@ fn time_without_any_success_is_an_outage_even_if_its_errors_are_usual() {
 }
 
 #[test]
+fn a_limit_that_is_longer_than_the_load_is_no_pass() {
+    assert_eq!(Outage::new(Some(20_000)).check(&out(3, 3_000, 5_500)).verdict, Verdict::Vacuous);
+}
+
+#[test]
 fn only_the_usual_errors_of_a_function_are_excused() {
     let verdict = |later: &str| {
         let history = failing(|node, at_ms| at_ms % 50 == 10 || (node > 0 && at_ms >= 3_000));
@@ -234,7 +239,9 @@ fn injected_latency_excuses_what_it_forces_and_no_more() {
         }
         let started = |node: &str| HarnessEvent::NodeStarted { node: node.to_owned(), version: None }.at(0);
         history.events.splice(0..0, ["n1", "n2", "n3"].map(started));
-        Outage::new(Some(1_000)).with_op_timeout_ms(2_000).check(&numbered(history.events)).verdict
+        let finding = Outage::new(Some(1_000)).with_op_timeout_ms(2_000).check(&numbered(history.events));
+        assert_eq!(finding.remarks.contains_key(&Remark::Note), finding.verdict == Verdict::Valid);
+        finding.verdict
     };
     let slow = || lasting(out(0, 0, 0), |_, at_ms| if (3_000..5_000).contains(&at_ms) { 300 } else { 5 });
     assert_eq!([verdict(slow(), 100), verdict(slow(), 1)], [Verdict::Valid, Verdict::Invalid]);

@@ -169,6 +169,9 @@ fn a_faster_run_reports_safety_violations_and_only_suspects_those_about_time() {
     }
     let summary = &at_speed(vec![(Answers, invalid("locks", &["slow"]))]).findings[0].summary;
     assert!(summary.starts_with("slow, but a faster run gives no verdict about time"), "{summary}");
+    let partly = at_speed(vec![(Answers, invalid("locks", &["slow", "lost-write", "slow"]))]);
+    let reason = partly.findings[0].incomplete.as_ref().unwrap();
+    assert!(reason.starts_with("slow (2 such cases in all), but a faster run"), "{reason}");
 }
 
 #[test]
@@ -195,7 +198,8 @@ fn the_rule_of_a_withdrawn_violation_is_not_held() {
         invalid("reads", &["stale", "two-holders"]).tested(&EXCLUSIVE, 9).independent(&EXCLUSIVE, &[FRESH]);
     let finding = &at_speed(vec![(Answers, finding)]).findings[0];
     assert!(matches!(FRESH.outcome(finding), RuleOutcome::Broken { .. }));
-    assert_eq!(EXCLUSIVE.outcome(finding), RuleOutcome::NotTested { reason: Doubt::Speed.to_string() });
+    let reason = format!("two-holders, but {}", Doubt::Speed);
+    assert_eq!(EXCLUSIVE.outcome(finding), RuleOutcome::NotTested { reason });
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use ordeal_core::rules::cases;
 use ordeal_core::text::listed;
 use ordeal_core::{Anomaly, Finding, Verdict};
 
@@ -9,11 +10,15 @@ use super::{Doubt, Unfinished, Unreadable};
 use crate::obligations::unmet::REMEDY;
 
 impl Doubt {
-    /// The new summary of a finding in doubt. `first`: the first violation that it has lost.
-    pub(super) fn summary(&self, finding: &Finding, first: Option<&Anomaly>) -> String {
+    /// What it makes of a finding, from which it has withdrawn these violations.
+    pub(super) fn summary(&self, finding: &Finding, withdrawn: &[Anomaly]) -> String {
         match finding.verdict {
             Verdict::Invalid => {
-                format!("{}, but {self}", first.map_or(&*finding.summary, |it| it.message.headline()))
+                let example = withdrawn.first().map_or(&*finding.summary, |it| it.message.headline());
+                // A checker may count more violations than it lists.
+                let counts = finding.counts.as_ref().filter(|_| finding.anomalies.is_empty());
+                let count = counts.map_or(withdrawn.len(), |counts| counts.values().sum());
+                format!("{}, but {self}", cases(example, count))
             }
             _ => self.to_string(),
         }

@@ -176,7 +176,15 @@ fn failures_with_another_explanation_are_no_evidence() {
     let failed = || run(&[pause("n1", 5, 30)], 5..30);
     assert_eq!(Run { asked: &["n1", "n2"], ..failed() }.outcome(), "not tested", "n3 may be the primary");
     assert_eq!(Run { error: "client error", ..failed() }.outcome(), "not tested");
-    assert_eq!(Run { workload: "lock", ..failed() }.outcome(), "not tested");
+}
+
+#[test]
+fn a_lock_is_late_only_if_its_requests_fail_without_a_refusal() {
+    let lock = |failing, error| Run { workload: "lock", error, ..run(&[pause("n1", 5, 30)], failing) };
+    assert_eq!(lock(5..14, "taken").outcome(), "held");
+    assert_eq!(lock(5..30, "not sent: connection refused").outcome(), "broken");
+    let refused = FAILS_OVER.outcome(&lock(5..30, "taken").finding());
+    assert!(matches!(refused, RuleOutcome::NotTested { reason } if reason.ends_with("may have been held")));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::Asked;
 use ordeal_checkers::{Disturbances, Repeat};
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Message, Operation, Phases, Remark};
 
@@ -99,24 +99,20 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
         .for_each(|it| disturbances.mark(it));
     operations.iter().for_each(|op| disturbances.take(op));
     let explains = disturbances.explains();
+    let mut explained = Excuse::new(Disturbances::EXPLAINED);
     for queue in queues.values() {
         let end = rounds.and_then(|rounds| queue.found_empty(&phases, rounds));
         for (&number, job) in &queue.jobs {
             job.check_takes(number, &mut report);
-            if let Some((ack, take)) = job.delivered_again() {
-                let is_explained = || job.repeats(take, redelivery_ns).any(|repeat| explains(&repeat));
-                let why = match repeats {
-                    Repeats::Never => Some(""),
-                    Repeats::AfterFaults if !is_explained() => Some(Disturbances::UNEXPLAINED),
-                    Repeats::AfterFaults | Repeats::AnyTime => None,
-                };
-                if let Some(why) = why {
-                    let message = Message::new(format!(
-                        "{} with job {number}, although {} for it.",
-                        answered(take),
-                        acknowledged(ack)
-                    ))
-                    .and(why);
+            if let Some((ack, take)) = job.delivered_again().filter(|_| repeats != Repeats::AnyTime) {
+                let clause =
+                    || format!("{} with job {number}, although {} for it", answered(take), acknowledged(ack));
+                let needs_cause = repeats == Repeats::AfterFaults;
+                if needs_cause && job.repeats(take, redelivery_ns).any(|repeat| explains(&repeat)) {
+                    explained.note(clause);
+                } else {
+                    let why = if needs_cause { Disturbances::UNEXPLAINED } else { "" };
+                    let message = Message::new(clause() + ".").and(why);
                     let found = anomaly("finished-job-delivered", take.key(), &[ack, take], message);
                     report.add(found.marking(format!("job {number} was already finished")));
                 }
@@ -137,6 +133,7 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
     if repeats != Repeats::AnyTime {
         finding = finding.tested(&STAYS_FINISHED, queues.values().map(Queue::finished_before_a_take).sum());
     }
+    finding = finding.excusing(&RULES, &STAYS_FINISHED, &explained);
     match standstill(&phases, operations) {
         Some(phrase) => finding.with_remarks(Remark::Standstill, [phrase]),
         None => finding,

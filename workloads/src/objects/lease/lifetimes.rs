@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::format::seconds;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
-use ordeal_core::{Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
+use ordeal_core::{Anomaly, Effect, EventKind, Finding, History, Injection, Key, Operation, Timeline};
 
 use crate::checking::report::{Report, acknowledged, anomaly, answered, ended_ns, place_at, which};
 use crate::checking::whole_history::Batch;
@@ -37,6 +37,8 @@ const ONLY_GRANTED: Rule = Rule {
 };
 pub(crate) const RULES: CheckerRules =
     CheckerRules::new(NAME, &[LASTS, STAYS_ENDED, ONLY_GRANTED]).with_main(&[LASTS, STAYS_ENDED]);
+
+const WRONG_CLOCK: Ground = Ground::Allowed("A clock was wrong, and a lease relies on the clocks");
 
 pub(super) const LIFETIMES: Batch = Batch::new(NAME, check);
 
@@ -87,28 +89,29 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
             lease.check_finality(grant, end, &mut clocks, &mut report);
         }
     }
-    let mut checked = format!("{} renewed or observed, {ended} seen to end", count(found, "lease"));
-    if clocks.excused > 0 {
-        checked += &format!("; {} excused by a wrong clock", count(clocks.excused, "violation"));
-    }
-    report
+    let checked = format!("{} renewed or observed, {ended} seen to end", count(found, "lease"));
+    let finding = report
         .finding(NAME, checked, found == 0)
         .tested(&LASTS, asked_in_time)
         .tested(&STAYS_ENDED, asked_after_end)
-        .tested(&ONLY_GRANTED, asked_before_grant)
+        .tested(&ONLY_GRANTED, asked_before_grant);
+    [LASTS, STAYS_ENDED].iter().fold(finding, |finding, rule| {
+        let excused = clocks.excused.iter().filter(|anomaly| anomaly.name == rule.anomalies[0]);
+        finding.excusing(&RULES, rule, &Excuse::of(excused, WRONG_CLOCK))
+    })
 }
 
 /// When the clock of any node was wrong.
 struct Clocks {
     wrong: Vec<Injection>,
-    excused: usize,
+    excused: Vec<Anomaly>,
 }
 
 impl Clocks {
     fn of(history: &History) -> Self {
         let mut wrong = Timeline::of(&history.events).injections;
         wrong.retain(|injection| injection.effects.has(Effect::ClockWrong));
-        Clocks { wrong, excused: 0 }
+        Clocks { wrong, excused: Vec::new() }
     }
 
     /// Whether a clock was wrong between this time and the end of the operation.
@@ -116,11 +119,9 @@ impl Clocks {
         self.wrong.iter().any(|fault| fault.from_ns <= ended_ns(op) && from_ns <= fault.to_ns)
     }
 
-    /// The same for an operation that shows a violation, which is then counted as excused.
-    fn excuse(&mut self, from_ns: u64, op: &Operation<'_>) -> bool {
-        let was_wrong = self.was_wrong(from_ns, op);
-        self.excused += usize::from(was_wrong);
-        was_wrong
+    /// Reports the violation that an operation shows, unless a clock was wrong since this time.
+    fn report(&mut self, from_ns: u64, op: &Operation<'_>, found: Anomaly, report: &mut Report) {
+        if self.was_wrong(from_ns, op) { self.excused.push(found) } else { report.add(found) }
     }
 }
 
@@ -186,7 +187,7 @@ impl<'a> Lease<'a> {
             return report.undecided(format!("{} has no duration", which(last)));
         };
         let lasted_ns = ended_ns(end).saturating_sub(last.invoke.time);
-        if promised_since_ns(last, end).is_some_and(|from_ns| !clocks.excuse(from_ns, end)) {
+        if let Some(from_ns) = promised_since_ns(last, end) {
             let message = format!(
                 "{} that the lease was gone, {} after it was requested for {lease_ms} ms; {}.",
                 answered(end),
@@ -194,18 +195,17 @@ impl<'a> Lease<'a> {
                 acknowledged(last)
             );
             let found = anomaly("expired-early", end.key(), &[last, end], message).blaming(end.index());
-            report.add(found.marking(format!("gone after {} of {lease_ms} ms", lasted_ns / 1_000_000)));
+            let mark = format!("gone after {} of {lease_ms} ms", lasted_ns / 1_000_000);
+            clocks.report(from_ns, end, found.marking(mark), report);
         }
     }
 
     fn check_finality(&self, grant: OpRef<'a>, end: OpRef<'a>, clocks: &mut Clocks, report: &mut Report) {
-        if let Some(op) = self.found.iter().find(|op| end.ret < op.call)
-            && !clocks.excuse(grant.invoke.time, op)
-        {
+        if let Some(op) = self.found.iter().find(|op| end.ret < op.call) {
             let message =
                 format!("{} that the lease exists, but {} had found it gone.", answered(op), place_at(end));
-            report
-                .add(anomaly("revived-lease", op.key(), &[end, op], message).marking("it had already ended"));
+            let found = anomaly("revived-lease", op.key(), &[end, op], message);
+            clocks.report(grant.invoke.time, op, found.marking("it had already ended"), report);
         }
     }
 }

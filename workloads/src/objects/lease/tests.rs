@@ -1,4 +1,4 @@
-use ordeal_core::Event;
+use ordeal_core::{Event, Remark};
 use serde_json::json;
 
 use super::*;
@@ -75,6 +75,9 @@ fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
 fn a_wrong_clock_may_bring_a_lease_back() {
     let back = json!([[1600, 1601, "observe", null, false], [3000, 3001, "observe", null, true]]);
     assert_eq!(after_renewal(&back, fault("clock-step", 2000)), VALID);
+    let all = json!([[1, 2, "grant", 1000, 1000], back[0], back[1]]);
+    let notes = &checked(&LIFETIMES, &script(&all, fault("clock-step", 2000))).remarks[&Remark::Note];
+    assert!(notes[0].contains("had found it gone. A clock was wrong"), "{notes:?}");
 }
 
 #[test]

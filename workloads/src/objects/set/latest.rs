@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use ordeal_checkers::SetReads;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, HarnessEvent, History, Key, Operation, Phases};
 use serde_json::Value;
@@ -43,6 +43,8 @@ const FRESH: Rule = Rule {
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT, ONLY_LATEST, ONLY_ADDED])
     .with_optional(&[FRESH])
     .with_main(&[KEPT, ONLY_LATEST, FRESH]);
+
+const LATEST: Ground = Ground::Allowed("A crash followed, which may lose the latest with `loss=latest`");
 
 pub(super) fn checker(reads: SetReads) -> Box<dyn Checker> {
     Box::new(Batch::new(NAME, move |history: &History, all: &[Operation<'_>]| check(history, all, reads)))
@@ -103,6 +105,7 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
     let mut since_crash = 0;
     let mut before_survivor = 0;
     let mut lost = 0;
+    let mut latest = Excuse::new(LATEST);
     for element in &elements {
         let (add, key) = (element.add, element.add.key());
         let (Some(acknowledged_ns), Some(&read)) = (element.acknowledged_ns(), finals.get(&key)) else {
@@ -136,7 +139,7 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
                 let mark = format!("lacks {}, though the later {} survived", add.input(), later.input());
                 report.add(anomaly("lost-earlier-element", key, &[add, later, read], message).marking(mark));
             }
-            _ => {}
+            _ => latest.note(misses),
         }
     }
     let mut after_addition = 0;
@@ -150,6 +153,7 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
     let mut finding = report.finding(NAME, checked, acknowledged == lost).with("lost", lost);
     finding = finding
         .tested(&KEPT, since_crash)
+        .excusing(&RULES, &KEPT, &latest)
         .tested(&ONLY_ADDED, reads().count())
         .independent(&ONLY_ADDED, &[KEPT, ONLY_LATEST, FRESH]);
     if promised != SetReads::Stale {

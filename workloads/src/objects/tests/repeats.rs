@@ -1,7 +1,8 @@
 //! When `jobs` and `queue` may deliver something again.
 
 use ordeal_core::{
-    Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Obligation, Plan, RunEvent,
+    Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, NodeExit, Obligation, Plan, Remark,
+    RunEvent,
 };
 use serde_json::{Value, json};
 
@@ -79,6 +80,8 @@ impl Case {
                 finding.anomalies.iter().all(|it| it.message.contains("repeats=any-time")),
                 "{finding:?}"
             );
+            let is_excused = finding.anomalies.is_empty() && self.repeats == "after-faults";
+            assert_eq!(finding.remarks.contains_key(&Remark::Note), is_excused, "{finding:?}");
             !finding.anomalies.is_empty()
         });
         assert_eq!(in_jobs, in_queue);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::Asked;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EndState, Event, EventKind, Finding, Generator, Intake, Key, Op, Operation, Phases,
@@ -36,6 +36,9 @@ const DURABLE: Rule = Rule {
     evidence: "committed write(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optional(&[DURABLE]);
+
+const LOST_UPDATE: Ground =
+    Ground::Allowed("A concurrent transaction may have overwritten it, which the isolation level allows");
 
 struct Write {
     value: u64,
@@ -216,15 +219,23 @@ impl Intake for Check {
         let (mut unread, mut lost, mut anomalies) =
             (self.committed.0.keys().cloned().collect::<HashSet<_>>(), HashSet::new(), Vec::new());
         let mut overwritten = HashSet::new();
+        let mut lost_updates = Excuse::new(LOST_UPDATE);
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (read, result, events) in &self.reads {
             steps(result).for_each(|(key, _)| _ = unread.remove(&key));
             for (key, write) in self.committed.missing(result) {
+                let value = write.value;
+                let misses = || {
+                    format!(
+                        "`{value}` was committed{}, but the final {read} misses it",
+                        at_time(write.committed_ns)
+                    )
+                };
                 if self.may_be_overwritten(write, &key, result) {
-                    overwritten.insert(write.value);
+                    if overwritten.insert(value) {
+                        lost_updates.note(misses);
+                    }
                 } else if lost.insert(key.clone()) {
-                    let value = write.value;
-                    let when = at_time(write.committed_ns);
                     let (name, mark, others) = if self.is_missing_once(&key, write) {
                         (
                             MISSING,
@@ -235,8 +246,7 @@ impl Intake for Check {
                         (LOST, format!("key {key} lacks {value}"), "")
                     };
                     *counts.entry(name).or_default() += 1;
-                    let message =
-                        format!("`{value}` was committed{when}, but the final {read} misses it{others}.");
+                    let message = format!("{}{others}.", misses());
                     let anomaly =
                         Anomaly::new(name, message, [write.events, *events].concat()).of_key(Some(&key));
                     anomalies.push(anomaly.blaming(events[0]).marking(mark));
@@ -246,14 +256,10 @@ impl Intake for Check {
         anomalies.truncate(REPORTED);
         let keys = count(self.committed.0.len(), "key");
         let judged = match (lost.len(), unread.len()) {
-            (0, 0) => {
-                let mut summary = format!("the final reads show the committed writes of {keys}");
-                if !overwritten.is_empty() {
-                    let updates = count(overwritten.len(), "lost update");
-                    summary += &format!(", except for {updates}, which the isolation level allows");
-                }
-                finding(Verdict::Valid, &summary)
+            (0, 0) if overwritten.is_empty() => {
+                finding(Verdict::Valid, &format!("the final reads show the committed writes of {keys}"))
             }
+            (0, 0) => finding(Verdict::Valid, &format!("the final reads of {keys} lack only lost updates")),
             (0, unread) => {
                 finding(Verdict::Vacuous, &format!("no final read succeeded of {unread} of {keys}"))
             }
@@ -263,7 +269,7 @@ impl Intake for Check {
                     .with_counts(counts)
             },
         };
-        judged.tested(&DURABLE, self.committed.chances())
+        judged.tested(&DURABLE, self.committed.chances()).excusing(&RULES, &DURABLE, &lost_updates)
     }
 }
 
@@ -303,7 +309,9 @@ mod tests {
             let settled = RunEvent::Settled { after_ms: 1, rounds: 1, outstanding: 0 }.at(800_000_000);
             let history = with_final_reads(&[append(0, 1), append(second_ms, 2), read], vec![settled]);
             let checker = Durability { is_promised: true, allows_lost_updates };
-            assert_eq!(checked(&checker, &history).verdict, expected, "{second_ms} {list}");
+            let finding = checked(&checker, &history);
+            assert_eq!(finding.verdict, expected, "{second_ms} {list}");
+            assert_eq!(finding.remarks.contains_key(&Remark::Note), expected == Verdict::Valid);
         }
     }
 

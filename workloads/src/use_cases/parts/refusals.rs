@@ -5,9 +5,11 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
-use ordeal_core::{Checker, EarlyAnomaly, ErrorKind, EventKind, Finding, HttpStatus, Intake, Key, Operation};
+use ordeal_core::{
+    Anomaly, Checker, EarlyAnomaly, ErrorKind, EventKind, Finding, HttpStatus, Intake, Key, Operation,
+};
 
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, which};
@@ -21,6 +23,11 @@ const FOUNDED: Rule = Rule {
     evidence: "answered change(s)",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[FOUNDED]);
+
+const PLAIN: Ground = Ground::Undecidable(
+    "It may have a reason that Ordeal cannot see. Answer contention with 429 or 503, and add `\"definite\": true` to \
+     the other refusals",
+);
 
 /// Why none of the contract's reasons applies to a refusal.
 pub(crate) struct Unfounded<'h> {
@@ -71,34 +78,25 @@ pub(crate) fn is_conflict(op: &Operation<'_>) -> bool {
 pub(crate) struct WithoutReason {
     report: Report,
     /// Those in a framework's own format. They claim none of the contract's reasons, so they accuse nobody.
-    plain: usize,
+    plain: Vec<Anomaly>,
 }
 
 impl WithoutReason {
     pub(crate) fn add(&mut self, refusal: &Operation<'_>, Unfounded { why, shown_by }: Unfounded<'_>) {
-        if refusal.complete.is_some_and(|end| end.error_kind() == ErrorKind::PlainConflict) {
-            self.plain += 1;
-            return;
-        }
         let message = format!("{} was refused with 409, but {why}.", which(refusal));
         let cited = Vec::from_iter(shown_by.iter().chain([refusal]));
         let found = anomaly(FOUNDED.anomalies[0], refusal.key(), &cited, message);
+        if refusal.complete.is_some_and(|end| end.error_kind() == ErrorKind::PlainConflict) {
+            return self.plain.push(found);
+        }
         self.report.add(found.blaming(refusal.index()).marking(why));
     }
 
     /// The finding about this many changes that succeeded or got 409. `refused` of them got 409.
     pub(crate) fn conclude(self, changes: usize, refused: usize) -> Finding {
         let checked = format!("{} in {}", count(refused, "refusal"), count(changes, "change"));
-        let finding = self.report.finding(NAME, checked, false);
-        if self.plain == 0 || !finding.anomalies.is_empty() {
-            return finding.tested(&FOUNDED, changes);
-        }
-        let reason = format!(
-            "{} with 409 had no reason that Ordeal can see. Answer contention with 429 or 503, and add \
-             `\"definite\": true` to the other refusals",
-            count(self.plain, "refusal")
-        );
-        finding.not_tested(&FOUNDED, &reason)
+        let finding = self.report.finding(NAME, checked, false).tested(&FOUNDED, changes);
+        finding.excusing(&RULES, &FOUNDED, &Excuse::of(&self.plain, PLAIN))
     }
 }
 

@@ -19,8 +19,8 @@ use ordeal_checkers::format::seconds;
 use ordeal_core::rules::Rule;
 use ordeal_core::text::count;
 use ordeal_core::{
-    Anomaly, AvailabilityRequirement, Disruption, ErrorKind, Message, Operation, Plan, Promise, RequestKind,
-    Workload,
+    Anomaly, AvailabilityRequirement, Disruption, ErrorKind, Event, EventKind, Message, Operation, Plan,
+    Promise, RequestKind, Workload,
 };
 
 use crate::checking::report::{anomaly, ended_ns};
@@ -59,6 +59,14 @@ pub(crate) fn requirement(
     })
 }
 
+/// Whether a request for a lock may have ended like this because another client held it.
+pub fn may_be_contended(completion: &Event) -> bool {
+    let error = completion.error_kind();
+    let is_refusal =
+        completion.kind == EventKind::Fail && error != ErrorKind::NotSent && !error.is_of_client();
+    is_refusal || error == ErrorKind::Timeout
+}
+
 /// A request that was served or not.
 struct Request<'h> {
     op: Operation<'h>,
@@ -80,6 +88,7 @@ fn requests<'h>(
     workload: &dyn Workload,
     requirement: &AvailabilityRequirement,
     operations: &[Operation<'h>],
+    is_served: &dyn Fn(&Event) -> Option<bool>,
 ) -> Vec<Request<'h>> {
     let mut writes = HashMap::new();
     let judged = |op: &Operation<'h>| {
@@ -94,7 +103,7 @@ fn requests<'h>(
         if mutates && !requirement.is_derived {
             first_sent_ns = *writes.entry(request(op)).or_insert(first_sent_ns);
         }
-        Some(Request { op: *op, kind, is_served: requirement.is_served(op.complete?)?, first_sent_ns })
+        Some(Request { op: *op, kind, is_served: is_served(op.complete?)?, first_sent_ns })
     };
     operations.iter().filter_map(judged).collect()
 }

@@ -2,18 +2,21 @@
 //!
 //! Each other node must serve each kind of request, and each object must be served somewhere. Only what the system had
 //! served before is required. An adjustment under a lease may also wait for that lease to expire.
+//!
+//! A lock that is refused, or whose request times out, may be held. So only other errors are a violation, and a time
+//! without grants that has such requests is excused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{
-    AvailabilityRequirement, Checker, Effect, Finding, History, Injection, Operation, Plan, Timeline,
-    Topology, Workload, judge_operations, names,
+    AvailabilityRequirement, Checker, Effect, Event, Finding, History, Injection, Operation, Plan, Timeline,
+    Topology, Verdict, Workload, judge_operations, names,
 };
 
-use super::{NS_PER_MS, Request, SERVING, Stream, requests};
+use super::{NS_PER_MS, Request, SERVING, Stream, may_be_contended, requests};
 use crate::checking::report::{Report, ended_ns, name_of, node};
 
 pub(crate) const WITHOUT_A_MINORITY: Rule = Rule {
@@ -24,6 +27,16 @@ pub(crate) const WITHOUT_A_MINORITY: Rule = Rule {
 };
 
 pub(crate) const RULES: CheckerRules = CheckerRules::new(SERVING, &[]).with_optional(&[WITHOUT_A_MINORITY]);
+
+/// An object has the rule only because the user has promised it.
+const PROMISED: CheckerRules = RULES.with_main(&[WITHOUT_A_MINORITY]);
+
+const MAYBE_HELD: Ground = Ground::Undecidable(
+    "Some were refused or timed out, so the locks may have been held. If a lost client keeps its lock for that long, \
+     raise `serve-ms`",
+);
+const NOT_ASKED: Ground =
+    Ground::Undecidable("A node that no client has asked may have served them; raise `--concurrency`");
 
 pub(crate) const LEASE_EXPIRES: Rule = Rule {
     sentence: "The lease is free within `serve-ms` after an adjusting node is lost",
@@ -69,7 +82,21 @@ impl Checker for Absences<'_> {
     fn check(&self, history: &History) -> Finding {
         judge_operations(SERVING, history, |mut operations| {
             (self.select)(&mut operations);
-            self.judge(history, &requests(self.workload, &self.requirement, &operations))
+            let judge = |is_served: &dyn Fn(&Event) -> Option<bool>| {
+                self.judge(history, &requests(self.workload, &self.requirement, &operations, is_served))
+            };
+            if !self.workload.properties(&self.plan).may_refuse {
+                return judge(&|end| self.requirement.is_served(end));
+            }
+            let [by_grants, by_answers] = [false, true].map(|is_served| {
+                judge(&|end| {
+                    if may_be_contended(end) { Some(is_served) } else { self.requirement.is_served(end) }
+                })
+            });
+            if by_grants.verdict != Verdict::Invalid {
+                return by_grants;
+            }
+            by_answers.excusing(&PROMISED, &self.rule, &Excuse::of(&by_grants.anomalies, MAYBE_HELD))
         })
     }
 }
@@ -102,6 +129,7 @@ impl<'a> Absences<'a> {
         let serving = BTreeSet::from_iter(requests.iter().map(|it| node(&it.op))).len().max(self.plan.nodes);
         let away_max = self.requirement.during.away_max(serving);
         let mut report = Report::default();
+        let mut not_asked = Excuse::new(NOT_ASKED);
         let mut decided = Vec::new();
         let mut undecided = Vec::new();
         let mut takeovers = 0;
@@ -110,7 +138,7 @@ impl<'a> Absences<'a> {
             if !self.requirement.during.covers(&absence.nodes, serving, &topology) {
                 continue;
             }
-            if !self.serves(&absence, timeline.injections[0].from_ns, requests, &mut report) {
+            if !self.serves(&absence, timeline.injections[0].from_ns, requests, &mut report, &mut not_asked) {
                 undecided.extend(absence.nodes);
                 continue;
             }
@@ -122,8 +150,12 @@ impl<'a> Absences<'a> {
         let mut finding =
             report.finding(SERVING, format!("served during {}", count(chances, "fault")), false);
         if away_max == 0 {
-            let why = "a minority needs at least three nodes that serve clients";
-            return if self.requirement.is_derived { finding.not_tested(&self.rule, why) } else { finding };
+            let why = "`serve-ms` needs at least three nodes that serve clients; add nodes, or promise `serve-ms=none`";
+            return if self.requirement.is_derived {
+                finding.unjudged_promise(&self.rule, why)
+            } else {
+                finding
+            };
         }
         finding = match undecided.first() {
             Some(&node) => {
@@ -136,6 +168,8 @@ impl<'a> Absences<'a> {
             }
             None => finding.tested(&self.rule, chances).independent(&self.rule, &[LEASE_EXPIRES]),
         };
+        let rules = if self.requirement.is_derived { PROMISED } else { RULES };
+        finding = finding.excusing(&rules, &self.rule, &not_asked);
         if self.requirement.lease.is_some() { finding.tested(&LEASE_EXPIRES, takeovers) } else { finding }
     }
 
@@ -194,6 +228,7 @@ impl<'a> Absences<'a> {
         first_fault_ns: u64,
         requests: &[Request<'_>],
         report: &mut Report,
+        not_asked: &mut Excuse,
     ) -> bool {
         let limit_ms = self.requirement.within_ms;
         let mut serves = true;
@@ -238,8 +273,11 @@ impl<'a> Absences<'a> {
                 if let Some(gap) = stream.gaps.first()
                     && !known_keys.is_empty()
                 {
+                    let found = gap.anomaly(&self.rule, &what, &absence.in_words(), limit_ms);
                     if is_conclusive {
-                        report.add(gap.anomaly(&self.rule, &what, &absence.in_words(), limit_ms));
+                        report.add(found);
+                    } else {
+                        not_asked.note(|| found.message.headline().to_owned());
                     }
                     return false;
                 }

@@ -57,7 +57,11 @@ pub(crate) fn checker(
             &requirement,
             history,
             &maps,
-            &staying(&requests(workload, &requirement, operations), &maps, placement),
+            &staying(
+                &requests(workload, &requirement, operations, &|end| requirement.is_served(end)),
+                &maps,
+                placement,
+            ),
         )
     })))
 }

@@ -1,6 +1,6 @@
 use std::ops::Range;
 
-use ordeal_core::{Checker, Event, Finding, History, Plan, Workload};
+use ordeal_core::{Checker, Event, Finding, History, Plan, Verdict, Workload};
 use serde_json::{Value, json};
 
 use super::absences::RULES;
@@ -193,8 +193,37 @@ fn operations_that_wait_for_other_clients_are_not_judged() {
         failing_with("dequeue", &Value::Null, "no answer within 1 s"),
     ];
     assert_eq!(object_outcome(&Queues, &[], &without_n3(&lines.concat())), HELD);
-    let acquisitions = failing_with("acquire", &Value::Null, "no answer within 1 s");
-    assert_eq!(object_outcome(&Locks, &[], &without_n3(&acquisitions)), "not tested");
+}
+
+fn object_verdict(workload: &dyn Workload, plan: &Plan, lines: &[Line]) -> Verdict {
+    checked(&*derived::checker(workload, plan).unwrap(), &without_n3(lines)).verdict
+}
+
+#[test]
+fn a_lock_must_be_granted_unless_it_may_be_held() {
+    let verdict = |lines: &[Line]| object_verdict(&Locks, &object_plan(&[]), lines);
+    let ending = |kind, error| {
+        let lines = failing_with("acquire", &Value::Null, error).into_iter();
+        Vec::from_iter(lines.map(|it| if it.error.is_some() { it.ended(kind) } else { it }))
+    };
+    assert_eq!(verdict(&ending("info", "connection refused")), Verdict::Invalid);
+    assert_eq!(verdict(&ending("fail", "taken")), Verdict::Unknown);
+    assert_eq!(verdict(&ending("fail", "HTTP 409 taken")), Verdict::Unknown);
+    assert_eq!(verdict(&ending("info", "no answer within 1 s")), Verdict::Unknown);
+    // One node has errors, while the other one answers that the lock is held.
+    let at = |node, lines: Vec<Line>| lines.into_iter().filter(move |it| it.node == node);
+    let mixed = at("n1", ending("info", "connection refused")).chain(at("n2", ending("fail", "taken")));
+    let first = at("n3", ending("fail", "taken"));
+    assert_eq!(verdict(&Vec::from_iter(mixed.chain(first))), Verdict::Unknown);
+    let granted = at_others("acquire", "k", &Value::Null, &(1_000..1_900));
+    assert_eq!(object_outcome(&Locks, &[], &without_n3(&granted)), HELD);
+}
+
+#[test]
+fn a_promise_that_no_fault_can_test_is_no_pass() {
+    let lines = requests("n1", "write", "k", &Value::Null, &(0..0));
+    assert_eq!(object_verdict(&Register, &Plan { nodes: 2, ..object_plan(&[]) }, &lines), Verdict::Vacuous);
+    assert_eq!(object_verdict(&Register, &object_plan(&[]), &lines), Verdict::Valid);
 }
 
 #[test]
@@ -222,7 +251,7 @@ fn a_key_that_only_a_standby_was_asked_for_is_no_evidence() {
 #[test]
 fn a_primary_that_nobody_has_asked_may_serve() {
     let lines = requests("n1", "write", "k", &Value::Null, &(1_000..5_000));
-    assert_eq!(object_outcome(&Register, &[("answers", "primary")], &without_n3(&lines)), "not tested");
+    assert_eq!(object_verdict(&Register, &object_plan(&[("answers", "primary")]), &lines), Verdict::Unknown);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Message, Operation, Timeline};
 
@@ -26,6 +26,8 @@ const KEPT: Rule = Rule {
     evidence: "renewed lease(s)",
 };
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[KEPT]);
+
+const BUSY: Ground = Ground::Undecidable("A busy machine can explain that");
 
 /// The checker, with the duration of a lease if it is promised.
 pub(in crate::use_cases::stocks) fn tenure_checker(lease_ms: Option<u64>) -> impl Checker {
@@ -71,22 +73,22 @@ fn check(history: &History, operations: &[Operation<'_>], lease_ms: Option<u64>)
     let times_ns = || lost.iter().map(|(_, replaced)| ended_ns(replaced));
     let span_ns = times_ns().max().unwrap_or(0) - times_ns().min().unwrap_or(0);
     let is_violated = kept == 0 && lost.len() >= LOST_MIN && span_ns > lease_ms * MS;
+    let found = Vec::from_iter(lost.iter().map(|(held, replaced)| not_kept(held, replaced, lost.len())));
+    let excuse = Excuse::of(&found, BUSY);
     if is_violated {
-        report.add_all(lost.iter().map(|(held, replaced)| not_kept(held, replaced, lost.len())));
+        report.add_all(found);
     }
     let checked =
         format!("{} renewed by their holders, {} lost without a fault", count(kept, "lease"), lost.len());
-    let finding = report.finding(NAME, checked.clone(), false);
-    if !lost.is_empty() {
-        finding.not_tested(&KEPT, &format!("{checked}, which a busy machine can explain"))
-    } else if kept == 0 {
+    let finding = report.finding(NAME, checked, false);
+    if kept == 0 && lost.is_empty() {
         let ms = takeover_ms(lease_ms);
         finding.not_tested(
             &KEPT,
             &format!("no lease was in use for {ms} ms without a fault or a client's renewal"),
         )
     } else {
-        finding.tested(&KEPT, kept)
+        finding.tested(&KEPT, kept).excusing(&RULES, &KEPT, &excuse)
     }
 }
 
