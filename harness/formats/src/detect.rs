@@ -172,9 +172,10 @@ fn is_foreign(line: &str) -> bool {
 /// Porcupine's key-value logs are Jepsen's EDN with functions of their own.
 fn of_edn(text: &str) -> Format {
     let of_map = |f: &str| text.contains(&format!(":f {f},")) && text.contains(":key \"");
-    match [":get", ":put", ":append"].iter().any(|f| of_map(f)) {
-        true => Format::PorcupineKv,
-        false => Format::JepsenEdn,
+    if [":get", ":put", ":append"].iter().any(|f| of_map(f)) {
+        Format::PorcupineKv
+    } else {
+        Format::JepsenEdn
     }
 }
 

@@ -53,10 +53,7 @@ impl Edn {
     }
 
     fn deeper(&self, depth: usize) -> Read<usize> {
-        match depth < MAX_DEPTH {
-            true => Ok(depth + 1),
-            false => self.wrong("expected forms nested at most 128 deep"),
-        }
+        if depth < MAX_DEPTH { Ok(depth + 1) } else { self.wrong("expected forms nested at most 128 deep") }
     }
 
     /// Whether this is the last line of the file. Skips the rest of the line.
@@ -170,10 +167,7 @@ impl Edn {
         self.token.clear();
         self.read_token()?;
         let text = self.text()?.trim_start_matches(':');
-        match text.is_empty() {
-            true => self.wrong("expected a keyword after `:`"),
-            false => Ok(text),
-        }
+        if text.is_empty() { self.wrong("expected a keyword after `:`") } else { Ok(text) }
     }
 
     /// Skips white space, tags and metadata before a form; returns the form's first byte.

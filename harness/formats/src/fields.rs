@@ -47,10 +47,7 @@ pub(crate) fn function(name: Cow<'_, str>) -> Cow<'static, str> {
 
 /// Replaces the value that a format uses for "nothing" with null.
 pub(crate) fn nothing_if(value: Value, nothing: i64) -> Value {
-    match value.as_i64() == Some(nothing) {
-        true => Value::Null,
-        false => value,
-    }
+    if value.as_i64() == Some(nothing) { Value::Null } else { value }
 }
 
 /// Assigns a value. This saves the call that drops the old one, if that owns no memory.

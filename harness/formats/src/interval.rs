@@ -272,10 +272,7 @@ impl Row {
 }
 
 fn position(at: u64) -> Result<u64, Why> {
-    match at < Operation::OPEN - 1 {
-        true => Ok(at),
-        false => Err("expected a position below 2^64 - 2".to_owned()),
-    }
+    if at < Operation::OPEN - 1 { Ok(at) } else { Err("expected a position below 2^64 - 2".to_owned()) }
 }
 
 fn outcome(text: &str) -> Result<EventKind, Why> {

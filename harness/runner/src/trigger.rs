@@ -1,15 +1,13 @@
 //! Waits for the trigger of a fault.
 
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
-use ordeal_core::{Cluster, Lines, Trigger, names};
-use ordeal_os::beneath::open_log;
+use ordeal_core::{Cluster, Trigger, names};
+use ordeal_os::tail::GrowingLog;
 use tokio::sync::watch;
 
 use crate::operations::{Awaited, Operations};
@@ -72,7 +70,8 @@ pub(crate) async fn wait(
             let nodes = 0..cluster.spec().nodes.len();
             let watched = nodes.filter(|&index| node.is_none_or(|node| node == index));
             let logs = watched.flat_map(|node| cluster.logs(node).into_iter().map(move |log| (node, log)));
-            let logs: Vec<(usize, Log)> = logs.map(|(node, path)| (node, Log::at_end(path))).collect();
+            let logs: Vec<(usize, GrowingLog)> =
+                logs.map(|(node, path)| (node, GrowingLog::at_end(path))).collect();
             let (text, stopped) = (text.clone(), Arc::new(AtomicBool::new(false)));
             let is_stopped = Arc::clone(&stopped);
             let mut reading = tokio::task::spawn_blocking(move || find(logs, &text, &is_stopped));
@@ -132,11 +131,14 @@ async fn pause_after(begun: Instant) {
 }
 
 /// Follows the logs until a new line contains the text, and returns the node that logged it.
-fn find(mut logs: Vec<(usize, Log)>, text: &str, stopped: &AtomicBool) -> Result<Option<usize>, String> {
+fn find(
+    mut logs: Vec<(usize, GrowingLog)>,
+    text: &str,
+    stopped: &AtomicBool,
+) -> Result<Option<usize>, String> {
     while !stopped.load(Ordering::Relaxed) {
         for (node, log) in &mut logs {
-            let lines = log.fresh().map_err(|e| format!("cannot read {}: {e}", log.path.display()))?;
-            if lines.iter().any(|line| line.contains(text)) {
+            if log.fresh()?.iter().any(|line| line.contains(text)) {
                 return Ok(Some(*node));
             }
         }
@@ -145,36 +147,9 @@ fn find(mut logs: Vec<(usize, Log)>, text: &str, stopped: &AtomicBool) -> Result
     Ok(None)
 }
 
-/// A log file that is read while it grows.
-struct Log {
-    path: PathBuf,
-    /// Positioned after the last read byte; `None` while the file does not exist.
-    file: Option<File>,
-    lines: Lines,
-}
-
-impl Log {
-    fn at_end(path: PathBuf) -> Self {
-        let file = open_log(&path).ok().filter(|mut file| file.seek(SeekFrom::End(0)).is_ok());
-        Log { path, file, lines: Lines::default() }
-    }
-
-    /// The lines that were completed since the last call.
-    fn fresh(&mut self) -> io::Result<Vec<String>> {
-        if self.file.is_none() {
-            // The log of a node that joins later does not exist yet.
-            self.file = open_log(&self.path).ok();
-        }
-        let mut text = Vec::new();
-        if let Some(file) = &mut self.file {
-            file.read_to_end(&mut text)?;
-        }
-        Ok(self.lines.add(&text))
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
     use std::io::Write;
 
     use super::*;
@@ -184,7 +159,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
         std::fs::write(path("first"), "it was elected\n").unwrap();
-        let logs = ["first", "second"].map(|name| Log::at_end(path(name)));
+        let logs = ["first", "second"].map(|name| GrowingLog::at_end(path(name)));
         let (stopped, writing) = (AtomicBool::new(false), path("second"));
         let write = std::thread::spawn(move || {
             let mut file = File::create(writing).unwrap();

@@ -10,7 +10,7 @@ use ordeal_consistent_core::{Args, BUGS as KNOWN, run};
 use ordeal_core::{Bug, Role, TargetError};
 use ordeal_workloads::claims;
 
-use super::reference::{Reference, SERVE_MS, block_on, bug};
+use super::reference::{REQUEST_TIMEOUT_MS, Reference, SERVE_MS, block_on, bug};
 use crate::{Config, Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -58,8 +58,6 @@ const CORE: &str = "core";
 const LEASE_MS: &str = "lease-ms";
 /// Data nodes in addition to the core.
 const DATA_NODES: RangeInclusive<usize> = 1..=20;
-/// Below the clients' default timeout, so that they get an answer.
-const REQUEST_TIMEOUT_MS: u64 = 1_000;
 /// Every few seconds under the default load, so that restarts and lagging nodes use snapshots in every run.
 const SNAPSHOT_EVERY: u64 = 300;
 

@@ -7,7 +7,7 @@ use ordeal_core::Bug;
 use ordeal_fixed_partitions::{Args, BUGS as KNOWN, PARTITIONS_MAX, run};
 use ordeal_workloads::accounts;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{REQUEST_TIMEOUT_MS, Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -42,8 +42,6 @@ pub(crate) const ENTRY: Entry = Entry {
 
 const PARTITIONS: &str = "partitions";
 const PARTITIONS_USUAL: usize = 8;
-/// Below the clients' default timeout, so that they get an answer.
-const REQUEST_TIMEOUT_MS: u64 = 1_000;
 /// Low, because the map changes rarely but runs should use snapshots.
 const SNAPSHOT_EVERY: u64 = 10;
 

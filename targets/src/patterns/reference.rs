@@ -30,6 +30,8 @@ pub(crate) const PORT: u16 = 8080;
 
 /// How soon the patterns serve without a minority. They need about two seconds, and a load of the usual length outlasts it.
 pub(crate) const SERVE_MS: u64 = 15_000;
+/// The usual `--request-timeout-ms`: below the clients' default timeout, so that they get an answer.
+pub(crate) const REQUEST_TIMEOUT_MS: u64 = 1_000;
 
 /// Names without dashes, and values.
 type Flags = Vec<(&'static str, String)>;
@@ -87,21 +89,13 @@ pub(crate) const fn bug(
 ) -> Bug {
     let mut row = 0;
     while row < known.len() {
-        if same(known[row].0.as_bytes(), name.as_bytes()) {
-            return Bug { name, about: known[row].1, anomalies, faults };
+        // `==` is not available in a constant.
+        if known[row].0.eq_ignore_ascii_case(name) {
+            return Bug { name: known[row].0, about: known[row].1, anomalies, faults };
         }
         row += 1;
     }
     panic!("the node has no such bug");
-}
-
-/// Equality in a constant, where `==` is not available.
-const fn same(a: &[u8], b: &[u8]) -> bool {
-    let mut at = 0;
-    while at < a.len() && at < b.len() && a[at] == b[at] {
-        at += 1;
-    }
-    at == a.len() && at == b.len()
 }
 
 /// The exit code of a node that failed to start: that of all errors of this program.

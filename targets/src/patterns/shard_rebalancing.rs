@@ -8,7 +8,7 @@ use ordeal_core::{Bug, Role};
 use ordeal_shard_rebalancing::{Args, BUGS as KNOWN, METADATA_NODES, STEPS, run};
 use ordeal_workloads::telecom;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{REQUEST_TIMEOUT_MS, Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -49,8 +49,6 @@ pub(crate) const ENTRY: Entry = Entry {
 const CAPACITY: &str = "capacity";
 /// The default load overloads the node that starts with the hot region.
 const USUAL_CAPACITY: usize = 150;
-/// Below the clients' default timeout, so that they get an answer.
-const REQUEST_TIMEOUT_MS: u64 = 1_000;
 /// Every few splits and moves, so that restarts use snapshots.
 const SNAPSHOT_EVERY: u64 = 20;
 

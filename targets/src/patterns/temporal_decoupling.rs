@@ -8,7 +8,7 @@ use ordeal_core::Bug;
 use ordeal_temporal_decoupling::{Args, BUGS as KNOWN, run};
 use ordeal_workloads::orders;
 
-use super::reference::{Reference, block_on, bug};
+use super::reference::{REQUEST_TIMEOUT_MS, Reference, block_on, bug};
 use crate::{Entry, Kind, OptionSpec};
 
 /// The target's entry in the registry.
@@ -46,8 +46,6 @@ pub(crate) const ENTRY: Entry = Entry {
 };
 
 const BUFFER: &str = "buffer";
-/// Below the clients' default timeout, so that they get an answer.
-const REQUEST_TIMEOUT_MS: u64 = 1_000;
 /// Every few seconds under the default load, so that restarts and lagging nodes use snapshots in every run.
 const SNAPSHOT_EVERY: u64 = 300;
 

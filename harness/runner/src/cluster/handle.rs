@@ -1,13 +1,14 @@
 //! The cluster as faults see it.
 
 use std::os::fd::BorrowedFd;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use ordeal_core::{
     ActionPart, BoxFuture, Cluster, ClusterSpec, Fabric, Launch, LaunchChange, NodeSpec, Primary, RunEvent,
     Trigger, names,
 };
+use ordeal_os::files::delete_contents;
 use ordeal_os::mutex::lock;
 use ordeal_os::threads;
 use tokio::task::JoinSet;
@@ -250,7 +251,8 @@ impl Cluster for Handle {
             let home = self.0.dir.node(&id);
             let folders = [data_dir, home.join(OWN_TMP), home.join(ordeal_core::Container::LAYER)];
             let is_folder = |path: &&PathBuf| path.symlink_metadata().is_ok_and(|it| it.is_dir());
-            let empty = move || folders.iter().filter(is_folder).try_for_each(|folder| empty(folder));
+            let empty =
+                move || folders.iter().filter(is_folder).try_for_each(|folder| delete_contents(folder));
             let emptied = threads::blocking(empty).await;
             emptied.map_err(|e| e.to_string())?.map_err(|e| format!("{id}: cannot empty its disk: {e}"))
         })
@@ -304,16 +306,4 @@ impl Cluster for Handle {
             Ok(())
         })
     }
-}
-
-/// Deletes the contents of a directory, but not the directory, because it may be a mount point.
-fn empty(dir: &Path) -> std::io::Result<()> {
-    for entry in std::fs::read_dir(dir)? {
-        let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => std::fs::remove_dir_all(entry.path())?,
-            false => std::fs::remove_file(entry.path())?,
-        }
-    }
-    Ok(())
 }
