@@ -1,13 +1,15 @@
 //! Schedulers decide which fault comes next. They see the events of a run, and do no I/O.
 
+mod adaptation;
 mod paced;
 mod service;
 
 use std::collections::VecDeque;
 
+pub use self::adaptation::Adaptation;
 pub use self::paced::{StepFacts, scheduler_with};
 pub use self::service::{WriteOutage, outage_ms_min};
-use crate::{Condition, Event, FaultStep};
+use crate::{Condition, Event, FaultStep, Plan};
 
 /// Decides on the faults of a load. Times are in milliseconds after its start.
 pub trait Scheduler: Send {
@@ -16,6 +18,9 @@ pub trait Scheduler: Send {
 
     /// Receives what has happened.
     fn observe(&mut self, observation: Observation<'_>);
+
+    /// Receives the [adapted](Adaptation::apply) plan, before the first decision.
+    fn adapt(&mut self, _plan: &Plan, _adaptation: Adaptation) {}
 
     /// Whether it also observes the completions of operations, which costs time for each of them.
     fn observes_operations(&self) -> bool {

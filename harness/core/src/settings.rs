@@ -43,6 +43,8 @@ pub struct Settings {
     /// The least time that a start has before a crash test calls it a hang, unless the trial has its own.
     pub hang_ms: Option<u64>,
 
+    /// The settings that nobody has set, so that the run changes them if the system is slow.
+    pub derived: Option<Vec<Derived>>,
     /// How much faster than real time the run is: from 1 to 50.
     pub speed: Option<u32>,
     /// By how much waiting for the conditions of faults may prolong the load.
@@ -91,6 +93,21 @@ pub struct Settings {
     pub suite_reconnects: Option<bool>,
     /// How soon after a fault a stack has completed or undone each write of a test suite.
     pub suite_completes_ms: Option<u64>,
+}
+
+/// A setting that a run can derive from the start and the latency of the system.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Derived {
+    /// The timeout of an operation.
+    OpTimeout,
+    /// The timeout for nodes to become ready.
+    ReadyTimeout,
+    /// The rate.
+    Rate,
+    /// How long the load may last, and its share in service.
+    Duration,
 }
 
 /// The steps that one clause of `--faults` has become.
@@ -172,6 +189,11 @@ impl Settings {
             ("suite_completes_ms", self.suite_completes_ms.is_none_or(is_duration)),
         ];
         fits.into_iter().find(|(_, fits)| !fits).map(|(name, _)| name)
+    }
+
+    /// Whether the run may change this setting.
+    pub fn derives(&self, setting: Derived) -> bool {
+        self.derived.as_ref().is_some_and(|derived| derived.contains(&setting))
     }
 
     /// Whether time is faster than real time.

@@ -9,8 +9,18 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeLimit {
     timeout: Duration,
-    is_promised: bool,
+    kind: Kind,
 }
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Chosen,
+    Promised,
+    FirstStart,
+}
+
+/// With progress, a first start may take this long.
+const FIRST_START_MAX: Duration = Duration::from_secs(300);
 
 impl TimeLimit {
     /// With progress, a wait takes at most this many times its timeout.
@@ -18,12 +28,22 @@ impl TimeLimit {
 
     /// A limit that Ordeal chose, or that a flag such as `--ready-timeout` has changed.
     pub fn chosen(timeout: Duration) -> Self {
-        TimeLimit { timeout, is_promised: false }
+        TimeLimit { timeout, kind: Kind::Chosen }
     }
 
     /// A limit that progress does not extend.
     pub fn promised(timeout: Duration) -> Self {
-        TimeLimit { timeout, is_promised: true }
+        TimeLimit { timeout, kind: Kind::Promised }
+    }
+
+    /// The limit of a first start, if the user has set none. A program may load its code for minutes without a word.
+    pub fn of_first_start(timeout: Duration) -> Self {
+        TimeLimit { timeout, kind: Kind::FirstStart }
+    }
+
+    /// Whether a program makes progress just by being busy.
+    pub fn counts_work(self) -> bool {
+        self.kind == Kind::FirstStart
     }
 
     /// How long the wait lasts without progress.
@@ -33,7 +53,7 @@ impl TimeLimit {
 
     /// Whether exceeding it is a violation in spite of progress.
     pub fn is_promised(self) -> bool {
-        self.is_promised
+        self.kind == Kind::Promised
     }
 
     /// For how long a sign of progress counts.
@@ -43,7 +63,12 @@ impl TimeLimit {
 
     /// The longest that the wait takes.
     pub fn bound(self) -> Duration {
-        if self.is_promised { self.timeout } else { self.timeout.saturating_mul(Self::BOUND_FACTOR) }
+        let usual = self.timeout.saturating_mul(Self::BOUND_FACTOR);
+        match self.kind {
+            Kind::Promised => self.timeout,
+            Kind::Chosen => usual,
+            Kind::FirstStart => usual.max(FIRST_START_MAX),
+        }
     }
 
     /// When the wait ends, unless there is further progress.
@@ -73,6 +98,13 @@ mod tests {
             let progress = progress_s.map(Duration::from_secs);
             assert_eq!((limit.end(progress).as_secs(), limit.cuts_off(progress)), (end_s, is_cut_off));
         }
+    }
+
+    #[test]
+    fn progress_extends_a_first_start_to_five_minutes() {
+        let limit = TimeLimit::of_first_start(Duration::from_secs(60));
+        let ends = [None, Some(200), Some(290)].map(|s| limit.end(s.map(Duration::from_secs)).as_secs());
+        assert_eq!(ends, [60, 230, 300]);
     }
 
     #[test]

@@ -106,8 +106,9 @@ pub trait Workload: Send + Sync {
         None
     }
 
-    /// A load that no fault disturbs, and that runs until it is exhausted: after the opening for [`Phase::WarmUp`], and
-    /// in place of the final reads for [`Phase::FinalReads`]. It has no rate, and a worker at each node.
+    /// A load that no fault disturbs, and that runs until it is exhausted: after the opening for [`Phase::WarmUp`], before
+    /// the ordinary load of a run for [`Phase::Load`], and in place of the final reads for [`Phase::FinalReads`]. It has
+    /// no rate, and a worker at each node.
     fn undisturbed_load(&self, _plan: &Plan, _phase: Phase) -> Option<Box<dyn Generator>> {
         None
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::series::{Instants, Ranked};
+use ordeal_core::speed::Adaptation;
 use ordeal_core::text::count;
 use ordeal_core::{
     Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, Remark, RunEvent,
@@ -21,12 +22,9 @@ const STANDSTILL_NS_MIN: u64 = 10_000_000_000;
 
 /// Measures what was tested. Its finding is always valid.
 pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Box<dyn Checker + 'a> {
-    let is_steady = plan.settings.bursts != Some(true);
-    let gap_ns = is_steady.then(|| outage_ms_min(plan).saturating_mul(1_000_000));
     let plan = plan.clone();
     streaming(finding_names::COVERAGE, move || Observed {
         workload,
-        gap_ns,
         plan: plan.clone(),
         events: Vec::new(),
         writes_ns: Instants::default(),
@@ -37,8 +35,6 @@ pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Box<dyn Ch
 
 struct Observed<'a> {
     workload: &'a dyn Workload,
-    /// The shortest time without writes that counts; `None` if the load itself rests.
-    gap_ns: Option<u64>,
     plan: Plan,
     /// Those of the harness.
     events: Vec<Event>,
@@ -64,6 +60,9 @@ impl Intake for Observed<'_> {
     }
 
     fn mark(&mut self, event: &Event) {
+        if let Some(adaptation) = Adaptation::recorded(event) {
+            self.plan = adaptation.apply(&self.plan);
+        }
         self.events.push(event.clone());
     }
 
@@ -83,7 +82,7 @@ impl Intake for Observed<'_> {
             parts.push(format!("{} acknowledged during faults, {after} after them", count(during, "write")));
             // The finding `outage` also counts shorter gaps, and slow or failing nodes.
             if percent < 100.0
-                && let Some(gap_ns) = self.gap_ns
+                && let Some(gap_ns) = self.gap_ns()
             {
                 let gap_s = gap_ns as f64 / 1e9;
                 parts.push(format!(
@@ -109,6 +108,7 @@ impl Intake for Observed<'_> {
                 nodes.join(", ")
             ));
         }
+        parts.extend(self.events.iter().find_map(Adaptation::recorded).map(|it| it.to_string()));
         if let Some(lasted_ns) = self.standstill_ns() {
             let phrase = format!("no write succeeded in the last {} s", lasted_ns / 1_000_000_000);
             finding = finding.with_remarks(Remark::Standstill, [phrase]);
@@ -141,6 +141,11 @@ struct Writes {
 }
 
 impl Observed<'_> {
+    /// The shortest time without writes that counts; `None` if the load itself rests.
+    fn gap_ns(&self) -> Option<u64> {
+        (self.plan.settings.bursts != Some(true)).then(|| outage_ms_min(&self.plan).saturating_mul(1_000_000))
+    }
+
     /// For how long no write had succeeded in the end; `None` unless that lasted well beyond the faults.
     fn standstill_ns(&self) -> Option<u64> {
         let (first_ns, mut end_ns) = self.tried_ns?;
@@ -172,7 +177,7 @@ impl Observed<'_> {
         let after = before(to_ns) - before(faults.first().map_or(to_ns, |first| first.from_ns)) - during;
         let (mut out_ns, mut last_ns) = (0, from_ns);
         for at_ns in writes_ns.from(from_ns).take_while(|at_ns| *at_ns < to_ns).chain([to_ns]) {
-            if self.gap_ns.is_some_and(|gap_ns| at_ns - last_ns > gap_ns) {
+            if self.gap_ns().is_some_and(|gap_ns| at_ns - last_ns > gap_ns) {
                 out_ns += at_ns - last_ns;
             }
             last_ns = at_ns;

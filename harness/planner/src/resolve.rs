@@ -254,6 +254,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System), PlanError> {
         checks,
         ..Plan::nothing(&workload, target)
     };
+    plan.settings.derived = Some(settings::derived(&defaults));
     promises.iter().try_for_each(|(name, text)| plan.set_promise(name, text))?;
     selection.unwrap_or_default().store(&mut plan);
     for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {

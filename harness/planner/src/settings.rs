@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ordeal_core::speed::Derived;
 use ordeal_core::{Availability, CheckTime, Plan, SettingError, Settings, Workload};
+use ordeal_targets::manifest::Defaults;
 
 use crate::RunRequest;
 use crate::checks::add_check;
@@ -12,6 +14,17 @@ use crate::stages::record::cut_short;
 
 /// The value of `--bug` that stands for no planted bug.
 const NO_BUG: &str = "none";
+
+/// The settings of a new plan that its system leaves open.
+pub(crate) fn derived(defaults: &Defaults) -> Vec<Derived> {
+    let settings = [
+        (Derived::OpTimeout, defaults.op_timeout_ms.is_none()),
+        (Derived::ReadyTimeout, defaults.ready_timeout_ms.is_none()),
+        (Derived::Rate, defaults.rate.is_none()),
+        (Derived::Duration, defaults.duration_ms.is_none()),
+    ];
+    settings.into_iter().filter(|(_, is_open)| *is_open).map(|(setting, _)| setting).collect()
+}
 
 /// Overrides the plan's settings with those requested. The faults stay, except that a shorter load ends or
 /// removes late ones.
@@ -68,6 +81,18 @@ fn apply_promises(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError
     for (name, text) in &promises {
         asked.set(name, text)?;
         plan.set_promise(name, text)?;
+    }
+    if let Some(derived) = &mut plan.settings.derived {
+        let is_paced_by_user = asked.extra_ms.is_some() || asked.in_service.is_some();
+        derived.retain(|setting| match setting {
+            Derived::OpTimeout => request.op_timeout.is_none(),
+            Derived::ReadyTimeout => request.ready_timeout.is_none(),
+            Derived::Rate => request.rate.is_none(),
+            // A campaign has a budget of its own.
+            Derived::Duration => {
+                request.duration.is_none() && request.only_stages.is_none() && !is_paced_by_user
+            }
+        });
     }
     for name in asked.within_ms.iter().flat_map(BTreeMap::keys) {
         if !plan.checks.iter().any(|check| check.name == *name && check.when == CheckTime::Healed) {
@@ -139,6 +164,15 @@ mod tests {
             let error = applied(Plan::nothing("register", "memory"), promises, speed).unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn what_the_manifest_or_a_flag_sets_is_not_derived() {
+        let mut plan = Plan::nothing("register", "memory");
+        plan.settings.derived = Some(derived(&Defaults { rate: Some(None), ..Defaults::default() }));
+        let op_timeout = Some(Duration::from_secs(2));
+        apply(&mut plan, &RunRequest { op_timeout, ..RunRequest::default() }).unwrap();
+        assert_eq!(plan.settings.derived.unwrap(), [Derived::ReadyTimeout, Derived::Duration]);
     }
 
     #[test]

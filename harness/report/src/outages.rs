@@ -1,7 +1,9 @@
 //! The effect of faults on clients: a table, and a sentence about an outage that no fault forced.
 
 use maud::{Markup, html};
-use ordeal_core::{FaultFigures, FaultWindow, LoadFigures, NodeNames, OutageFigures, finding_names};
+use ordeal_core::{
+    Effect, FaultFigures, FaultWindow, LoadFigures, NodeNames, OutageFigures, Timeline, finding_names,
+};
 use serde_json::json;
 
 use crate::{Judged, format};
@@ -12,7 +14,7 @@ const COLUMNS: [&str; 7] =
 /// A shorter outage is an ordinary failover, which only the full verdict shows.
 const OUTAGE_MS_MIN: f64 = 1_000.0;
 
-/// The longest outage while most nodes were healthy, if no limit judges it.
+/// The longest outage that no fault has forced, if no limit judges it.
 pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {
     let plan = judged.plan.filter(|plan| plan.max_outage_ms.is_none())?;
     let finding = |name: &str| judged.judgement.findings.iter().find(|finding| finding.checker == name);
@@ -20,12 +22,23 @@ pub(crate) fn unexcused(judged: &Judged<'_>) -> Option<String> {
         return None;
     }
     let outage = finding(finding_names::OUTAGE)?;
-    let longest_ms =
-        outage.measured::<OutageFigures>()?.longest_not_forced_ms.filter(|ms| *ms >= OUTAGE_MS_MIN)?;
+    let figures = outage.measured::<OutageFigures>()?;
+    let longest_ms = figures.longest_not_forced_ms.filter(|ms| *ms >= OUTAGE_MS_MIN)?;
+    let injections = Timeline::of(&judged.history.events).injections;
+    let is_restart = |fault: &FaultFigures| {
+        let mut own = injections.iter().filter(|it| is_window_of(it, fault));
+        fault.recovery_ms >= Some(longest_ms / 2.0)
+            && own.any(|it| 2 * it.effects.nodes(Effect::Stopped).count() >= plan.all_nodes())
+    };
+    let state = match (figures.by_fault.iter().flatten().any(is_restart), plan.all_nodes()) {
+        (true, 1) => "the node was down or still starting",
+        (true, _) => "nodes were down or still starting",
+        (false, 1) => "the node was healthy",
+        (false, _) => "most nodes were healthy",
+    };
     Some(format!(
-        "requests failed or were slow for {:.1} s while {} healthy; to forbid that, set --max-outage{}",
+        "requests failed or were slow for {:.1} s while {state}; to forbid that, set --max-outage{}",
         longest_ms / 1e3,
-        if plan.all_nodes() == 1 { "the node was" } else { "most nodes were" },
         if plan.speed() > 1 { " and --speed 1" } else { "" }
     ))
 }
@@ -50,10 +63,13 @@ pub(crate) fn table(judged: &Judged<'_>, faults: &[FaultWindow]) -> Markup {
     }
 }
 
+fn is_window_of(window: &FaultWindow, figures: &FaultFigures) -> bool {
+    window.fault == figures.fault && (window.from_ns as f64 / 1e6 - figures.from_ms).abs() < 0.001
+}
+
 fn name(figures: &FaultFigures, faults: &[FaultWindow], names: &NodeNames) -> String {
     let FaultFigures { fault, nodes, from_ms, healed_ms, .. } = figures;
-    let window =
-        faults.iter().find(|it| it.fault == *fault && (it.from_ns as f64 / 1e6 - from_ms).abs() < 0.001);
+    let window = faults.iter().find(|it| is_window_of(it, figures));
     // The finding lists nodes, but not the links of a partition.
     let words = names.fault(fault, window.map_or(&json!({ "nodes": nodes }), |it| &it.installed));
     format!("{words}, {:.1} to {:.1} s", from_ms / 1e3, healed_ms / 1e3)

@@ -1,7 +1,7 @@
 //! Watches programs for progress while Ordeal waits for them. [`TimeLimit`] says what follows from it.
 //!
-//! Progress is a log line that shows advance, or a file whose contents change. A program that keeps being restarted
-//! makes none, whatever it prints and writes each time.
+//! Progress is a log line that shows advance, or a file whose contents change. At a first start, being busy counts too. A
+//! program that keeps being restarted makes none, whatever it prints and writes each time.
 
 mod files;
 pub(crate) mod lines;
@@ -56,6 +56,8 @@ pub enum Sign {
     Line(String),
     /// This file has changed; its path within the data.
     File(PathBuf),
+    /// It has needed a CPU or a disk most of the time.
+    Work,
 }
 
 impl fmt::Display for Sign {
@@ -63,6 +65,7 @@ impl fmt::Display for Sign {
         match self {
             Sign::Line(line) => write!(out, "it logged `{}`", line.replace('`', "'")),
             Sign::File(path) => write!(out, "it changed `{}`", path.display()),
+            Sign::Work => write!(out, "it was busy"),
         }
     }
 }
@@ -71,6 +74,7 @@ impl fmt::Display for Sign {
 #[derive(Default)]
 struct Seen {
     line: Option<(Instant, Sign)>,
+    /// The last sign that only counts until it serves.
     file: Option<(Instant, Sign)>,
     /// What it has printed to a pipe.
     output: LogLines,
@@ -238,6 +242,9 @@ async fn watch(program: Watched, limit: TimeLimit, seen: Arc<Vec<Mutex<Seen>>>, 
             }
             seen.samples += 1;
             seen.busy_samples += u32::from(is_busy);
+            if limit.counts_work() && is_busy && seen.is_busy() {
+                seen.file = Some((Instant::now(), Sign::Work));
+            }
             seen.has_unseen_files = files.are_too_many();
         }
         // Looking at many files must not take the machine from the program.

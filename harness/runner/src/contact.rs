@@ -106,6 +106,7 @@ impl Clients {
             (0..self.serving_founders).map(|thread| Worker::new(self, source, thread)).collect();
         let mut tried: BTreeMap<String, Attempts> = BTreeMap::new();
         let (mut has_explained, mut backoff) = (false, Backoff::default());
+        let mut has_written = false;
         let mut first = 0;
         for turn in 0.. {
             let Some((at, op)) = self.next_of_any((source, concurrency), &mut workers, first, stop).await
@@ -114,6 +115,13 @@ impl Clients {
             };
             first = at + 1;
             let Ended { kind, error, cause } = workers[at].invoke(&op).await?;
+            if self.workload.is_write(&op.f, &op.value) {
+                has_written |= kind == EventKind::Ok;
+                if !has_written && cause == Some(Cause::Timeout) && tried.values().any(|of| of.succeeded > 0)
+                {
+                    self.allow_slowness();
+                }
+            }
             let of = tried.entry(op.f.to_string()).or_default();
             if let Some(why) = error {
                 of.hopeless += usize::from(matches!(

@@ -73,8 +73,8 @@ pub(crate) struct Driver {
     promises_failover: bool,
     /// The promised time of recovery, if former primaries must resign between the faults.
     resignation: Option<Duration>,
-    /// The shortest outage, if the schedule depends on outages.
-    outage_ms_min: Option<u64>,
+    /// Whether the schedule depends on outages.
+    watches_outages: bool,
 }
 
 impl Driver {
@@ -101,7 +101,7 @@ impl Driver {
             promises_failover: plan.settings.failover_ms.is_some(),
             resignation: (plan.settings.recovery_ms.is_some() && !plan.has_scenarios())
                 .then(|| plan.recovery_wait()),
-            outage_ms_min: plan.settings.in_service.map(|_| outage_ms_min(plan)),
+            watches_outages: plan.settings.in_service.is_some(),
         }
     }
 
@@ -122,8 +122,8 @@ impl Driver {
     ) -> Result<(), RunError> {
         let mut events = self.journal.subscribe(scheduler.observes_operations());
         let (mut tasks, mut ended_ms, mut delay_ms) = (JoinSet::new(), None, 0);
-        let outage_after =
-            |last| outages::next(self.cluster.0.operations(), last, self.outage_ms_min.unwrap_or(0), start);
+        let least_ms = outage_ms_min(&self.clients.adapted_plan());
+        let outage_after = |last| outages::next(self.cluster.0.operations(), last, least_ms, start);
         let mut next_outage = std::pin::pin!(outage_after(WriteOutage { from_ms: 0, to_ms: Some(0) }));
         let kind_of = |order: &Order| self.fault(&order.step.fault);
         let (reports, mut reported) = mpsc::unbounded_channel();
@@ -177,7 +177,7 @@ impl Driver {
             tokio::select! {
                 biased;
                 // First, because the write that ends an outage may also end a wait.
-                outage = &mut next_outage, if self.outage_ms_min.is_some() => {
+                outage = &mut next_outage, if self.watches_outages => {
                     scheduler.observe(Observation::Event(&outage.event()));
                     next_outage.set(outage_after(outage));
                 }

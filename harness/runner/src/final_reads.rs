@@ -96,7 +96,7 @@ impl Round {
             mutex::lock(&self.functions).insert(op.f.to_string());
             let begun = Instant::now();
             let mut client_errors = 0;
-            let limit = (self.deadline.end(awaited(&node)) - begun).max(clients.op_timeout);
+            let limit = (self.deadline.end(awaited(&node)) - begun).max(clients.op_timeout());
             let wait = clients.progress.waits.begin(format!("a final `{}` to succeed", op.f), limit);
             let mut retry = Retry::new(&self.deadline, awaited(&node), &self.stop, &wait);
             for _ in 0..attempts_max {

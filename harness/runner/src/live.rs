@@ -21,7 +21,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::speed::in_real_time;
+use ordeal_core::speed::{Derived, in_real_time};
 use ordeal_core::{
     BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, NodeNames, Obligation, Phase,
     RunEvent, SetupStage, TimeLimit, Topology,
@@ -47,7 +47,7 @@ const RECORDER_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A cluster with its clients and faults. If the target has processes, it must live inside the sandbox.
 pub struct LiveCluster {
     pub(crate) config: RunConfig,
-    /// The limit of each wait for the healed system.
+    /// The planned limit of each wait for the healed system.
     recovery_limit: TimeLimit,
     topology: Topology,
     journal: Journal,
@@ -220,7 +220,20 @@ impl LiveCluster {
 
     /// No promise is about the first start.
     fn first_start_limit(&self) -> TimeLimit {
-        TimeLimit::chosen(self.config.plan.ready_timeout())
+        let plan = &self.config.plan;
+        if plan.settings.derives(Derived::ReadyTimeout) {
+            TimeLimit::of_first_start(plan.ready_timeout())
+        } else {
+            TimeLimit::chosen(plan.ready_timeout())
+        }
+    }
+
+    /// The limit of each wait for the healed system. It grows with a slow first start, unless it is promised.
+    fn healing_limit(&self) -> TimeLimit {
+        match self.clients.adaptation().ready_timeout_ms {
+            Some(ms) if !self.recovery_limit.is_promised() => TimeLimit::chosen(Duration::from_millis(ms)),
+            _ => self.recovery_limit,
+        }
     }
 
     fn start_with<'a>(&'a self, limit: TimeLimit, setup: AtSetup<'a>) -> BoxFuture<'a, Result<(), RunError>> {

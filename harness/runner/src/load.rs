@@ -5,6 +5,8 @@
 mod bursts;
 mod drain;
 mod first_writes;
+mod latencies;
+mod overload;
 mod probes;
 mod rendezvous;
 mod service;
@@ -20,11 +22,11 @@ use std::future::poll_fn;
 use std::net::Ipv4Addr;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
-use ordeal_core::speed::in_real_time;
+use ordeal_core::speed::{Adaptation, Derived, in_real_time};
 use ordeal_core::{
     Client, ClusterSpec, EndState, ErrorKind, Event, EventKind, Op, OpError, Outcome, Plan, Properties,
     Target, TargetError, Topology, Workload, watch_pages,
@@ -36,6 +38,8 @@ use tokio::time::Instant;
 
 use self::bursts::Bursts;
 use self::first_writes::FirstWrites;
+use self::latencies::Latencies;
+use self::overload::Overload;
 use self::service::Service;
 pub(crate) use self::source::Source;
 pub(crate) use self::spike::SpikeTarget;
@@ -49,6 +53,8 @@ use crate::{Journal, Progress, RunConfig};
 /// Timeout for a client to start.
 const CLIENT_START_TIMEOUT: Duration = Duration::from_secs(30);
 const CLIENT_START_POLL: Duration = Duration::from_millis(10);
+/// The least timeout of an operation while a system that may be slow is measured.
+const MEASURING_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest error that a history keeps.
 const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
@@ -58,7 +64,7 @@ pub(crate) const CLIENT_ERRORS_MAX: usize = 3;
 pub(crate) struct Clients {
     pub(crate) journal: Journal,
     target: Arc<dyn Target>,
-    workload: Arc<dyn Workload>,
+    pub(crate) workload: Arc<dyn Workload>,
     /// As the workload sees it.
     pub(crate) plan: Plan,
     pub(crate) properties: Properties,
@@ -68,7 +74,11 @@ pub(crate) struct Clients {
     pub(crate) serving: Vec<usize>,
     /// How many of them are initial members.
     pub(crate) serving_founders: usize,
-    pub(crate) op_timeout: Duration,
+    latencies: Mutex<Latencies>,
+    may_be_slow: AtomicBool,
+    /// Set when the measuring has ended.
+    pub(crate) adaptation: OnceLock<Adaptation>,
+    overload: Overload,
     interrupt: watch::Receiver<bool>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) bursts: Bursts,
@@ -116,7 +126,10 @@ impl Clients {
             serving: topology.serving(spec.nodes.len()),
             serving_founders: topology.serving(spec.founders).len(),
             spec,
-            op_timeout: Duration::from_millis(config.plan.op_timeout_ms),
+            latencies: Mutex::default(),
+            may_be_slow: AtomicBool::new(properties.judges_by_replay),
+            adaptation: OnceLock::new(),
+            overload: Overload::new(plan.concurrency),
             interrupt: config.interrupt.clone(),
             progress: Arc::clone(&config.progress),
             bursts: Bursts::default(),
@@ -133,6 +146,56 @@ impl Clients {
             properties,
             topology,
         }
+    }
+
+    /// The timeout of an operation that begins now.
+    pub(crate) fn op_timeout(&self) -> Duration {
+        let planned = Duration::from_millis(self.plan.op_timeout_ms);
+        match self.adaptation.get() {
+            Some(adaptation) => adaptation.op_timeout_ms.map_or(planned, Duration::from_millis),
+            None if self.may_be_slow.load(Ordering::Relaxed)
+                && self.plan.settings.derives(Derived::OpTimeout) =>
+            {
+                planned.max(MEASURING_TIMEOUT)
+            }
+            None => planned,
+        }
+    }
+
+    /// The plan as the workload sees it, with what the measuring has changed.
+    pub(crate) fn adapted_plan(&self) -> Plan {
+        self.adaptation().apply(&self.plan)
+    }
+
+    /// It changes nothing until the measuring has ended.
+    pub(crate) fn adaptation(&self) -> Adaptation {
+        self.adaptation.get().copied().unwrap_or_default()
+    }
+
+    /// Gives operations more time until the measuring ends.
+    pub(crate) fn allow_slowness(&self) {
+        self.may_be_slow.store(true, Ordering::Relaxed);
+    }
+
+    /// Notes the latency of a successful operation, until the measuring ends.
+    fn measure(&self, op: &Op, latency: Duration) {
+        if self.adaptation.get().is_some() {
+            return;
+        }
+        // Other workloads have few samples, and some of their functions wait on purpose.
+        let kind = if self.properties.judges_by_replay {
+            Some(&*op.f)
+        } else {
+            self.workload.is_write(&op.f, &op.value).then_some("writes")
+        };
+        lock(&self.latencies).add(kind, latency);
+    }
+
+    /// What follows from the measurements so far.
+    pub(crate) fn measured(&self) -> Adaptation {
+        let latencies = lock(&self.latencies);
+        let [slowest_ms, mean_ms] = [latencies.slowest(), latencies.mean()].map(|it| it.as_millis() as u64);
+        Adaptation::of(&self.plan, self.shared.start_ms.load(Ordering::Relaxed), slowest_ms, mean_ms)
     }
 
     /// Takes over from the clients of an earlier history, all of whose operations have ended.
@@ -187,7 +250,7 @@ impl Clients {
         for place in (0..self.serving.len()).filter(|&place| self.stand_in(place) == place) {
             let Some(op) = self.end_state().and_then(|state| state.copy_of(place)) else { return false };
             let Ok(mut client) = self.connect(place) else { continue };
-            if let Some(Outcome::Ok(copy)) = answer(&mut *client, &op, self.op_timeout).await {
+            if let Some(Outcome::Ok(copy)) = answer(&mut *client, &op, self.op_timeout()).await {
                 copies.push(copy);
             }
         }
@@ -201,7 +264,7 @@ impl Clients {
         if client.starting().is_some() {
             return Ok(None);
         }
-        Ok(match answer(&mut *client, op, self.op_timeout).await {
+        Ok(match answer(&mut *client, op, self.op_timeout()).await {
             Some(Outcome::Ok(value)) => Some(value),
             _ => None,
         })

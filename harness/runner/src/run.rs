@@ -104,7 +104,13 @@ async fn warm_up_and_load(
     if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.clients.plan).is_empty() {
         cluster.enter(Phase::WarmUp).await?;
     }
+    if probing == Probing::On {
+        cluster.run_calm_load().await?;
+    }
     cluster.make_contact().await?;
+    let adaptation = cluster.clients.adaptation();
+    let plan = &adaptation.apply(plan);
+    scheduler.adapt(plan, adaptation);
     let probes = if probing == Probing::On { workload.probes(&cluster.clients.plan) } else { None };
     let (later_probes, rest) = prepare(cluster, probes).await?;
     if plan.warmup_ms == 0 {

@@ -114,7 +114,12 @@ impl Registry {
     /// What pacing must know about a step.
     pub(crate) fn facts(self, step: &FaultStep) -> StepFacts {
         let action = self.need(step).and_then(Need::into_action);
-        StepFacts { is_lasting: self.effects(step).is_lasting(), action }
+        let effects = self.effects(step);
+        StepFacts {
+            is_lasting: effects.is_lasting(),
+            restarts: effects.has(ordeal_core::Effect::Stopped),
+            action,
+        }
     }
 
     /// The effects that a step will have, without their places.

@@ -3,7 +3,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
-use ordeal_core::{ErrorKind, Event, EventKind};
+use ordeal_core::{ErrorKind, Event, EventKind, Share};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -290,6 +290,8 @@ pub(super) struct Trials {
     latencies_ns: BTreeMap<usize, u64>,
     /// The reads and setups that have had no answer since some time.
     silences: BTreeMap<usize, Silence>,
+    /// How many requests of the load there were, and how many of them found no server.
+    pub(super) unsent: Share,
     /// When the last request ended.
     pub(super) now_ns: u64,
 }
@@ -310,6 +312,13 @@ impl Trials {
 
     pub(super) fn of_purpose(&self, purpose: Purpose) -> impl Iterator<Item = &Trial> {
         self.all.iter().filter(move |it| it.purpose == purpose)
+    }
+
+    /// The keys of the load whose late reads did not come before the faults.
+    pub(super) fn read_after_faults(&self) -> impl Iterator<Item = &Trial> {
+        let healed_ns = self.of_purpose(Purpose::Probe).next().map_or(0, |it| it.began_ns);
+        self.of_purpose(Purpose::Load)
+            .filter(move |it| it.late.last().is_some_and(|it| it.ended_ns >= healed_ns))
     }
 
     /// A request that shows that the service is gone or hangs.
@@ -349,6 +358,10 @@ impl Trials {
             return;
         };
         self.now_ns = self.now_ns.max(end.time);
+        if input.purpose == Purpose::Load {
+            self.unsent.runs += 1;
+            self.unsent.hits += u32::from(end.error_kind() == ErrorKind::NotSent);
+        }
         let status = answer.status;
         match &end.error {
             // Writes can hang because they race, but the service is gone if they cannot even be sent.

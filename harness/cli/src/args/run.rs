@@ -159,7 +159,7 @@ pub(crate) struct ClusterArgs {
     /// their node's region, or in the one that lists `clients`
     #[arg(long, value_name = "REGIONS")]
     pub(crate) regions: Option<String>,
-    /// Operations per second over all clients, or `max` [default: the manifest's, else 200]
+    /// Operations per second over all clients, or `max` [default: the manifest's, else 200, or less for a slow system]
     #[arg(long, value_parser = rate)]
     pub(crate) rate: Option<Rate>,
     /// Number of concurrent clients, or `2n` for two per node; client i talks to node i mod nodes, counting the nodes
@@ -170,11 +170,11 @@ pub(crate) struct ClusterArgs {
     #[arg(long, alias = "key-count", value_parser = clap::value_parser!(u64).range(1..=KEYS_MAX))]
     pub(crate) keys: Option<u64>,
     /// Timeout of an operation; after it, the outcome of one that can change something counts as unknown [default: the
-    /// manifest's, else 2s]
+    /// manifest's, else 2s, or more for a slow system]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) op_timeout: Option<Duration>,
     /// Timeout for the nodes to become ready, at the start and after the faults; progress can triple it
-    /// [default: the manifest's, else 60s]
+    /// [default: the manifest's, else 60s, or more for a slow system]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) ready_timeout: Option<Duration>,
     /// The seed of all random choices [default: random; it is printed]

@@ -162,7 +162,9 @@ fn seeds_give_the_plans_that_they_gave() {
         let args = case["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap());
         let printed = ordeal(&["run", "--dry-run"]).args(args).current_dir(root()).output().unwrap();
         assert!(printed.status.success(), "{}: {}", case["args"], stderr(&printed));
-        let plan = json(&stdout(&printed).replace(root().to_str().unwrap(), "."));
+        let mut plan = json(&stdout(&printed).replace(root().to_str().unwrap(), "."));
+        // It only matters if the system is slow.
+        plan["settings"].as_object_mut().unwrap().remove("derived");
         assert_eq!(plan["faults"], case["plan"]["faults"], "{}", case["args"]);
         let migrated = ordeal_core::stored::plan(&case["plan"].to_string()).unwrap();
         assert_eq!(plan, json(&migrated.to_json()), "{}", case["args"]);

@@ -3,6 +3,7 @@
 mod controls;
 mod notes;
 mod secrets;
+mod slow;
 mod wire;
 
 use std::process::Command;

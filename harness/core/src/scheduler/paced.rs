@@ -2,13 +2,14 @@
 //!
 //! The plan's times are those of a clock that stands still while a condition is waited for, so a long wait delays all
 //! later steps alike. Invariants:
-//! - No wait is longer than [`WAIT_MS`], or than it takes to test a promised failover. A condition that was not met in
-//!   that time is only waited for briefly, until it is met again. The runner limits a wait for service, by the time
-//!   that the workload demands.
+//! - No wait is longer than [`WAIT_MS`], or than it takes to test a promised failover or to restart a slow node. A
+//!   condition that was not met in that time is only waited for briefly, until it is met again. The runner limits a
+//!   wait for service, by the time that the workload demands.
 //! - If the plan sets a share of the load in service, the clock also stands still while the system makes up for its
 //!   outages: after each wait, and before the load ends.
 //! - Waiting never takes the time that is needed to inject each kind of fault once, and every step that changes
-//!   members or versions, before the load reaches its limit.
+//!   members or versions, before the load reaches its limit. The exception is a system that starts slowly and is still
+//!   out of service, because a fault would test nothing then.
 //! - The random faults yield to the stages after them: those that waiting has pushed into their time are dropped.
 
 #[cfg(test)]
@@ -19,6 +20,7 @@ use std::ops::Range;
 
 use serde_json::json;
 
+use super::adaptation::Adaptation;
 use super::service::{Service, WriteOutage};
 use super::{Decision, Expectation, FixedPlan, Observation, Order, Scheduler, Wait};
 use crate::{Condition, FaultStep, Plan, RANDOM_STAGE};
@@ -37,6 +39,8 @@ const REST_MS: u64 = 500;
 const RETRIES: usize = 3;
 /// The shortest duration of the first retry. It doubles with each.
 const RETRY_MS: u64 = 2_000;
+/// If the system starts slowly, each kind of random fault restarts nodes only as often as fits into this time, or once.
+const RESTARTS_MS: u64 = 90_000;
 /// The tag of a retry, which no order of a [`FixedPlan`] has.
 const RETRY: usize = usize::MAX;
 
@@ -45,6 +49,8 @@ const RETRY: usize = usize::MAX;
 pub struct StepFacts {
     /// See [`crate::Effects::is_lasting`].
     pub is_lasting: bool,
+    /// Whether nodes must start again after it.
+    pub restarts: bool,
     /// The operator action that it runs.
     pub action: Option<String>,
 }
@@ -52,7 +58,7 @@ pub struct StepFacts {
 /// The scheduler that follows this plan, with these facts about its faults.
 pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dyn Scheduler> {
     if plan.is_paced() {
-        Box::new(PacedPlan::new(plan, facts))
+        Box::new(PacedPlan::new(plan, facts, Adaptation::default()))
     } else {
         Box::new(FixedPlan::new(&plan.faults))
     }
@@ -63,6 +69,7 @@ pub fn scheduler_with(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Box<dy
 struct PacedPlan {
     steps: FixedPlan,
     facts: fn(&FaultStep) -> StepFacts,
+    adaptation: Adaptation,
     /// The times at which the clock waits for the faults before them and a condition. The last is the end of the load.
     gates: VecDeque<(u64, Option<Condition>)>,
     state: Gate,
@@ -122,8 +129,11 @@ fn kind(step: &FaultStep, facts: fn(&FaultStep) -> StepFacts) -> String {
     }
 }
 
+fn is_random(step: &FaultStep) -> bool {
+    step.marks.stage.as_deref() == Some(RANDOM_STAGE)
+}
+
 fn random_ms(steps: &[FaultStep]) -> Option<Range<u64>> {
-    let is_random = |step: &FaultStep| step.marks.stage.as_deref() == Some(RANDOM_STAGE);
     let first = steps.iter().find(|step| is_random(step))?;
     let next = steps.get(steps.iter().rposition(is_random)? + 1)?;
     next.marks.stage.as_ref().map(|_| first.at_ms..next.at_ms)
@@ -131,19 +141,39 @@ fn random_ms(steps: &[FaultStep]) -> Option<Range<u64>> {
 
 impl PacedPlan {
     /// Follows the faults of this plan, which are sorted by time.
-    fn new(plan: &Plan, facts: fn(&FaultStep) -> StepFacts) -> Self {
-        let (lasting, repeatable): (Vec<_>, Vec<_>) =
-            plan.faults.iter().partition(|step| facts(step).is_lasting);
-        let gates = plan.faults.iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?))));
+    fn new(plan: &Plan, facts: fn(&FaultStep) -> StepFacts, adaptation: Adaptation) -> Self {
+        let mut steps = plan.faults.clone();
+        let mut gates =
+            Vec::from_iter(steps.iter().filter_map(|step| Some((step.at_ms, Some(step.marks.after?)))));
+        if adaptation.has_slow_start() {
+            let is_restart =
+                |step: &FaultStep| is_random(step) && facts(step).restarts && !facts(step).is_lasting;
+            let mut restarts = BTreeMap::<String, u64>::new();
+            steps.retain(|step| {
+                let count = restarts.entry(kind(step, facts)).or_default();
+                *count += u64::from(is_restart(step));
+                !is_restart(step) || *count <= (RESTARTS_MS / adaptation.start_ms).max(1)
+            });
+            let ends = steps.iter().filter(|step| is_restart(step)).map(FaultStep::end_ms);
+            for end_ms in ends.filter(|end_ms| *end_ms < plan.duration_ms) {
+                gates.insert(
+                    gates.partition_point(|(at_ms, _)| *at_ms < end_ms),
+                    (end_ms, Some(Condition::Ready)),
+                );
+            }
+        }
+        gates.push((plan.duration_ms, None));
+        let (lasting, repeatable): (Vec<_>, Vec<_>) = steps.iter().partition(|step| facts(step).is_lasting);
         let mut unproved = BTreeMap::<String, Unproved>::new();
         let is_owed = |step: &&FaultStep| step.trigger.is_none() && step.marks.extra != Some(true);
         for step in repeatable.into_iter().filter(is_owed) {
             unproved.entry(kind(step, facts)).or_default().steps.push(step.clone());
         }
         PacedPlan {
-            steps: FixedPlan::new(&plan.faults),
+            steps: FixedPlan::new(&steps),
             facts,
-            gates: gates.chain([(plan.duration_ms, None)]).collect(),
+            adaptation,
+            gates: gates.into(),
             state: Gate::Closed,
             active: BTreeMap::new(),
             unproved,
@@ -167,6 +197,9 @@ impl PacedPlan {
 
     /// The same if only those kinds need their turn whose next step is wanted.
     fn latest_for(&self, at_ms: u64, is_wanted: fn(&&FaultStep) -> bool) -> u64 {
+        if self.may_be_starting() {
+            return self.limit_ms;
+        }
         let (horizon_ms, limit_ms) = match &self.random_ms {
             Some(random) if random.contains(&at_ms) => (random.end, random.end + self.spare_ms()),
             // The stages before the random faults have priority over those after them.
@@ -177,6 +210,22 @@ impl PacedPlan {
         let first_turns = first_turns.filter(|step| step.at_ms < horizon_ms);
         let end_ms = first_turns.map(FaultStep::end_ms).fold(at_ms.max(self.lasting_ms), u64::max);
         limit_ms.saturating_sub(end_ms - at_ms)
+    }
+
+    fn may_be_starting(&self) -> bool {
+        self.adaptation.has_slow_start() && self.service.is_out()
+    }
+
+    /// The longest wait for a system that has promised no time.
+    fn wait_ms(&self) -> u64 {
+        WAIT_MS.max(self.adaptation.recovery_ms())
+    }
+
+    /// Until when the gate at `at_ms` waits for a restart before it whose trigger has not occurred. Otherwise the next
+    /// fault would hit a node that is still starting. A fast system needs no such wait.
+    fn trigger_deadline_ms(&self, at_ms: u64) -> u64 {
+        let patience_ms = self.adaptation.start_ms + self.adaptation.round_ms();
+        if patience_ms < CATCH_UP_MS { 0 } else { at_ms + self.delay_ms + patience_ms }
     }
 
     /// By how much the load may be prolonged.
@@ -210,8 +259,8 @@ impl PacedPlan {
         let longest_ms = match self.failover_ms {
             _ if self.unmet.contains(&condition) => BRIEF_WAIT_MS,
             _ if condition == Condition::Service => self.limit_ms,
-            Some(ms) if condition == Condition::NewPrimary || ms > WAIT_MS => ms,
-            _ => WAIT_MS,
+            Some(ms) if condition == Condition::NewPrimary || ms > self.wait_ms() => ms,
+            _ => self.wait_ms(),
         };
         let latest_ms = match condition {
             // A long step at the end of the load would leave no time for a failover.
@@ -269,8 +318,11 @@ impl PacedPlan {
             }
         }
         // A fault with a trigger may wait for ever.
-        let is_before =
-            |step: &FaultStep| step.trigger.is_none() && step.end_ms() <= at_ms && !self.stays(step);
+        let awaits_triggers = now_ms < self.trigger_deadline_ms(at_ms);
+        let is_before = |step: &FaultStep| {
+            let is_awaited = step.trigger.is_none() || awaits_triggers && (self.facts)(step).restarts;
+            is_awaited && step.end_ms() <= at_ms && !self.stays(step)
+        };
         let is_busy = self.active.contains_key(&RETRY)
             || self.steps.upcoming().chain(self.active.values()).any(is_before);
         if is_busy && now_ms < self.latest_ms(at_ms) {
@@ -304,6 +356,13 @@ impl PacedPlan {
             }
             None => Some(Decision::EndLoad),
         }
+    }
+
+    /// Whether the wait at the next gate has ended early to save time, although the system may still be starting.
+    fn was_cut_short(&self, now_ms: u64) -> bool {
+        let Some(&(at_ms, Some(condition))) = self.gates.front() else { return false };
+        let end_ms = self.limit_ms.min(at_ms + self.delay_ms + self.adaptation.start_ms);
+        !self.has_ended && self.may_be_starting() && self.unmet.contains(&condition) && now_ms < end_ms
     }
 
     /// Whether it lasts to the end of the load, however late that is.
@@ -342,8 +401,10 @@ impl Scheduler for PacedPlan {
             }
             Decision::WaitUntil(at_ms) if at_ms <= last_ms => Decision::WaitUntil(at_ms + self.delay_ms),
             _ if clock_ms <= last_ms => Decision::WaitUntil(last_ms + 1 + self.delay_ms),
-            _ => Some(self.latest_ms(last_ms + 1))
+            _ => [self.latest_ms(last_ms + 1), self.trigger_deadline_ms(last_ms + 1)]
+                .into_iter()
                 .filter(|ms| *ms > now_ms)
+                .min()
                 .map_or(Decision::Wait, Decision::WaitUntil),
         }
     }
@@ -358,12 +419,12 @@ impl Scheduler for PacedPlan {
                 if proved {
                     self.unproved.remove(&kind(&step, self.facts));
                 }
-                let has_failed_to_fail_over = step.marks.until == Some(Condition::NewPrimary)
-                    && self.unmet.contains(&Condition::NewPrimary);
+                let has_failed_to_fail_over =
+                    step.marks.until.is_some_and(|it| it != Condition::Service && self.unmet.contains(&it));
                 if has_failed_to_fail_over || step.is_long() {
                     self.service.excuse(step.at_ms + self.delay_ms, now_ms);
                 }
-                let may_last_longer = step.marks.until.is_some() || step.marks.standby.is_some();
+                let may_last_longer = step.marks.until.is_some() || step.marks.is_aimed_by_run();
                 if tag == RETRY || step.trigger.is_none() && may_last_longer {
                     self.resume(step.end_ms(), now_ms, 0);
                 }
@@ -373,6 +434,7 @@ impl Scheduler for PacedPlan {
             }
             Observation::Awaited { now_ms } => match std::mem::replace(&mut self.state, Gate::Closed) {
                 Gate::BeforeRetry(step) => self.state = Gate::RetryDue(step),
+                _ if self.was_cut_short(now_ms) => self.unmet.clear(),
                 _ => {
                     if let Some((at_ms, _)) = self.gates.pop_front() {
                         self.resume(at_ms, now_ms, REST_MS);
@@ -389,6 +451,10 @@ impl Scheduler for PacedPlan {
                 WriteOutage::of(event).into_iter().for_each(|seen| self.service.observe(seen));
             }
         }
+    }
+
+    fn adapt(&mut self, plan: &Plan, adaptation: Adaptation) {
+        *self = PacedPlan::new(plan, self.facts, adaptation);
     }
 
     fn delay_ms(&self) -> u64 {

@@ -71,6 +71,11 @@ impl Service {
         self.outages.push(outage);
     }
 
+    /// Whether no write succeeds at present.
+    pub(super) fn is_out(&self) -> bool {
+        self.outages.last().is_some_and(|last| last.to_ms.is_none())
+    }
+
     /// Does not make up for the outages of this time, whose length was Ordeal's choice.
     pub(super) fn excuse(&mut self, from_ms: u64, to_ms: u64) {
         self.ignored_ms += self.outages_ms(from_ms, to_ms).sum::<u64>();
@@ -104,7 +109,7 @@ impl Service {
     /// Begins a rest if one is due, and returns its length. There is none while the system is out of service, because
     /// it may never return. `limit_ms`: the latest end of the load, if more faults are planned.
     pub(super) fn rest(&mut self, now_ms: u64, limit_ms: Option<u64>) -> u64 {
-        if self.share == 0.0 || self.outages.last().is_some_and(|last| last.to_ms.is_none()) {
+        if self.share == 0.0 || self.is_out() {
             return 0;
         }
         let longest_ms = self.outages_ms(0, now_ms).max().unwrap_or(0);

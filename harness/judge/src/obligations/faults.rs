@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Event, FaultReport, Plan, Reach, RunEvent};
+use ordeal_core::{Condition, Event, FaultReport, Plan, Reach, RunEvent};
 use ordeal_nemesis::{Feature, Registry};
 
 use super::clauses::{self, Clause};
@@ -52,7 +52,15 @@ pub(super) fn unmet(plan: &Plan, events: &[Event], is_recorded: bool, tally: &mu
     let is_named = |kind: &str| {
         named.iter().any(|steps| steps.fault == kind) || !planned.iter().any(|name| name == kind)
     };
-    let mut unmet = without_traffic(&attempts, &clauses, is_named, tally);
+    let was_down = |event| {
+        matches!(RunEvent::of(event), Some(RunEvent::Waited { condition: Condition::Ready, met: false, .. }))
+    };
+    let advice = if events.iter().any(was_down) {
+        "nodes were down, or had not recovered"
+    } else {
+        "raise `--rate`, or let it last longer"
+    };
+    let mut unmet = without_traffic(&attempts, &clauses, is_named, advice, tally);
     for kind in proved.iter().filter(|kind| Registry::BUILT_IN.spec(kind).is(Feature::NeedsData)) {
         let all = hit(attempts.iter().copied().filter(|it| it.fault == *kind));
         let lacks_data = |nodes: &BTreeSet<String>| !nodes.is_empty() && nodes.is_subset(&unused);
@@ -95,6 +103,7 @@ fn without_traffic(
     attempts: &[&FaultReport],
     clauses: &[Clause<'_>],
     is_named: impl Fn(&str) -> bool,
+    advice: &str,
     tally: &mut Tally,
 ) -> Vec<Unmet> {
     let mut by_port: BTreeMap<(&str, Option<u64>), Vec<&FaultReport>> = BTreeMap::new();
@@ -118,11 +127,9 @@ fn without_traffic(
             Some(why) if port.is_some() || is_named(kind) => {
                 unmet.push(Unmet::NoTraffic { what: kind.to_owned(), why });
             }
-            missed => tally
-                .left_out
-                .extend(missed.map(|_| {
-                    format!("{kind} (it hit no connection; raise `--rate`, or let it last longer)")
-                })),
+            missed => {
+                tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection; {advice})")))
+            }
         }
         for reason in [|reach: Reach| reach.unused, |reach: Reach| reach.left_out] {
             let of_clause =

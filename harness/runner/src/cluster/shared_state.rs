@@ -1,6 +1,6 @@
 //! Which nodes have joined, and what clients do: shared by the cluster and its clients.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use ordeal_core::ClusterSpec;
@@ -21,6 +21,8 @@ pub(crate) struct SharedState {
     writers: Vec<AtomicBool>,
     /// The last nodes that were seen to be primary.
     primaries: Mutex<Vec<usize>>,
+    /// The longest that nodes have taken to become ready after their start.
+    pub(crate) start_ms: AtomicU64,
     /// The faults that wait for operations of clients.
     pub(crate) operations: Operations,
     pub(crate) gate: ClientGate,
@@ -36,6 +38,7 @@ impl SharedState {
             acknowledged: AtomicUsize::new(0),
             writers: spec.nodes.iter().map(|_| AtomicBool::new(false)).collect(),
             primaries: Mutex::default(),
+            start_ms: AtomicU64::new(0),
             operations: Operations::default(),
             gate: ClientGate::default(),
         })
@@ -61,6 +64,11 @@ impl SharedState {
     pub(super) fn set_primaries(&self, nodes: &[usize]) -> bool {
         let mut known = lock(&self.primaries);
         !nodes.is_empty() && std::mem::replace(&mut *known, nodes.to_vec()) != nodes
+    }
+
+    /// Whether any node has ever said that it is primary.
+    pub(super) fn has_had_primary(&self) -> bool {
+        !lock(&self.primaries).is_empty()
     }
 
     /// The number of members.

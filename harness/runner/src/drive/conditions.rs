@@ -47,7 +47,7 @@ impl Driver {
         let mut stop = stop.clone();
         if let (Condition::Service, Some(service)) = (condition, &self.clients.service) {
             let allowed = Duration::from_millis(service.requirement.longest_ms());
-            deadline = deadline.min(begun + allowed + SERVICE_MARGIN + 2 * self.clients.op_timeout);
+            deadline = deadline.min(begun + allowed + SERVICE_MARGIN + 2 * self.clients.op_timeout());
         }
         let wait = self.progress.waits.begin(condition.to_string(), deadline - begun);
         let mut is_abandoned = false;
@@ -189,7 +189,7 @@ impl Driver {
         }
         // A replica accepts writes before it has reconnected. A search has no time to wait for that.
         let is_between_faults = *condition == Condition::Ready && self.progress.faults().is_empty();
-        if is_between_faults && self.outage_ms_min.is_some() && cluster.exited().is_empty() {
+        if is_between_faults && self.watches_outages && cluster.exited().is_empty() {
             // A failure of the journal or of a client ends the run elsewhere.
             let _ = self.clients.await_spread(&mut stop).await;
         }

@@ -69,7 +69,8 @@ async fn execute_steps(cluster: &LiveCluster, has_noted_violation: &mut bool) ->
     cluster.send_last_retries().await?;
     let sessions = cluster.send_last_ops(staying).await?;
     let reads = async {
-        let own_reads = cluster.config.workload.undisturbed_load(&cluster.clients.plan, Phase::FinalReads);
+        let own_reads =
+            cluster.config.workload.undisturbed_load(&cluster.clients.adapted_plan(), Phase::FinalReads);
         let own_reads = own_reads.filter(|_| cluster.is_opened());
         let deferred = settle(cluster, own_reads.is_some() || has_final_reads(cluster)).await;
         if let Some(generator) = own_reads {
@@ -139,7 +140,7 @@ async fn catch_up(
     healing: &Deadline,
     deferred: Duration,
 ) -> Result<Option<Round>, RunError> {
-    let mut round = cluster.round(healing.renewed(cluster.recovery_limit));
+    let mut round = cluster.round(healing.renewed(cluster.healing_limit()));
     round.unready = absent.all();
     if nodes::have_most_exited(cluster) {
         round.unready = Vec::from_iter(0..cluster.config.plan.all_nodes());

@@ -61,7 +61,7 @@ impl LiveCluster {
         let mut running = self.load.running.lock().await;
         let Some(LoadTask { stop, workers }) = running.take() else { return Ok(()) };
         stop.send_replace(true);
-        let _wait = self.config.progress.waits.begin("each open operation", self.clients.op_timeout);
+        let _wait = self.config.progress.waits.begin("each open operation", self.clients.op_timeout());
         let ended = workers.await;
         self.load.is_running.store(false, Ordering::Relaxed);
         ended.map_err(|e| RunError::Harness(e.to_string()))?
@@ -200,15 +200,41 @@ impl LiveCluster {
         outcome
     }
 
+    /// Runs what the workload sends before the ordinary load, if anything.
+    pub(crate) async fn run_calm_load(&self) -> Result<(), RunError> {
+        self.open().await?;
+        let Some(generator) = self.config.workload.undisturbed_load(&self.clients.plan, Phase::Load) else {
+            return Ok(());
+        };
+        self.adapt().await?;
+        self.run_undisturbed(generator).await
+    }
+
+    /// Ends the measuring of the system, and applies what follows from it, once.
+    async fn adapt(&self) -> Result<(), RunError> {
+        let adaptation = self.clients.measured();
+        if self.clients.adaptation.set(adaptation).is_err() || !adaptation.is_slow() {
+            return Ok(());
+        }
+        if let Some(rate) = adaptation.rate {
+            self.source.set_rate(rate.into());
+        }
+        self.config.progress.warn(adaptation.to_string());
+        Ok(self.journal.record(adaptation.at(self.journal.now())).await?)
+    }
+
     /// Also runs the first operations of the load, once, to see that clients and the system understand each other.
     pub(crate) async fn make_contact(&self) -> Result<(), RunError> {
         self.open().await?;
-        let Some(driver) = &self.driver else { return Ok(()) };
+        let Some(driver) = &self.driver else { return self.adapt().await };
         let (cluster, interrupt) = (&driver.cluster.0, &self.config.interrupt);
         let load = (&*self.source, self.config.plan.concurrency);
         let meet = || self.clients.meet(load, interrupt, self.contact_deadline(), || cluster.all_exited());
         let met = self.load.contact.get_or_try_init(meet).await.copied();
-        let Err(RunError::NoContact(why)) = met else { return met };
+        let Err(RunError::NoContact(why)) = met else {
+            met?;
+            return self.adapt().await;
+        };
         let state = match cluster.exited().first() {
             Some(&node) => cluster.describe(node),
             None => cluster.listens(self.clients.serving[0]).unwrap_or_default(),

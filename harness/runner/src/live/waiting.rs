@@ -17,7 +17,7 @@ const IDLE_WATCH: Duration = Duration::from_secs(4);
 impl LiveCluster {
     /// Begins a wait for the healed system, of the plan's length.
     pub(super) fn deadline(&self) -> Deadline {
-        self.deadline_within(self.recovery_limit)
+        self.deadline_within(self.healing_limit())
     }
 
     /// A round of reads in which all nodes get retries until the deadline.

@@ -15,7 +15,7 @@ impl ProbeHost for Clients {
     }
 
     fn answer<'a>(&'a self, client: &'a mut dyn Client, op: &'a Op) -> BoxFuture<'a, Option<Outcome>> {
-        Box::pin(answer(client, op, self.op_timeout))
+        Box::pin(answer(client, op, self.op_timeout()))
     }
 
     fn now_ns(&self) -> u64 {

@@ -65,6 +65,10 @@ impl Source {
         lock(&self.state).1.next = Instant::now();
     }
 
+    pub(crate) fn set_rate(&self, rate: f64) {
+        lock(&self.state).1.rate = Some(rate);
+    }
+
     pub(super) fn due(&self) -> Option<Instant> {
         lock(&self.state).1.due()
     }

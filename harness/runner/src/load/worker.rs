@@ -25,6 +25,8 @@ const INTERRUPT_GRACE: Duration = Duration::from_secs(2);
 const DELAY_MIN: Duration = Duration::from_millis(1);
 /// The most operations that a worker draws in search of the second write of a race.
 const DRAWS_MAX: usize = 4;
+/// A worker waits for its turn at an overloaded system for at most this many timeouts.
+const TURN_TIMEOUTS: u32 = 8;
 
 /// The result of an operation.
 pub(crate) struct Ended {
@@ -72,12 +74,32 @@ pub(crate) struct Worker<'a> {
     script: VecDeque<Turn>,
     /// The latency of its last successful write in the load.
     latency: Option<Duration>,
+    /// Whether its last operation has timed out.
+    has_timed_out: bool,
 }
 
 impl Clients {
     /// The least time that an operation has had if it times out now.
     fn timeout_now(&self) -> Duration {
-        if *self.interrupt.borrow() { self.op_timeout.min(INTERRUPT_GRACE) } else { self.op_timeout }
+        if *self.interrupt.borrow() { self.op_timeout().min(INTERRUPT_GRACE) } else { self.op_timeout() }
+    }
+
+    /// Faults need their load, and a limit on failures or outages is about the whole load.
+    fn may_back_off(&self) -> bool {
+        let has_limits = self.plan.max_outage_ms.is_some() || self.plan.settings.availability.is_some();
+        !has_limits && self.progress.faults().is_empty()
+    }
+
+    /// Learns from an answer, or from a timeout, how much the system can take.
+    fn observe_answer(&self, op: &Op, answer: Option<&Outcome>, latency: Option<Duration>) {
+        match answer {
+            Some(Outcome::Ok(_)) => {
+                self.overload.observe_success(&op.f);
+                latency.into_iter().for_each(|latency| self.measure(op, latency));
+            }
+            None if self.may_back_off() => self.overload.observe_timeout(&op.f),
+            _ => {}
+        }
     }
 
     /// Ends when an interrupt no longer waits for an open operation.
@@ -143,7 +165,16 @@ impl<'a> Worker<'a> {
     ) -> Self {
         let home = thread % clients.serving.len();
         let connection = connection.unwrap_or_else(|| Connection::new(clients, clients.stand_in(home)));
-        Worker { clients, source, thread, home, connection, script: VecDeque::new(), latency: None }
+        Worker {
+            clients,
+            source,
+            thread,
+            home,
+            connection,
+            script: VecDeque::new(),
+            latency: None,
+            has_timed_out: false,
+        }
     }
 
     pub(crate) fn into_connection(self) -> Connection {
@@ -155,7 +186,10 @@ impl<'a> Worker<'a> {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
             self.clients.bursts.rest(&mut stop).await;
-            let source = self.source;
+            let (clients, source) = (self.clients, self.source);
+            let has_timed_out = self.has_timed_out;
+            let must_send = || !has_timed_out || *stop.borrow() || !clients.may_back_off();
+            let _turn = clients.overload.turn(TURN_TIMEOUTS * clients.op_timeout(), must_send).await;
             let is_stopped = async {
                 let Some(due) = source.due() else { return *stop.borrow() };
                 wait_until(due, &mut stop).await
@@ -363,6 +397,7 @@ impl<'a> Worker<'a> {
     ) -> Result<T, RunError> {
         let clients = self.clients;
         let Connection { place, process, .. } = self.connection;
+        let is_new = self.connection.client.is_none();
         let client = match &mut self.connection.client {
             Some(client) => client,
             empty => empty.insert(clients.connect(place)?),
@@ -399,12 +434,17 @@ impl<'a> Worker<'a> {
         tell_service(&invocation);
         clients.journal.record(invocation).await?;
         tell_triggers(false, bound);
+        let begun = Instant::now();
         let answered = tokio::select! {
             biased;
-            answered = answer(&mut **client, op, clients.op_timeout) => answered,
+            answered = answer(&mut **client, op, clients.op_timeout()) => answered,
             () = clients.abandon() => None,
         };
         let timed_out = answered.is_none();
+        self.has_timed_out = timed_out;
+        // The first operation of a program includes its start.
+        let latency = if is_new && client.starting().is_some() { None } else { Some(begun.elapsed()) };
+        clients.observe_answer(op, answered.as_ref(), latency);
         let node = bound.or_else(|| clients.find_node(client.answered_by().filter(|_| !timed_out)?));
         let outcome = answered.unwrap_or_else(|| {
             let why = no_answer(clients.timeout_now());

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
+use super::excuses::Excused;
 use super::repeats;
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
 use super::suspect::{Flaw, Suspect, Symptom};
@@ -49,10 +50,7 @@ pub(in crate::requests) struct Analysis<'t> {
 pub(super) struct Conclusion<'a, 't> {
     pub(super) violations: Vec<Violation<'a, 't>>,
     pub(super) unconfirmed: Vec<&'a Suspect<'t>>,
-    /// The number of keys on which a fault may have changed a time or the order of a list.
-    pub(super) loose: usize,
-    /// The keys with a request that failed without a fault, but not provably because of its race.
-    pub(super) failed: Vec<&'a Suspect<'t>>,
+    pub(super) excused: BTreeMap<Excused, Vec<&'a Suspect<'t>>>,
 }
 
 impl<'t> Analysis<'t> {
@@ -221,6 +219,27 @@ impl<'t> Analysis<'t> {
         self.replay_lacks(suspect).is_empty() && suspect.read_lack(self.trials.now_ns).is_none()
     }
 
+    /// Why a suspect does not count, if it does not. `is_disturbed`: whether a fault came near its key.
+    fn excuse(&self, suspect: &Suspect<'t>, faults: &[(u64, u64)], is_disturbed: bool) -> Option<Excused> {
+        let may_lag = self.spec.file.settle_ms > 0 && suspect.flaw == Flaw::StaleRead && !suspect.is_late;
+        Some(match suspect.symptom {
+            _ if may_lag && is_disturbed => Excused::Lag,
+            Symptom::Failure(failed) if faults.iter().any(|(from_ns, _)| *from_ns <= failed.ended_ns) => {
+                if is_disturbed {
+                    Excused::FailureInFault
+                } else {
+                    Excused::FailureAfterFault
+                }
+            }
+            Symptom::Failure(failed) if failed.is_blocked() || self.tries().controls(suspect).hits > 0 => {
+                Excused::FailureWithoutRace
+            }
+            Symptom::NoOrder if is_disturbed && !suspect.case.fit.is_wrong() => Excused::AnswerInFault,
+            _ if suspect.is_loose && is_disturbed => Excused::Loose,
+            _ => return None,
+        })
+    }
+
     /// `faults`: from when to when each was in force.
     pub(super) fn conclude(&self, faults: &[(u64, u64)]) -> Conclusion<'_, 't> {
         let mut rest =
@@ -249,23 +268,12 @@ impl<'t> Analysis<'t> {
                 *from_ns <= seen_ns && *began_ns <= to_ns.saturating_add(AFTERMATH_NS)
             })
         };
-        // A fault may delay an effect beyond `@settle`.
+        let mut excused = BTreeMap::<_, Vec<_>>::new();
         rest.retain(|it| {
-            !(self.spec.file.settle_ms > 0 && it.flaw == Flaw::StaleRead && !it.is_late && is_disturbed(it))
+            let Some(why) = self.excuse(it, faults, is_disturbed(it)) else { return true };
+            excused.entry(why).or_default().push(*it);
+            false
         });
-        // Requests may fail once there have been faults, and a fault may cause an unusual answer, which its pair notes.
-        rest.retain(|it| match it.symptom {
-            Symptom::Failure(failed) => faults.iter().all(|(from_ns, _)| failed.ended_ns < *from_ns),
-            Symptom::NoOrder => it.case.fit.is_wrong() || !is_disturbed(it),
-            Symptom::Repeat(_) => true,
-        });
-        // A request may fail as it does in the controls, and a lock may end a moment later.
-        let may_need_no_race = |it: &mut &Suspect<'t>| {
-            it.flaw == Flaw::FailedRequest
-                && (it.symptom.is_blocked_write() || self.tries().controls(it).hits > 0)
-        };
-        let failed = rest.extract_if(.., may_need_no_race).collect();
-        let loose = rest.extract_if(.., |it| it.is_loose && !faults.is_empty()).count();
         for flaw in
             BTreeSet::from_iter(rest.iter().filter(|it| it.fits_no_order()).map(|it| it.flaw_with_fault))
         {
@@ -294,6 +302,6 @@ impl<'t> Analysis<'t> {
                     && (it.fits_no_order() || it.symptom.is_blocked_write())
             }));
         }
-        Conclusion { violations, unconfirmed: rest, loose, failed }
+        Conclusion { violations, unconfirmed: rest, excused }
     }
 }

@@ -66,6 +66,8 @@ pub(super) struct Case<'t> {
     pub(super) late: Vec<Read<'t>>,
     /// The best of all orders.
     pub(super) fit: Fit,
+    /// Whether it only fits because numbers may skip at a restart.
+    pub(super) has_skipped: bool,
 }
 
 /// Whether a key must be explained.
@@ -143,6 +145,7 @@ impl<'t> Case<'t> {
             early: early.map(|it| read(moment(it), it)).collect(),
             late: late_reads(spec, trial)?.into_iter().map(|it| read(Moment::Late, it)).collect(),
             fit: Fit::WrongState,
+            has_skipped: false,
         };
         // The status 202 promises no time.
         if trial.is_deferred() && case.changes(spec).all(|it| spec.is_lasting(it.exchange.step.request)) {
@@ -152,6 +155,7 @@ impl<'t> Case<'t> {
         let spans_restart = trial.has_rested() || (is_exposed && case.writes.iter().any(|it| it.is_repeated));
         if spans_restart && case.fit == Fit::WrongState && case.has_skipped_numbers(spec) {
             case.fit = Fit::Explained;
+            case.has_skipped = true;
         }
         if case.fit.is_wrong() && case.has_met_a_job(spec) {
             case.fit = Fit::AnswerOnly;

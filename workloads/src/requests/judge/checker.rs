@@ -1,8 +1,9 @@
 //! The checker of the workload: from the history to the analysis, and from that to a finding.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ordeal_core::rules::{Excuse, Ground};
+use ordeal_core::rules::Excuse;
 use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Message, Operation, Remark,
@@ -12,9 +13,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::analysis::{Analysis, Conclusion, Violation};
-use super::case::Case;
+use super::case::{Case, Fit};
 use super::doubt::Doubt;
 use super::evidence::Proof;
+use super::excuses::Excused;
 use super::limits::{self, Tally};
 use super::pairs::{Outcome, Pairs};
 use super::rules::{
@@ -138,7 +140,43 @@ impl<'t> Report<'_, 't> {
             notes.splice(..0, pairs.worth());
             Finding::new(NAME, Verdict::Valid, format!("an order of its requests explains each of {keys}"))
         };
-        self.with_pairs(self.with_chances(finding, pairs.all_races()), &pairs, notes)
+        let finding = self.with_pairs(self.with_chances(finding, pairs.all_races()), &pairs, notes);
+        self.excuses(&pairs).into_iter().fold(finding, |finding, (why, count, example)| {
+            let (rule, ground) = why.rule_and_ground();
+            finding.excusing(&RULES, rule, &Excuse { count, example, ground })
+        })
+    }
+
+    /// Each kind of excuse, with its count and an example.
+    fn excuses(&self, pairs: &Pairs) -> Vec<(Excused, usize, String)> {
+        let Analysis { spec, terms, trials, .. } = self.analysis;
+        let mut excuses = Vec::new();
+        let further = trials.all.iter().filter(|it| matches!(it.purpose, Purpose::Control | Purpose::Again));
+        let calm = self.calm_writes().filter(|it| is_failure(it.status())).map(|it| it.step.request);
+        let failed = Vec::from_iter(calm.chain(further.filter_map(|it| it.failure)));
+        if let Some(&first) = failed.first() {
+            let why =
+                if terms.failing.is_empty() { Excused::FailureWithoutRace } else { Excused::KnownFailure };
+            let example = format!("`{}` failed while other requests ran", spec.file.requests[first].name);
+            excuses.push((why, failed.len(), example));
+        }
+        for (&why, all) in &self.conclusion.excused {
+            excuses.push((why, all.len(), words::sentence(spec.file, all[0].flaw, all[0])));
+        }
+        if let Some(odd) = pairs.named(Outcome::OddAnswers) {
+            let example =
+                format!("{odd} left a right state, but a request got an answer that it gets in no order");
+            excuses.push((
+                Excused::OddAnswer,
+                self.cases().filter(|it| it.fit == Fit::AnswerOnly).count(),
+                example,
+            ));
+        }
+        if let [first, rest @ ..] = &Vec::from_iter(self.cases().filter(|it| it.has_skipped))[..] {
+            let example = format!("key {} has greater numbers than its replays", first.trial.key);
+            excuses.push((Excused::SkippedNumbers, 1 + rest.len(), example));
+        }
+        excuses
     }
 
     fn anomaly(&self, violation: &Violation<'_, 't>) -> Anomaly {
@@ -206,25 +244,6 @@ impl<'t> Report<'_, 't> {
         if !self.limits.is_empty() {
             finding = finding.tested(&LIMITED, self.limits.iter().map(|it| it.answers).sum());
         }
-        let has_failed = self.calm_writes().any(|it| is_failure(it.status()))
-            || trials
-                .all
-                .iter()
-                .any(|it| matches!(it.purpose, Purpose::Control | Purpose::Again) && it.failure.is_some());
-        if has_failed {
-            let why = if terms.failing.is_empty() {
-                "requests have failed, but not provably because of a race"
-            } else {
-                "accepted by `--known`"
-            };
-            finding = finding.not_tested(&ANSWERED, why);
-        }
-        if let [first, ..] = self.conclusion.failed[..] {
-            let example = words::sentence(file, first.flaw, first);
-            let ground = Ground::Undecidable("That also occurred without a race, or was not seen to last");
-            let excuse = Excuse { count: self.conclusion.failed.len(), example, ground };
-            finding = finding.excusing(&RULES, &ANSWERED, &excuse);
-        }
         if !file.requests.iter().any(|it| it.kind == Kind::Write && it.may_repeat()) {
             finding = finding.not_tested(&ONCE, "no write has a {{request_id}}");
         }
@@ -237,9 +256,11 @@ impl<'t> Report<'_, 't> {
             };
             return finding.not_tested(&DURABLE, why).not_tested(&WHOLE, why);
         };
+        let reread = BTreeSet::from_iter(trials.read_after_faults().map(|it| &it.key));
         let is_exposed = |case: &&Case<'_>| {
             let mut due = case.writes.iter().filter(|it| it.is_due).map(|it| it.exchange);
-            due.any(|it| it.ended_ns < last_ns && spec.is_lasting(it.step.request))
+            reread.contains(&case.trial.key)
+                && due.any(|it| it.ended_ns < last_ns && spec.is_lasting(it.step.request))
         };
         finding
             .tested(&DURABLE, self.cases().filter(is_exposed).count())
@@ -268,7 +289,8 @@ impl<'t> Report<'_, 't> {
         let mut spared = file.of_kind(Kind::Write);
         spared.retain(|&write| !self.interrupted().any(|it| it.step.request == write && was_hit(it)));
         let names = words::first_few(spared.iter().map(|&write| format!("`{}`", file.requests[write].name)))?;
-        (!windows.is_empty()).then(|| format!("{noun} that interrupts {names} (try a higher `--rate`)"))
+        let why = words::downtime(self.analysis.trials).unwrap_or_else(|| "try a longer `--for`".to_owned());
+        (!windows.is_empty()).then(|| format!("{noun} that interrupts {names} ({why})"))
     }
 
     /// What is no violation, but may interest the owner of the service.
@@ -277,12 +299,6 @@ impl<'t> Report<'_, 't> {
         let mut notes =
             Vec::from_iter(words::not_compared(spec).into_iter().chain(words::skipped_reads(spec)));
         notes.extend(spec.file.notes.clone());
-        if self.conclusion.loose > 0 {
-            let keys = count(self.conclusion.loose, "key");
-            notes.push(format!(
-                "on {keys}, only times or the order of a list differ, which a fault may change"
-            ));
-        }
         if let Some(errors) = words::unusual_errors(spec, self.calm_writes()) {
             notes.push(format!("only in the load, never alone: {errors}"));
         }
@@ -296,12 +312,7 @@ impl<'t> Report<'_, 't> {
     }
 
     /// Adds the table of all pairs, and names those that have not held.
-    fn with_pairs(&self, finding: Finding, pairs: &Pairs, mut notes: Vec<String>) -> Finding {
-        if let Some(odd) = pairs.named(Outcome::OddAnswers) {
-            notes.push(format!(
-                "{odd} left a right state, but a request got an answer that it gets in no order; `# @strict` makes that a violation"
-            ));
-        }
+    fn with_pairs(&self, finding: Finding, pairs: &Pairs, notes: Vec<String>) -> Finding {
         let mut left_out = Vec::new();
         if let Some(few) = pairs.named(Outcome::FewRaces).filter(|_| finding.verdict == Verdict::Invalid) {
             left_out.push(format!("enough races of {few} (the report has all pairs)"));

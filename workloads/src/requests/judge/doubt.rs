@@ -138,11 +138,13 @@ impl<'a, 't> Doubt<'a, 't> {
                 "requests failed on {controls} keys that did not race, but only while other keys were busy; see the service's \
                  log, or lower `--concurrency` if it is only overloaded"
             ),
-            Doubt::FewRaces(pairs) => format!(
-                "{pairs} raced fewer than {RACES_MIN} times, which would miss most bugs; raise {}, or `--op-timeout` if many \
-                 requests got no answer",
-                if terms.url.is_some() { "`--keys` and `--for`" } else { "`--for`" }
-            ),
+            Doubt::FewRaces(pairs) => {
+                let flags = if terms.url.is_some() { "`--keys` and `--for`" } else { "`--for`" };
+                let remedy = words::downtime(analysis.trials).unwrap_or_else(|| {
+                    format!("raise {flags}, or `--op-timeout` if many requests got no answer")
+                });
+                format!("{pairs} raced fewer than {RACES_MIN} times, which would miss most bugs; {remedy}")
+            }
         }
     }
 }

@@ -7,6 +7,7 @@ pub(super) mod case;
 pub(super) mod checker;
 mod doubt;
 pub(super) mod evidence;
+mod excuses;
 pub(super) mod limits;
 mod masked;
 pub(super) mod masks;

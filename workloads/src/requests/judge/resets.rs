@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::masks::{Field, Leaves, differences, excess_at, leaves};
 use crate::requests::exact::Compact;
-use crate::requests::trial::{Exchange, Purpose, Trials};
+use crate::requests::trial::{Exchange, Trials};
 
 /// It must show on one of this many keys. A lost write only shows on the keys that were written just before a fault.
 const KEYS_PER_RESET_MAX: usize = 4;
@@ -15,7 +15,7 @@ const KEYS_PER_RESET_MAX: usize = 4;
 pub(super) fn find(trials: &Trials, compared: &dyn Fn(&Exchange) -> Compact) -> Vec<Field> {
     let mut keys = 0;
     let mut resets: BTreeMap<Field, usize> = BTreeMap::new();
-    for trial in trials.all.iter().filter(|it| it.purpose == Purpose::Load && !it.late.is_empty()) {
+    for trial in trials.read_after_faults() {
         keys += 1;
         for early in trial.early.iter().filter(|it| it.is_success()) {
             let late = trial.late.iter().rfind(|it| it.step == early.step && it.status() == early.status());

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_core::Share;
 use ordeal_core::text::{count, cut, listed};
 use serde_json::{Map, Value};
 
@@ -17,7 +18,7 @@ use crate::requests::exact::{self, Compact};
 use crate::requests::file::limit::Limit;
 use crate::requests::file::template::{Part, written_path};
 use crate::requests::file::{Kind, RequestFile};
-use crate::requests::trial::{Exchange, RequestStep, Trial};
+use crate::requests::trial::{Exchange, RequestStep, Trial, Trials};
 
 /// The most characters of one answer, and the most paths in a sentence.
 const ANSWER_CHARS: usize = 700;
@@ -328,7 +329,7 @@ fn shown(value: &Value) -> String {
             )
         }
         Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(shown)).join(", ")),
-        Value::String(text) if text == "…" || text == ABSENT || text.starts_with("HTTP ") => text.clone(),
+        Value::String(text) if text == "…" || text == ABSENT => text.clone(),
         other => exact::text(other),
     };
     cut(&text, ANSWER_CHARS).into_owned()
@@ -346,6 +347,12 @@ pub(super) fn unusual_errors<'e>(
     first_few(errors.into_iter().map(|((name, status), times): (_, usize)| {
         format!("`{name}` got {} ({})", status_of(status), count(times, "time"))
     }))
+}
+
+/// That the service was down for most of the load, if it was. More requests would then not have helped.
+pub(super) fn downtime(trials: &Trials) -> Option<String> {
+    let Share { hits, runs } = trials.unsent;
+    (hits > runs / 2).then(|| format!("the service was down or still starting for {hits} of {runs} requests"))
 }
 
 pub(super) fn status_of(status: Option<u16>) -> String {

@@ -11,14 +11,14 @@
 use std::io::Read;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use flate2::read::MultiGzDecoder;
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, TRANSFER_ENCODING};
-use ordeal_core::{BoxFuture, Client, ErrorKind, Op, OpError, Outcome};
+use ordeal_core::{BoxFuture, Client, ErrorKind, Op, OpError, Outcome, begin_page};
 use ordeal_os::logs::Hold;
 use ordeal_os::mutex::lock;
 use ordeal_os::secrets;
@@ -40,6 +40,12 @@ use crate::requests::trial::{Invocation, RequestStep, Role, is_decision};
 
 /// Of a larger body, the large parts are recorded as digests.
 const RECORDED_BYTES_MAX: usize = 256 << 10;
+/// The timeout of each request of the first login, which may hash a password.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// In a later login, the operation's timeout only begins after this many times the duration of the first.
+const LATER_LOGIN_FACTOR: u32 = 4;
+/// The interval at which a login begins that timeout anew.
+const LOGIN_TICK: Duration = Duration::from_millis(20);
 
 pub(in crate::requests) struct RequestClient {
     session: Arc<Session>,
@@ -61,10 +67,8 @@ impl Client for RequestClient {
             let effect = if request.kind == Kind::Read { Effect::Read } else { Effect::Mutation };
             let input = Invocation::deserialize(&op.value).unwrap_or_default();
             let _until_learnt = Hold::begin();
-            let began = Instant::now();
-            let answer = self.send_logged_in(request, &key, &input).await;
-            lock(&session.times).insert((key.clone(), input.n), began.elapsed());
-            let answer = match answer {
+            lock(&session.times).insert((key.clone(), input.n), Instant::now());
+            let answer = match self.send_logged_in(request, &key, &input).await {
                 Ok(answer) => answer,
                 Err(failure) => return failure.outcome(effect),
             };
@@ -177,6 +181,7 @@ impl RequestClient {
     /// Sends the `@once` requests, with the values of an earlier login.
     async fn log_in(&mut self, mut login: Values) -> Result<Values, Failure> {
         let session = Arc::clone(&self.session);
+        let began = Instant::now();
         login.cookies.clear();
         let requests = session.file.of_kind(Kind::Once);
         for &at in &requests {
@@ -186,7 +191,7 @@ impl RequestClient {
             let key = &session.own_key;
             let filling =
                 Filling { file: &session.file, request: once, key, n: 0, values: &login, is_stranger: false };
-            let answer = self.send(&filling).await;
+            let answer = self.send_login(&filling).await;
             let answer = answer.map_err(|(Failure::NotDone(why) | Failure::Unknown(why))| unsent(why))?;
             // A later answer may list what has been recorded meanwhile.
             masking::learn_tokens(&answer.body, session.login(None).is_none());
@@ -206,7 +211,29 @@ impl RequestClient {
                 }
             }
         }
+        session.login_time.get_or_init(|| began.elapsed());
         Ok(login)
+    }
+
+    /// Sends a request of a login, which does not use up the timeout of the operation that needs it.
+    async fn send_login(&mut self, filling: &Filling<'_>) -> Result<Answer, Failure> {
+        let first = self.session.login_time.get().copied();
+        let deadline = Instant::now() + first.map_or(LOGIN_TIMEOUT, |time| time * LATER_LOGIN_FACTOR);
+        let mut sent = std::pin::pin!(self.send(filling));
+        while Instant::now() < deadline {
+            let answer = tokio::time::timeout(LOGIN_TICK, &mut sent).await;
+            begin_page();
+            if let Ok(answer) = answer {
+                return answer;
+            }
+        }
+        match first {
+            Some(_) => sent.await,
+            None => Err(Failure::Unknown(OpError::new(
+                ErrorKind::Timeout,
+                format!("{} ms", LOGIN_TIMEOUT.as_millis()),
+            ))),
+        }
     }
 
     async fn send(&mut self, filling: &Filling<'_>) -> Result<Answer, Failure> {

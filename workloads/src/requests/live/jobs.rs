@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    Ask, ErrorKind, Event, EventKind, Generator, Key, Next, Op, Plan, Race, RaceOffset, Rng, Turn, URL_TARGET,
+    Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, RaceOffset, Rng, Turn, URL_TARGET,
 };
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
@@ -147,7 +147,6 @@ pub(in crate::requests) struct Jobs {
     race: Option<Race>,
     /// How long a key waits after the status 202.
     deferral: Duration,
-    op_timeout: Duration,
     places: usize,
     /// Those at which the load has clients.
     used_places: usize,
@@ -174,7 +173,6 @@ impl Jobs {
             open: HashMap::new(),
             race: None,
             deferral: Duration::ZERO,
-            op_timeout: Duration::from_millis(plan.op_timeout_ms),
             places: plan.all_nodes().max(1),
             used_places: plan.all_nodes().min(plan.concurrency).max(1),
             is_running_service: plan.target == URL_TARGET,
@@ -351,14 +349,13 @@ impl Generator for Jobs {
 
     fn observe(&mut self, end: &Event) {
         let Some(input) = end.process.client().and_then(|process| self.open.remove(&process)) else { return };
-        let time =
+        let began =
             end.key.as_ref().and_then(|key| lock(&self.session.times).remove(&(key.to_string(), input.n)));
+        let time = began.map(|began| began.elapsed()).unwrap_or_default();
         let file = &self.session.file;
         let answer = Received::of(end);
         let status = answer.status;
         lock(&self.session.pace).observe(status);
-        let time =
-            if end.error_kind() == ErrorKind::Timeout { self.op_timeout } else { time.unwrap_or_default() };
         let began_ns = end.time.saturating_sub(time.as_nanos() as u64);
         lock(&self.trials).add(file, &input, (end.index, began_ns), end, answer);
         let Some(at) = self.job_of(end.key.as_ref()) else { return };

@@ -1,4 +1,6 @@
 //! What a run sends after the healing: the reads of all keys, and the evidence that the analysis lacks.
+//!
+//! Before faults, it sends the same. What is lacking then is the races themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -104,6 +106,11 @@ impl Judging {
             spare_keys,
             top_ups: TOP_UPS_MAX,
         }
+    }
+
+    /// Leaves out the steps that look at what the load and its faults have left.
+    pub(super) fn without_load(self) -> Self {
+        Judging { stage: Stage::Evidence, ..self }
     }
 
     /// `None` if the service does not recover, because its replays would be no specification.

@@ -17,7 +17,7 @@ use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Purpose, RequestStep, Sequence, Trials};
 
-/// After the healing, requests end after this time plus a multiple of the run's time so far.
+/// Judging ends after this time plus a multiple of the run's time so far.
 const JUDGING_TIME: Duration = Duration::from_secs(60);
 const JUDGING_FACTOR: u32 = 4;
 
@@ -43,10 +43,19 @@ impl Run {
         self.jobs(plan, Load { preparation, keys: keys_max(plan), has_controls: !terms.has_faults })
     }
 
+    /// Races each pair and judges it, so that the races do not depend on how the service fares under faults.
+    pub(in crate::requests) fn races_before_faults(&self, plan: &Plan, terms: Terms) -> Jobs {
+        self.jobs(plan, self.judge(plan, terms).without_load())
+    }
+
     pub(in crate::requests) fn judging(&self, plan: &Plan, terms: Terms) -> Jobs {
+        self.jobs(plan, self.judge(plan, terms))
+    }
+
+    fn judge(&self, plan: &Plan, terms: Terms) -> Judging {
         let so_far = Duration::from_nanos(lock(&self.trials).now_ns);
         let deadline = Instant::now() + JUDGING_TIME + so_far * JUDGING_FACTOR;
-        self.jobs(plan, Judging::new(self.replays(plan), terms, deadline, keys_max(plan)))
+        Judging::new(self.replays(plan), terms, deadline, keys_max(plan))
     }
 
     /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ordeal_core::Rng;
 use ordeal_os::logs::Hold;
@@ -28,9 +28,11 @@ pub(in crate::requests) struct Session {
     pub(super) own_key: String,
     /// The reads that show a key, once that is proved.
     pub(super) reads: OnceLock<Vec<usize>>,
-    /// How long each request has taken that has just ended, by its key and its `{{n}}`. A generator only learns of ends.
-    pub(super) times: Mutex<HashMap<(String, u32), Duration>>,
+    /// When each request in progress was sent, by its key and its `{{n}}`. A generator only learns of ends.
+    pub(super) times: Mutex<HashMap<(String, u32), Instant>>,
     pub(super) pace: Mutex<Pace>,
+    /// How long the first login has taken.
+    pub(super) login_time: OnceLock<Duration>,
     keys: Mutex<Rng>,
     hasher: RandomState,
     state: Mutex<State>,
@@ -58,6 +60,7 @@ impl Session {
             own_key,
             times: Mutex::default(),
             pace: Mutex::default(),
+            login_time: OnceLock::new(),
             keys: Mutex::new(keys),
             reads: OnceLock::new(),
             hasher: RandomState::new(),

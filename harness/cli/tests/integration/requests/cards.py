@@ -22,6 +22,7 @@ WARMING = iter(range(1, 5))
 STORE = sqlite3.connect(":memory:" if "bug-volatile" in TRAITS else f"{sys.argv[4]}/cards.db", check_same_thread=False)
 STORE.executescript("PRAGMA synchronous = OFF; CREATE TABLE IF NOT EXISTS cards (id PRIMARY KEY, card)")
 STORE_LOCK = threading.Lock()
+ONE_THREAD = threading.Lock()
 Answer = tuple[int, dict[str, Any]]
 
 
@@ -118,7 +119,11 @@ class Handler(BaseHTTPRequestHandler):
     def route(self, body: Any) -> Answer:
         if self.headers["Host"] != ("127.0.0.1:8000" if "numeric-host" in TRAITS else "localhost:8000"):
             return 400, {"error": "this host is not allowed"}
+        if "slow-writes" in TRAITS and self.command == "POST":
+            with ONE_THREAD:
+                time.sleep(0.25)
         if self.path == "/login":
+            time.sleep(3 if "slow-login" in TRAITS else 0)
             return (200, {}) if body["password"] == PASSWORD else (401, {"error": "wrong password"})
         if self.headers["Cookie"] not in SESSIONS:
             return 401, {}
@@ -166,4 +171,9 @@ class Server(ThreadingHTTPServer):
         pass
 
 
+if "starts-once" in TRAITS:
+    if load("started"):
+        sys.exit(0)
+    save("started", True)
+time.sleep(21 if "slow-start" in TRAITS else 0)
 Server((sys.argv[2], int(sys.argv[3])), Handler).serve_forever()

@@ -4,7 +4,11 @@ use super::*;
 use crate::{Effects, FaultStep};
 
 fn facts(step: &FaultStep) -> StepFacts {
-    StepFacts { is_lasting: Effects::of_step(step).is_lasting(), action: None }
+    StepFacts {
+        is_lasting: Effects::of_step(step).is_lasting(),
+        restarts: step.fault == "kill",
+        action: None,
+    }
 }
 
 /// A system that needs this long to meet any condition, and on which these kinds of fault fail so many times.
@@ -15,7 +19,7 @@ struct System {
 
 /// The faults as name, start and end, and the end of the load.
 fn follow(plan: &Plan, mut system: System) -> (Vec<(String, u64, u64)>, u64) {
-    let (mut scheduler, mut now_ms) = (PacedPlan::new(plan, facts), 0);
+    let (mut scheduler, mut now_ms) = (PacedPlan::new(plan, facts, Adaptation::default()), 0);
     let (mut pending, mut faults) = (Vec::<(u64, Observation<'_>)>::new(), Vec::new());
     let reacts_ms = system.reacts_ms;
     let waited = |Wait { condition, until_ms }, from_ms: u64| {
@@ -79,7 +83,7 @@ fn serve(in_service: Option<f64>, recovery_ms: u64, is_sparse: bool) -> (usize, 
         .map(|turn| FaultStep { at_ms: 500 + turn * 2_400, for_ms: 800, ..plan.faults[1].clone() })
         .collect();
     plan.settings.in_service = in_service;
-    let mut scheduler = PacedPlan::new(&plan, facts);
+    let mut scheduler = PacedPlan::new(&plan, facts, Adaptation::default());
     let (mut active, mut is_awaited, mut injected) = (None, false, 0);
     let (mut back_ms, mut outage, mut out_ms, mut now_ms) = (0, None, 0, 0);
     while now_ms < plan.load_limit_ms() {
@@ -224,4 +228,59 @@ fn random_faults_yield_to_a_later_stage_if_the_load_cannot_be_prolonged() {
         assert!(last.0 == "partition" && (30_000..=33_000).contains(&last.1), "{faults:?}");
         assert_eq!((last.2 - last.1, end_ms), (15_000, 48_000));
     }
+}
+
+/// Follows a plan on a node that needs 40 s to start. Returns for each kill whether the node was serving.
+fn kills_of_slow_node(plan: &Plan) -> Vec<bool> {
+    const START_MS: u64 = 40_000;
+    let adaptation = Adaptation::of(plan, START_MS, 10, 10);
+    let plan = adaptation.apply(plan);
+    let mut scheduler = PacedPlan::new(&plan, facts, adaptation);
+    let (mut active, mut wait, mut kills) = (Vec::new(), None::<Expectation>, Vec::new());
+    let (mut back_ms, mut outage) = (0, None);
+    for now_ms in (0..plan.load_limit_ms()).step_by(100) {
+        let is_out = now_ms < back_ms;
+        if is_out != outage.is_some() {
+            let seen = WriteOutage { from_ms: outage.unwrap_or(now_ms), to_ms: outage.map(|_| now_ms) };
+            scheduler.observe(Observation::Event(&seen.event()));
+            outage = is_out.then_some(now_ms);
+        }
+        for (tag, _) in active.extract_if(.., |(_, end_ms)| *end_ms <= now_ms) {
+            scheduler.observe(Observation::Finished { tag, injected: true, proved: true, now_ms });
+        }
+        if let Some(Expectation { condition, .. }) = wait.take_if(|it| !is_out || it.until_ms <= now_ms) {
+            scheduler.observe(Observation::Waited { condition, met: !is_out });
+            scheduler.observe(Observation::Awaited { now_ms });
+        }
+        match scheduler.next(now_ms) {
+            Decision::EndLoad => break,
+            Decision::Expect(expectation) => wait = Some(expectation),
+            Decision::Inject(Order { tag, step, .. }) => {
+                active.push((tag, now_ms + step.for_ms));
+                kills.push(!is_out);
+                back_ms = now_ms + step.for_ms + START_MS + 10_000;
+            }
+            _ => {}
+        }
+    }
+    kills
+}
+
+#[test]
+fn a_node_that_starts_slowly_is_killed_less_often_and_only_while_it_serves() {
+    let kill = |at_ms, marks| FaultStep::marked("kill", marks, at_ms, 500).unwrap();
+    let mut plan = Plan { duration_ms: 20_000, ..plan(160_000) };
+    plan.faults = (1..7).map(|turn| kill(turn * 2_000, json!({ "stage": RANDOM_STAGE }))).collect();
+    for at_ms in [14_000, 16_000, 18_000] {
+        let trigger = Some(crate::Trigger::During { f: None, node: None });
+        let marks = json!({ "stage": "interrupted-writes", "after": "ready" });
+        plan.faults.push(FaultStep { trigger, ..kill(at_ms, marks) });
+    }
+    plan.settings.in_service = Some(0.6);
+    plan.settings.derived = Some(vec![crate::settings::Derived::Duration]);
+    assert_eq!(kills_of_slow_node(&plan), [true; 5]);
+
+    // The load ends before the node is back.
+    plan.settings.extra_ms = None;
+    assert_eq!(kills_of_slow_node(&plan), [true]);
 }

@@ -115,7 +115,7 @@ impl Inquiry<'_> {
     /// Offers jobs for the plan's time, and longer while a consumer makes progress. If one still does so in the end, it
     /// is not reported as silent.
     async fn until_one_takes_alone(&mut self) -> Result<bool, RunError> {
-        let limit = self.cluster.recovery_limit;
+        let limit = self.cluster.healing_limit();
         let begun = Instant::now();
         let mut time = limit.timeout();
         while !self.until_one_takes(time).await? {
@@ -166,7 +166,7 @@ impl Inquiry<'_> {
         };
         let put = Op { key: silent.take.key.clone(), ..put };
         // A client that has not answered is replaced.
-        let Some(stored) = answer(&mut *client, &put, clients.op_timeout).await else { return Ok(false) };
+        let Some(stored) = answer(&mut *client, &put, clients.op_timeout()).await else { return Ok(false) };
         if let Outcome::Ok(_) = stored {
             silent.offered_at.get_or_insert_with(Instant::now);
             silent.trial.offered += 1;
@@ -174,7 +174,7 @@ impl Inquiry<'_> {
         let others = self.queues.iter().filter(|queue| **queue != silent.take.key);
         let takes = others.map(|queue| Op { key: queue.clone(), ..silent.take.clone() });
         for take in std::iter::once(silent.take.clone()).chain(takes) {
-            let taken = answer(&mut *client, &take, clients.op_timeout).await;
+            let taken = answer(&mut *client, &take, clients.op_timeout()).await;
             silent.trial.for_ms = silent.offered_at.map_or(0, |since| since.elapsed().as_millis() as u64);
             match taken {
                 Some(Outcome::Ok(job)) if !job.is_null() => return Ok(true),

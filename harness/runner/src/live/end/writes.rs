@@ -27,10 +27,10 @@ pub(crate) async fn final_write(
     for (attempt, place) in (0..).zip(places_in_turn(clients)) {
         let Some(op) = config.workload.final_write(&clients.plan, attempt) else { break };
         let mut client = clients.connect(place)?;
-        let error = match answer(&mut *client, &op, clients.op_timeout).await {
+        let error = match answer(&mut *client, &op, clients.op_timeout()).await {
             Some(Outcome::Ok(_)) => None,
             Some(Outcome::Fail(why) | Outcome::Info(why)) => Some(why),
-            None => Some(no_answer(clients.op_timeout)),
+            None => Some(no_answer(clients.op_timeout())),
         };
         clients.unimplemented.observe(&op.f, error.as_ref().map(|error| error.kind));
         let error = error.map(|error| shortened(error.text));
@@ -66,7 +66,7 @@ pub(super) async fn repeat_unanswered(cluster: &LiveCluster) -> Result<(), RunEr
         let deadline = cluster.deadline();
         let mut retry = Retry::new(&deadline, Awaited::System, &config.interrupt, &wait);
         for place in places_in_turn(clients) {
-            let Some(error) = send_again(&mut *clients.connect(place)?, &write, clients.op_timeout).await
+            let Some(error) = send_again(&mut *clients.connect(place)?, &write, clients.op_timeout()).await
             else {
                 break;
             };
