@@ -38,7 +38,7 @@ fn main() -> ExitCode {
         return ExitCode::from(commands::image::run_in(&argv[2..]));
     }
     // Building the parser would take a tenth of the time of a short trial.
-    if let [_, first, .., out] = &argv[..]
+    if let [_, first, _, out, ..] = &argv[..]
         && first == ordeal_crash_test::TRIAL_COMMAND
     {
         return commands::crash_test::trial(out.as_ref()).unwrap_or_else(|error| exit::report(&error)).into();

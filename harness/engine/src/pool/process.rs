@@ -136,10 +136,10 @@ fn spawn(program: &Path, arguments: Vec<OsString>, out: &Path, saved_dir: Option
     }
     command
         .args(arguments)
-        .arg("--error-file")
-        .arg(error_file(out))
         .arg("--out")
         .arg(out)
+        .arg("--error-file")
+        .arg(error_file(out))
         .stdin(Stdio::null())
         .stdout(file.try_clone()?)
         .stderr(file)
