@@ -26,6 +26,7 @@ mod container;
 mod copies;
 mod disk;
 mod effects;
+mod exit_reason;
 mod fault_words;
 mod final_write;
 mod finding;
@@ -109,6 +110,7 @@ pub use container::{
 pub use copies::{COPIES_QUIET_MS, CopyComparison, CopyDifference};
 pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use effects::{Effect, Effects};
+pub use exit_reason::ExitReason;
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
 pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, Remark, RunFacts};
@@ -157,7 +159,9 @@ pub use settings::{Availability, Damage, NamedSteps, SettingError, Settings, TIM
 pub use share::Share;
 pub use split::words;
 pub use stage_span::StageSpan;
-pub use stages::{BURST_STAGE, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, Stages};
+pub use stages::{
+    BURST_STAGE, DEPOSED_MS, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, Stages,
+};
 pub use step::{FaultStep, LONG_FAULT_MS};
 pub use stored::verdict::SCRIPT;
 pub use target::{
