@@ -159,7 +159,7 @@ fn every_bug_of_every_node_is_in_the_registry() {
 }
 
 /// Simulates a node that reports whether it leads.
-async fn node_that_says(leads: bool) -> std::net::SocketAddr {
+pub(crate) async fn node_that_says(leads: bool) -> std::net::SocketAddr {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -175,9 +175,9 @@ async fn node_that_says(leads: bool) -> std::net::SocketAddr {
 
 #[tokio::test]
 async fn a_node_leads_only_if_it_reports_so() {
-    assert!(crate::probe::leads(node_that_says(true).await, "/raft/status").await);
-    assert!(!crate::probe::leads(node_that_says(false).await, "/raft/status").await);
-    assert!(!crate::probe::leads("127.0.0.1:1".parse().unwrap(), "/raft/status").await);
+    assert!(probe::leads(node_that_says(true).await, "/raft/status").await);
+    assert!(!probe::leads(node_that_says(false).await, "/raft/status").await);
+    assert!(!probe::leads("127.0.0.1:1".parse().unwrap(), "/raft/status").await);
 }
 
 #[test]

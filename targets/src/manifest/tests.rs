@@ -28,6 +28,19 @@ const GOOD: &str = r#"
         HOME = "{data_dir}"
     "#;
 
+#[tokio::test]
+async fn the_nodes_of_a_pattern_with_a_leader_say_in_their_health_who_leads() {
+    for (says, expected) in [(true, vec![0]), (false, vec![])] {
+        let port = crate::tests::node_that_says(says).await.port().to_string();
+        let claims = target(&GOOD.replace("patients", "claims").replace("8080", &port)).unwrap();
+        let mut one = cluster(1);
+        one.nodes[0].ip = std::net::Ipv4Addr::LOCALHOST;
+        assert!(claims.primary().is_none());
+        assert_eq!(claims.leaders().unwrap().primaries(&one, &[]).await, expected);
+    }
+    assert!(target(GOOD).unwrap().leaders().is_none());
+}
+
 #[test]
 fn nodes_join_only_if_the_manifest_lets_them() {
     let two = Config { nodes: 2, joining: 1, ..Config::default() };

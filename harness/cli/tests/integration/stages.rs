@@ -43,8 +43,59 @@ fn only_the_selected_stages_run_and_the_others_are_not_tested() {
         .call("run iot --nodes 3 --rate 50 --stages failover --out run")
         .exits(0)
         .says("stages: failover\n")
-        .says("the stages burst, availability, random, power-loss, split, ")
+        .says("the stages burst, availability, random, power-loss, double-failover, split, ")
         .says("broken-connections (leave out `--stages`)");
+}
+
+/// The reference of `iot` behind a manifest, so that nobody says who leads.
+fn raft_without_primary(arguments: &str) -> Folder {
+    need_sandbox();
+    let program = env!("CARGO_BIN_EXE_ordeal");
+    let manifest = format!(
+        r#"name = "mine"
+        workload = "iot"
+        program = "{program}"
+        args = ["node", "state-machine-replication", "--id", "{{id}}", "--listen", "{{ip}}:8080", "--peers", "{{peers}}",
+                "--data-dir", "{{data_dir}}", "--request-timeout-ms", "800", {arguments}]
+        peer = "{{id}}={{ip}}:8080"
+        port = 8080
+        promise.probes = "none"
+        "#
+    );
+    Folder::with(&[("target.toml", &manifest)])
+}
+
+#[test]
+#[ignore = "long"]
+fn a_leader_that_nobody_names_is_found_and_cut_off() {
+    raft_without_primary(r#""--bug", "read-without-read-index""#)
+        .call("run --target . --stages failover,split --stop-at-violation")
+        .exits(1)
+        .says("stale-answer");
+    raft_without_primary("")
+        .call("run --target . --stages failover,double-failover,standbys")
+        .exits(0)
+        .says("stages: failover, double-failover\n")
+        .says(r#"`"leads": true`"#);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_deposed_leader_gets_many_writes_and_its_successor_fails_before_the_healing() {
+    need_sandbox();
+    let dir = Folder::new();
+    dir.call("run iot --promise probes=none --stages double-failover --out run").exits(0);
+    let history = dir.json_lines("run/history.jsonl");
+    let place = |f: &str, fault: &str| {
+        history.iter().position(|it| it["f"] == f && it["value"]["fault"] == fault).unwrap()
+    };
+    let while_cut_off = &history[place("inject", "partition")..place("heal", "partition")];
+    let deposed = &while_cut_off.iter().find(|it| it["f"] == "burst").unwrap()["value"]["node"];
+    let requests = while_cut_off.iter().filter(|it| it["type"] == "invoke" && it["node"] == *deposed);
+    assert!(requests.count() >= 32);
+    let killed = &history[place("inject", "kill")]["value"]["effects"]["stopped"];
+    assert!(matches!(&killed.as_array().unwrap()[..], [successor] if successor != deposed), "{killed}");
+    assert!(place("inject", "kill") < place("heal", "partition"));
 }
 
 #[test]
