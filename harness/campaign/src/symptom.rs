@@ -1,5 +1,7 @@
 //! How a failure shows, and what the faults before it have done.
 
+use std::fmt;
+
 use ordeal_core::{Effect, Injection};
 use ordeal_nemesis::{Group, Registry};
 use serde::{Deserialize, Serialize};
@@ -62,7 +64,7 @@ impl Impact {
 }
 
 /// How a bug shows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Symptom {
     /// The name of the anomaly.
     pub anomaly: String,
@@ -70,17 +72,9 @@ pub struct Symptom {
     pub fatal_line: Option<String>,
 }
 
-impl Symptom {
-    /// As a crash test stores it.
-    pub fn to_stored(&self) -> String {
-        self.fatal_line
-            .as_ref()
-            .map_or_else(|| self.anomaly.clone(), |line| format!("{}: {line}", self.anomaly))
-    }
-
-    /// The reverse of [`Symptom::to_stored`].
-    pub fn from_stored(text: &str) -> Self {
-        let (anomaly, line) = text.split_once(": ").map_or((text, None), |(name, line)| (name, Some(line)));
-        Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(str::to_owned) }
+impl fmt::Display for Symptom {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.anomaly)?;
+        self.fatal_line.iter().try_for_each(|line| write!(out, ": {line}"))
     }
 }

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use ordeal_campaign::Symptom;
 use ordeal_core::Plan;
 use ordeal_engine::campaign::results::Results;
+use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::campaign::tested::Subject;
 use ordeal_engine::campaign::{Campaign, Options};
 use ordeal_engine::error::Result;
@@ -21,7 +22,6 @@ use ordeal_engine::pool::backend::{Backend, JobResult};
 use ordeal_engine::pool::run_backend::{Run, RunCommand};
 use ordeal_engine::pool::stage::{Directive, Ended, Job, Stage};
 use ordeal_judge::SkipFinalReads;
-use ordeal_report::rule_results_of;
 use sha2::{Digest, Sha256};
 
 use self::results::{Entry, Repetitions};
@@ -122,7 +122,7 @@ impl Stage for Repeat<'_> {
         let mut faults = Vec::new();
         if let Some(run) = &job.outcome {
             results.left_out.extend(ordeal_judge::left_out(&run.judgement));
-            results.rules.add(rule_results_of(&run.judgement));
+            results.rules.merge(RuleTally::of(&run.judgement));
             faults = run.fault_kinds();
         }
         discard_output(job.out);

@@ -96,6 +96,8 @@ pub enum Remark {
     UntriedLongFault,
     /// The sentence of a rule for which the workload exists.
     MainRule,
+    /// The sentence of a rule that may have been broken. Other runs of a campaign cannot make up for that.
+    ExcusedRule,
     /// An assertion that needs a result in some run, and had it in this one.
     Covered,
     /// Such an assertion that lacked its result.
@@ -131,6 +133,8 @@ pub struct RunFacts {
     pub never_served: Option<usize>,
     /// Whether a member was stuck for the first time.
     pub is_stuck: bool,
+    /// Whether a node or the system has not recovered from faults that it claims to survive, and that is no violation.
+    pub is_unrecovered: bool,
     /// Whether a command of the user has failed while the disk of the machine was full.
     pub lacked_space: bool,
     /// The anomaly at which the load ended.

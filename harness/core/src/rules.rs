@@ -84,6 +84,13 @@ impl Excuse {
     }
 }
 
+impl std::fmt::Display for Excuse {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (Ground::Allowed(why) | Ground::Undecidable(why)) = self.ground;
+        write!(out, "{}. {why}", cases(&self.example, self.count))
+    }
+}
+
 /// An example of what was excused, and how often that was.
 pub fn cases(example: &str, count: usize) -> String {
     if count > 1 {
@@ -169,8 +176,10 @@ impl Finding {
     /// then not held leaves the finding undecided.
     #[must_use]
     pub fn excusing(mut self, rules: &CheckerRules, rule: &Rule, excuse: &Excuse) -> Self {
-        let (Ground::Allowed(why) | Ground::Undecidable(why)) = excuse.ground;
-        let text = format!("{}. {why}", cases(&excuse.example, excuse.count));
+        let text = excuse.to_string();
+        if excuse.count > 0 && matches!(excuse.ground, Ground::Undecidable(_)) {
+            self.remarks.entry(Remark::ExcusedRule).or_default().push(rule.sentence.to_owned());
+        }
         match excuse.ground {
             _ if excuse.count == 0 => {}
             Ground::Allowed(_) => self.remarks.entry(Remark::Note).or_default().push(text),

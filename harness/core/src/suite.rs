@@ -214,6 +214,9 @@ pub struct Repetition {
     /// If it failed: an answer that may be an honest refusal, and then explains the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unusual: Option<Box<UnusualAnswer>>,
+    /// The answer with which a write was rejected because of a fault at a call, if that says that nothing was done.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<Box<Difference>>,
     /// What the suite's process did after a fault at its own connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reconnection: Option<Reconnection>,
@@ -457,6 +460,8 @@ pub enum Examination {
     HalfApplied { resent: u32, answered: u32 },
     /// On a fresh stack, the effect of an acknowledged write was still missing after the wait in the repetition `last`.
     NeverCompleted { last: u32 },
+    /// On a fresh stack, the effect of a rejected write was still there after the wait in the repetition `last`.
+    FalseRefusal { last: u32 },
     /// It has the same cause as the failure in the repetition `first`.
     SameCause { first: u32 },
     /// It recurs with the faults, and not without them, but no answer is known to be its cause.

@@ -16,8 +16,8 @@ use ordeal_core::rules::{Cause, CheckerRules, Rule};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::text::listed;
 use ordeal_core::{
-    Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, RunEvent, Timeline, Topology,
-    Verdict, Workload, finding_names,
+    Checker, Event, Finding, HarnessEvent, Intake, Operation, Phase, Plan, Remark, RunEvent, Timeline,
+    Topology, Verdict, Workload, finding_names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -140,6 +140,10 @@ impl Intake for Observed<'_> {
                 finding.verdict = Verdict::Unknown;
                 finding.summary += &format!("; {}", healed.remedy(&reason));
                 finding.run.is_stuck = healed.has_stuck_member();
+                if reason.leaves_system_suspect() {
+                    finding.run.is_unrecovered = true;
+                    finding = finding.with_remarks(Remark::ExcusedRule, [RECOVERS.sentence]);
+                }
             }
         }
         finding.with("nodes_unusable", Vec::from_iter(symptoms.iter().filter_map(|it| it.node.clone())))

@@ -231,6 +231,7 @@ fn note_examination(execution: &mut Execution, result: Examination) {
         Examination::NeverCompleted { .. } => {
             (Outcome::Failed, "the effect of a write is still missing after the wait")
         }
+        Examination::FalseRefusal { .. } => (Outcome::Failed, "the write was rejected, but has taken effect"),
         Examination::SameCause { .. } => (Outcome::Failed, "it has the cause of an earlier failure"),
         Examination::Unproven => (Outcome::Failed, "it recurs with the fault, but its cause is not proved"),
         Examination::NotRecurring => (Outcome::Inconclusive, "it did not recur on a fresh stack"),

@@ -3,6 +3,7 @@
 mod calls;
 mod commits;
 mod compose_run;
+mod redis;
 mod selection;
 
 use serde_json::Value;

@@ -64,7 +64,7 @@ fn row(Entry { number, outcome, faults, place, .. }: &Entry, dir: &Path) -> RunR
     let (verdict, found) = match outcome {
         JobResult::Passed => (Verdict::Valid, String::new()),
         JobResult::Failed(failures) => {
-            (Verdict::Invalid, Vec::from_iter(failures.iter().map(|it| it.symptom.to_stored())).join("; "))
+            (Verdict::Invalid, Vec::from_iter(failures.iter().map(|it| it.symptom.to_string())).join("; "))
         }
         JobResult::Undecided(why) | JobResult::NotRun(why) => (Verdict::Unknown, why.clone()),
     };

@@ -132,6 +132,7 @@ stored_fields!(RunFacts, read_facts, write_facts, {
     client_exits: "exits",
     never_served: "nodes_never_serving",
     is_stuck: "stuck",
+    is_unrecovered: "unrecovered",
     lacked_space: "lacked_space",
     stopped_at: "stopped_at",
     unmet: "unmet",
@@ -144,7 +145,7 @@ stored_fields!(RunFacts, read_facts, write_facts, {
     saved: "saved",
 }, groups: []);
 
-const REMARKS: [(Remark, &str); 13] = [
+const REMARKS: [(Remark, &str); 14] = [
     (Remark::Note, "notes"),
     (Remark::Caveat, "caveats"),
     (Remark::LeftOut, "left_out"),
@@ -155,6 +156,7 @@ const REMARKS: [(Remark, &str); 13] = [
     (Remark::UntriedGroup, "untried"),
     (Remark::UntriedLongFault, "untried_long_faults"),
     (Remark::MainRule, "main_rules"),
+    (Remark::ExcusedRule, "excused_rules"),
     (Remark::Covered, "covered"),
     (Remark::Uncovered, "uncovered"),
     (Remark::Suspected, "suspected"),

@@ -122,11 +122,14 @@ pub enum CallResult {
     Passed,
     /// The call was not made.
     NotReached,
-    /// The suite failed, but for this reason that shows nothing. If the question `is_open`, the run is undecided.
+    /// The suite failed, but for this reason that shows nothing. If the question `is_open`, the run is undecided. If it
+    /// `is_excused`, Ordeal only cannot tell whether a rule was broken, so that rule is not held.
     NotJudged {
         why: String,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_open: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_excused: bool,
     },
     /// The suite has failed. The verdict decides whether that is a violation.
     Failed,

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::crash::{Crash, Loss};
 use crate::drawing::{DrawingRow, draw};
 use crate::run::RecordedRun;
+use crate::trial::TrialSymptom;
 
 /// A call that a cause names.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -107,7 +108,7 @@ pub struct Cause {
     /// If it has hit a recovery, the calls around the crash before that.
     pub earlier_rows: Vec<DrawingRow>,
     /// How the states with this cause have failed.
-    pub symptoms: BTreeSet<String>,
+    pub symptoms: BTreeSet<TrialSymptom>,
 }
 
 impl Cause {
@@ -165,7 +166,7 @@ impl Cause {
     }
 
     /// Whether it accounts for a crash that loses calls of these shapes, so that reducing that would show nothing new.
-    pub(crate) fn covers(&self, crash: &Crash, shapes: &[u64], symptom: &str) -> bool {
+    pub(crate) fn covers(&self, crash: &Crash, shapes: &[u64], symptom: &TrialSymptom) -> bool {
         let loses_our_calls = (1..=shapes.len()).contains(&self.lost.len())
             && self.lost.iter().all(|call| shapes.contains(&call.shape));
         let needs_rarer_disk = self.crash.disk > crash.disk;

@@ -20,7 +20,7 @@
 use ordeal_core::{Confirmation, Recurrence, Threshold};
 use serde::{Deserialize, Serialize};
 
-use crate::trial::{CatchUp, HANG, MachineSharing, SubjectKind, TrialResult};
+use crate::trial::{CatchUp, MachineSharing, SubjectKind, TrialResult};
 
 /// The first attempt is one of these.
 const THRESHOLD: Threshold = Threshold { failures: 2, attempts: 4 };
@@ -117,7 +117,7 @@ impl CallConfirmation {
         catch_up: CatchUp,
         novelty: Novelty,
     ) -> CallVerdict {
-        let is_hang = result.symptom().as_deref() == Some(HANG);
+        let is_hang = matches!(result, TrialResult::Hung { .. });
         let has_hung_among_others = is_hang && self.sharing == MachineSharing::AmongOthers;
         let had_too_little_time = has_hung_among_others || catch_up == CatchUp::CutShort;
         if had_too_little_time && novelty == Novelty::New {
@@ -164,7 +164,7 @@ mod tests {
     fn a_new_failure_of_commands_must_recur_and_a_hang_must_do_so_alone() {
         use CallVerdict::{Confirmed, Flaky, Passed, Repeat, TooSlow};
         let passed = &TrialResult::Passed;
-        let failed = &TrialResult::Failed { symptom: "lost".to_owned(), detail: String::new() };
+        let failed = &TrialResult::Failed { symptom: "lost".into(), detail: String::new() };
         let hung = &TrialResult::Hung { detail: String::new() };
         let of_new = |results: &[&TrialResult]| verdicts(SubjectKind::Commands, Novelty::New, results);
 

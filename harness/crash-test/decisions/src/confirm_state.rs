@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 
 use ordeal_core::{Confirmation, Recurrence, Threshold};
 
-use crate::trial::{HANG, MachineSharing, StateResult, SubjectKind};
+use crate::trial::{MachineSharing, StateResult, SubjectKind, TrialSymptom};
 
 /// A check should depend on nothing but the files, so it must fail each time.
 const OF_COMMANDS: Threshold = Threshold { failures: 3, attempts: 3 };
@@ -49,13 +49,13 @@ pub enum StateVerdict {
 pub struct StateConfirmation {
     subject: SubjectKind,
     /// How the states with this cause had failed before the repetitions.
-    symptoms: BTreeSet<String>,
+    symptoms: BTreeSet<TrialSymptom>,
     repetitions: Confirmation,
 }
 
 impl StateConfirmation {
     /// Begins to confirm a cause whose states have failed with these symptoms.
-    pub fn new(subject: SubjectKind, symptoms: BTreeSet<String>) -> Self {
+    pub fn new(subject: SubjectKind, symptoms: BTreeSet<TrialSymptom>) -> Self {
         let threshold = match subject {
             SubjectKind::Commands => OF_COMMANDS,
             SubjectKind::Target => OF_TARGETS,
@@ -65,20 +65,24 @@ impl StateConfirmation {
 
     /// Whether a state with this symptom is no violation until it has failed again. A history is evidence by itself, and
     /// a hang is only counted once it has recurred with no other trial running.
-    pub fn is_needed_for(subject: SubjectKind, symptom: &str) -> bool {
-        subject == SubjectKind::Commands && symptom != HANG
+    pub fn is_needed_for(subject: SubjectKind, symptom: &TrialSymptom) -> bool {
+        subject == SubjectKind::Commands && *symptom != TrialSymptom::Hang
     }
 
     /// Whether the repetitions may run beside other trials.
     pub fn sharing(&self) -> MachineSharing {
-        if self.symptoms.contains(HANG) { MachineSharing::Alone } else { MachineSharing::AmongOthers }
+        if self.symptoms.contains(&TrialSymptom::Hang) {
+            MachineSharing::Alone
+        } else {
+            MachineSharing::AmongOthers
+        }
     }
 
     /// Counts one repetition, and applies the table. The driver passes on a hang only if the trial ran alone.
     pub fn add(&mut self, result: &StateResult) -> StateVerdict {
         match result {
             // A hang takes long, so it is not repeated further.
-            StateResult::Failed(symptom) if symptom == HANG => return StateVerdict::Confirmed,
+            StateResult::Failed(TrialSymptom::Hang) => return StateVerdict::Confirmed,
             StateResult::Failed(_) => self.repetitions.add_failure(),
             StateResult::Passed | StateResult::Undecided => self.repetitions.add_pass(),
         }
@@ -93,7 +97,7 @@ impl StateConfirmation {
 
     /// A history proves its anomaly, however rare that is. An exit code or a timeout proves nothing by itself.
     fn is_first_failure_evidence(&self) -> bool {
-        let has_only_hung = self.symptoms.iter().all(|symptom| symptom == HANG);
+        let has_only_hung = self.symptoms.iter().all(|symptom| *symptom == TrialSymptom::Hang);
         self.subject == SubjectKind::Target && !has_only_hung
     }
 }
@@ -101,13 +105,14 @@ impl StateConfirmation {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trial::HANG;
 
     #[test]
     fn each_row_of_the_table_holds() {
         use StateResult::{Passed, Undecided};
         use SubjectKind::{Commands, Target};
-        let failed = || StateResult::Failed("lost".to_owned());
-        let hung = || StateResult::Failed(HANG.to_owned());
+        let failed = || StateResult::Failed("lost".into());
+        let hung = || StateResult::Failed(TrialSymptom::Hang);
         for (subject, symptom, repetitions, expected) in [
             (Commands, "lost", vec![failed(), failed(), failed()], StateVerdict::Confirmed),
             (Commands, HANG, vec![hung()], StateVerdict::Confirmed),
@@ -118,7 +123,7 @@ mod tests {
             (Target, HANG, vec![Passed, Passed, Undecided], StateVerdict::Undecided),
             (Target, "lost", vec![Passed, Passed, Passed], StateVerdict::Untraced),
         ] {
-            let mut confirmation = StateConfirmation::new(subject, [symptom.to_owned()].into());
+            let mut confirmation = StateConfirmation::new(subject, [symptom.into()].into());
             let mut verdicts: Vec<_> = repetitions.iter().map(|result| confirmation.add(result)).collect();
             assert_eq!(verdicts.pop(), Some(expected), "{subject:?}, {repetitions:?}");
             assert!(verdicts.iter().all(|verdict| *verdict == StateVerdict::Repeat), "{verdicts:?}");

@@ -16,7 +16,7 @@ use crate::drawing::draw;
 use crate::enumerate::{CLASS_ROUND, CrashScope, Enumerator};
 use crate::reduce::{reduce, span_end};
 use crate::run::RecordedRun;
-use crate::trial::StateResult;
+use crate::trial::{StateResult, TrialSymptom};
 
 /// No further states are listed while this many failures wait for their explanation.
 const UNEXPLAINED_MAX: usize = 16;
@@ -240,14 +240,14 @@ impl<'a> Explorer<'a> {
 
     /// Takes a step towards the cause of the oldest failure that is worth explaining.
     pub fn explain(&mut self, known: &[&Cause], symptoms: Symptoms) -> ExplorerStep {
-        let is_wanted = |symptom: &str| match symptoms {
+        let is_wanted = |symptom: &TrialSymptom| match symptoms {
             Symptoms::All => true,
             Symptoms::OnlyNew => known.iter().all(|cause| !cause.symptoms.contains(symptom)),
         };
         let Some((index, symptom)) = self.failures().find(|(_, symptom)| is_wanted(symptom)) else {
             return ExplorerStep::Idle;
         };
-        let symptom = symptom.to_owned();
+        let symptom = symptom.clone();
         let (crash, id) = self.open[index].clone();
         let run = &mut self.runs[crash.run];
         // If a kill leaves the same state, it is the simpler crash to start from.
@@ -288,7 +288,12 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    fn find_cause(&mut self, crash: &Crash, lost: &[usize], symptom: String) -> Result<Cause, NeedsResult> {
+    fn find_cause(
+        &mut self,
+        crash: &Crash,
+        lost: &[usize],
+        symptom: TrialSymptom,
+    ) -> Result<Cause, NeedsResult> {
         let mut symptoms = BTreeSet::from([symptom.clone()]);
         let reduced = reduce(crash, lost, &mut |crash| {
             let Some(symptom) = self.symptom_of(crash)? else { return Ok(false) };
@@ -321,7 +326,7 @@ impl<'a> Explorer<'a> {
     }
 
     /// How a crash fails; `None` if it does not, or is not within the scope.
-    fn symptom_of(&mut self, crash: &Crash) -> Result<Option<String>, NeedsResult> {
+    fn symptom_of(&mut self, crash: &Crash) -> Result<Option<TrialSymptom>, NeedsResult> {
         if self.scope.crash == CrashKind::Kill {
             let kill = self.runs[crash.run].equal_kill(crash);
             if !self.is_in_scope(kill.as_ref().unwrap_or(crash)) {
@@ -364,9 +369,9 @@ impl<'a> Explorer<'a> {
     }
 
     /// The open states that have failed, each by its index in `open`, with its symptom.
-    fn failures(&self) -> impl Iterator<Item = (usize, &str)> {
+    fn failures(&self) -> impl Iterator<Item = (usize, &TrialSymptom)> {
         self.open.iter().enumerate().filter_map(|(index, (_, id))| match self.results.get(id)? {
-            StateResult::Failed(symptom) => Some((index, symptom.as_str())),
+            StateResult::Failed(symptom) => Some((index, symptom)),
             StateResult::Passed | StateResult::Undecided => None,
         })
     }

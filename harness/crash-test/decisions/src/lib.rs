@@ -41,4 +41,4 @@ pub use explorer::{Explanation, Explorer, ExplorerStep, Symptoms};
 pub use failing_calls::{CallScope, ListedFault, call_faults};
 pub use shape::recovery_class;
 pub use timeouts::{LoadTimes, Timeouts};
-pub use trial::{CatchUp, HANG, MachineSharing, StateResult, SubjectKind, TrialResult};
+pub use trial::{CatchUp, HANG, MachineSharing, StateResult, SubjectKind, TrialResult, TrialSymptom};

@@ -107,7 +107,7 @@ impl Program {
                     states.push(state.id);
                     explorer.observe(
                         state.id,
-                        if passes(&state) { StateResult::Passed } else { StateResult::Failed(String::new()) },
+                        if passes(&state) { StateResult::Passed } else { StateResult::Failed("".into()) },
                     );
                 }
                 ExplorerStep::Explained(_, Explanation::Reduced(cause)) => {
@@ -460,9 +460,7 @@ fn the_lone_starts_begin_with_one_node_for_each_class() {
 #[test]
 fn a_node_loses_its_lone_starts_only_if_the_cluster_refutes_their_failures() {
     let (recording, marks) = two_logs().recorded();
-    for (in_cluster, dependent) in
-        [(StateResult::Passed, &[1][..]), (StateResult::Failed(String::new()), &[])]
-    {
+    for (in_cluster, dependent) in [(StateResult::Passed, &[1][..]), (StateResult::Failed("".into()), &[])] {
         let mut explorer = Explorer::new(&recording, &marks, power(DiskModel::Ext4));
         let mut lone = LoneStarts::new(&explorer);
         let mut failures = 0;

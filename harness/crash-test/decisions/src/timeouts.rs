@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::trial::{CatchUp, MachineSharing};
+use crate::trial::{CatchUp, MachineSharing, TrialSymptom};
 
 /// Among other trials, a start is suspected to hang after this many times the baseline.
 const SUSPECTED_HANG_FACTOR: u32 = 3;
@@ -39,7 +39,7 @@ pub struct Timeouts {
     baseline: Duration,
     longest_catch_up: Duration,
     /// How the trials have ended that lacked data after the whole wait: each symptom, or `None` for a pass.
-    after_whole_wait: BTreeSet<Option<String>>,
+    after_whole_wait: BTreeSet<Option<TrialSymptom>>,
 }
 
 /// The times of a load with a failing call.
@@ -113,20 +113,20 @@ impl Timeouts {
     }
 
     /// Takes the end of a trial's wait for missing data. `symptom` is `None` if the trial has passed.
-    pub fn add_catch_up(&mut self, catch_up: CatchUp, symptom: Option<&str>) {
+    pub fn add_catch_up(&mut self, catch_up: CatchUp, symptom: Option<&TrialSymptom>) {
         match catch_up {
             CatchUp::Took(time) => self.longest_catch_up = self.longest_catch_up.max(time),
             CatchUp::TimedOut => {
-                self.after_whole_wait.insert(symptom.map(str::to_owned));
+                self.after_whole_wait.insert(symptom.cloned());
             }
             CatchUp::CutShort => {}
         }
     }
 
     /// Whether a trial that has ended so must be repeated with the whole wait.
-    pub fn needs_whole_wait(&self, catch_up: CatchUp, symptom: Option<&str>) -> bool {
+    pub fn needs_whole_wait(&self, catch_up: CatchUp, symptom: Option<&TrialSymptom>) -> bool {
         let Some(symptom) = symptom else { return false };
-        catch_up == CatchUp::CutShort && !self.after_whole_wait.contains(&Some(symptom.to_owned()))
+        catch_up == CatchUp::CutShort && !self.after_whole_wait.contains(&Some(symptom.clone()))
     }
 }
 
@@ -138,13 +138,15 @@ mod tests {
     fn a_short_wait_shows_no_symptom_that_the_whole_one_has_not() {
         let mut timeouts = Timeouts::default();
         let took = CatchUp::Took(Duration::from_secs(2));
-        assert!(!timeouts.needs_whole_wait(took, Some("crash")));
-        timeouts.add_catch_up(took, Some("crash"));
+        assert!(!timeouts.needs_whole_wait(took, Some(&"crash".into())));
+        timeouts.add_catch_up(took, Some(&"crash".into()));
         assert_eq!(timeouts.short_wait(3), None);
-        assert!(!timeouts.needs_whole_wait(CatchUp::TimedOut, Some("lost-element")));
-        timeouts.add_catch_up(CatchUp::TimedOut, Some("lost-element"));
+        assert!(!timeouts.needs_whole_wait(CatchUp::TimedOut, Some(&"lost-element".into())));
+        timeouts.add_catch_up(CatchUp::TimedOut, Some(&"lost-element".into()));
         assert_eq!(timeouts.short_wait(3), Some(Duration::from_secs(4)));
-        for (symptom, is_repeated) in [(None, false), (Some("lost-element"), false), (Some("crash"), true)] {
+        for (symptom, is_repeated) in
+            [(None, false), (Some(&"lost-element".into()), false), (Some(&"crash".into()), true)]
+        {
             assert_eq!(timeouts.needs_whole_wait(CatchUp::CutShort, symptom), is_repeated, "{symptom:?}");
         }
     }

@@ -1,13 +1,58 @@
 //! How a trial is run, and what can come of it. A trial starts the program on one crash state, or runs its load with
 //! one failing call.
 
+use std::fmt;
 use std::time::Duration;
 
-use ordeal_campaign::general_line;
+use ordeal_campaign::{Symptom, general_line};
 use serde::{Deserialize, Serialize};
 
-/// The symptom of a command or a start that does not end.
+/// The anomaly of a command or a start that does not end.
 pub const HANG: &str = "hang";
+
+/// What the trials that have not passed in the same way have in common. It is stored as its text.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub enum TrialSymptom {
+    /// A command or a start does not end.
+    Hang,
+    /// Any other way. For `--check`, the anomaly is its exit code.
+    Other(Symptom),
+}
+
+impl TrialSymptom {
+    /// The symptom as campaigns and `--known` have it.
+    pub fn to_symptom(&self) -> Symptom {
+        match self {
+            TrialSymptom::Hang => Symptom { anomaly: HANG.to_owned(), fatal_line: None },
+            TrialSymptom::Other(symptom) => symptom.clone(),
+        }
+    }
+}
+
+impl fmt::Display for TrialSymptom {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_symptom().fmt(out)
+    }
+}
+
+impl From<TrialSymptom> for String {
+    fn from(symptom: TrialSymptom) -> String {
+        symptom.to_string()
+    }
+}
+
+/// Reads a stored symptom.
+impl<T: AsRef<str>> From<T> for TrialSymptom {
+    fn from(stored: T) -> Self {
+        let (anomaly, line) = match stored.as_ref().split_once(": ") {
+            Some((anomaly, line)) => (anomaly, Some(line.to_owned())),
+            None if stored.as_ref() == HANG => return TrialSymptom::Hang,
+            None => (stored.as_ref(), None),
+        };
+        TrialSymptom::Other(Symptom { anomaly: anomaly.to_owned(), fatal_line: line })
+    }
+}
 
 /// What is tested, and so what judges a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +82,7 @@ pub enum TrialResult {
     /// They have failed.
     Failed {
         /// What failures of the same kind have in common.
-        symptom: String,
+        symptom: TrialSymptom,
         /// The message for the user.
         detail: String,
     },
@@ -55,12 +100,15 @@ pub enum TrialResult {
 
 impl TrialResult {
     /// What results of the same kind have in common; `None` for a pass.
-    pub fn symptom(&self) -> Option<String> {
+    pub fn symptom(&self) -> Option<TrialSymptom> {
         match self {
             TrialResult::Passed => None,
             TrialResult::Failed { symptom, .. } => Some(symptom.clone()),
-            TrialResult::Hung { .. } => Some(HANG.to_owned()),
-            TrialResult::Undecided { why } => Some(general_line(why)),
+            TrialResult::Hung { .. } => Some(TrialSymptom::Hang),
+            TrialResult::Undecided { why } => Some(TrialSymptom::Other(Symptom {
+                anomaly: "undecided".to_owned(),
+                fatal_line: Some(general_line(why)),
+            })),
         }
     }
 
@@ -81,7 +129,7 @@ pub enum StateResult {
     /// The system has recovered.
     Passed,
     /// It has failed or hung, with this symptom.
-    Failed(String),
+    Failed(TrialSymptom),
     /// Neither is known.
     Undecided,
 }
@@ -100,5 +148,25 @@ pub enum CatchUp {
 impl Default for CatchUp {
     fn default() -> Self {
         CatchUp::Took(Duration::ZERO)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_symptom_is_read_as_it_was_stored() {
+        let other = |anomaly: &str, line: Option<&str>| {
+            TrialSymptom::Other(Symptom { anomaly: anomaly.to_owned(), fatal_line: line.map(str::to_owned) })
+        };
+        for (symptom, stored) in [
+            (TrialSymptom::Hang, "hang"),
+            (other("lost-element", None), "lost-element"),
+            (other("exit code 1", Some("error: hang")), "exit code 1: error: hang"),
+        ] {
+            assert_eq!(String::from(symptom.clone()), stored);
+            assert_eq!(TrialSymptom::from(stored), symptom);
+        }
     }
 }

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use ordeal_campaign::{KnownCause, Shard, general_line};
 use ordeal_core::DiskModel;
 use ordeal_core::text::thousands;
-use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, SubjectKind, TrialResult};
+use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, SubjectKind, TrialResult, TrialSymptom};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};
 use ordeal_engine::campaign::rules::RuleTally;
@@ -114,6 +114,9 @@ pub struct CrashResults {
     /// The same, once a state has failed that such a call would rule out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) doubt: Option<String>,
+    /// How a target has failed its second start after the whole load. A torn write is not needed for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) second_start_failure: Option<TrialSymptom>,
     /// How the rules of a target's checkers have fared in the states that have passed.
     #[serde(default, skip_serializing_if = "RuleTally::is_empty")]
     pub(crate) held: RuleTally,
@@ -141,7 +144,7 @@ pub struct TracedFailure {
     pub states: u64,
     pub after_s: u64,
     /// How the saved state fails.
-    pub symptom: String,
+    pub symptom: TrialSymptom,
     pub detail: String,
     /// Its folder, within that of the crash test.
     pub saved: PathBuf,
@@ -153,7 +156,7 @@ pub struct UnexplainedTrial {
     #[serde(rename = "standing")]
     pub status: TrialStatus,
     pub after_s: u64,
-    pub symptom: String,
+    pub symptom: TrialSymptom,
     pub detail: String,
     pub saved: PathBuf,
 }
@@ -256,9 +259,9 @@ impl CrashResults {
     }
 
     /// Whether a state with this symptom is kept.
-    pub(crate) fn has_example(&self, symptom: &str) -> bool {
-        self.failures.iter().any(|failure| failure.symptom == symptom)
-            || self.unexplained.iter().any(|example| example.symptom == symptom)
+    pub(crate) fn has_example(&self, symptom: &TrialSymptom) -> bool {
+        self.failures.iter().any(|failure| failure.symptom == *symptom)
+            || self.unexplained.iter().any(|example| example.symptom == *symptom)
     }
 
     /// Counts a state. `is_after_write`: whether it had something to lose.
@@ -293,7 +296,7 @@ impl CrashResults {
     }
 
     /// Notes that the recorded run has a violation, unless an earlier recording had the same.
-    pub(crate) fn add_recorded_violation(&mut self, symptom: String, detail: String, after_s: u64) {
+    pub(crate) fn add_recorded_violation(&mut self, symptom: TrialSymptom, detail: String, after_s: u64) {
         let status = TrialStatus::Recorded;
         if self.unexplained.iter().any(|example| example.status == status && example.symptom == symptom) {
             return;

@@ -5,7 +5,7 @@ mod program;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ordeal_crash_test_decisions::{CrashKind, HANG, TrialResult};
+use ordeal_crash_test_decisions::{CrashKind, TrialResult, TrialSymptom};
 use ordeal_engine::campaign::{Options, journal};
 use ordeal_engine::event::{Event, Events};
 use ordeal_engine::exit::Exit;
@@ -165,7 +165,7 @@ fn a_hang_is_repeated_alone_and_then_reported() {
     let bench = Bench::new(Flaw::Hangs);
     let tested = bench.run(AMPLE_BUDGET);
     assert_eq!(tested.conclusion.exit, Exit::Violation);
-    assert!(matches!(&tested.found.failures[..], [failure] if failure.symptom == HANG));
+    assert!(matches!(&tested.found.failures[..], [failure] if failure.symptom == TrialSymptom::Hang));
     let hangs: Vec<_> = bench.program.trials().into_iter().filter(|trial| trial.has_leftover).collect();
     let repetition = hangs.iter().find(|trial| trial.order.is_last_try).unwrap();
     assert!(!hangs[0].order.is_last_try && repetition.order.timeout > hangs[0].order.timeout);

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Symptom;
-use ordeal_core::rules::RuleResult;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
 use ordeal_os::secrets::mask_json;
-use ordeal_report::{Judged, ListedRule, RuleList, rule_results_of};
+use ordeal_report::{Judged, ListedRule, RuleList};
 use ordeal_runner::RunDir;
 
+use super::rules::RuleTally;
 use crate::files::outcome::fatal_line;
 use crate::files::saved;
 
@@ -31,8 +31,8 @@ impl KeptRun {
         Some(KeptRun { dir: dir.to_owned(), plan, history, totals, judgement })
     }
 
-    pub fn results(&self) -> Vec<RuleResult> {
-        rule_results_of(&self.judgement)
+    pub fn tally(&self) -> RuleTally {
+        RuleTally::of(&self.judgement)
     }
 
     /// The rule that this symptom breaks, with its simplest example.

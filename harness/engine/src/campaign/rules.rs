@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use ordeal_core::rules::{MAY_BE_HIDDEN, RuleOutcome, RuleResult, UsualCause};
-use ordeal_report::count;
+use ordeal_core::{Judgement, Remark};
+use ordeal_report::{count, rule_results_of};
 use serde::{Deserialize, Serialize};
 
 /// One entry for each rule, however many cases there are.
@@ -28,11 +29,32 @@ struct Counted {
     /// The first reason why a case has not tested it.
     #[serde(skip_serializing_if = "String::is_empty")]
     reason: String,
+    /// The number of cases that may have broken it, and what the first of them says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    excused: Option<(u64, String)>,
 }
 
 impl RuleTally {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// The tally of one run.
+    pub fn of(judgement: &Judgement) -> Self {
+        let mut tally = RuleTally::default();
+        tally.add(rule_results_of(judgement));
+        let excused = judgement.remarks(Remark::ExcusedRule);
+        for counted in tally.0.iter_mut().filter(|counted| excused.contains(&counted.rule)) {
+            counted.excused = Some((1, counted.reason.clone()));
+        }
+        tally
+    }
+
+    /// Only the rules that a case may have broken.
+    #[must_use]
+    pub fn only_excused(mut self) -> Self {
+        self.0.retain(|counted| counted.excused.is_some());
+        self
     }
 
     /// Adds the results of one case.
@@ -72,6 +94,10 @@ impl RuleTally {
         known.broken = known.broken.saturating_add(new.broken);
         known.may_be_hidden |= new.may_be_hidden;
         known.anomalies.extend(new.anomalies);
+        if let Some((more, example)) = new.excused {
+            let (cases, _) = known.excused.get_or_insert((0, example));
+            *cases = cases.saturating_add(more);
+        }
         for (ours, theirs) in [(&mut known.cause, new.cause), (&mut known.reason, new.reason)] {
             if ours.is_empty() {
                 *ours = theirs;
@@ -80,13 +106,17 @@ impl RuleTally {
     }
 
     /// A rule is broken if any case has broken it, and else holds if any has tested it, and so has each with a
-    /// violation. `unit`: what a case is called.
+    /// violation or an excuse. `unit`: what a case is called.
     pub fn results(&self, unit: &str) -> Vec<RuleResult> {
         let result = |counted: &Counted| {
-            let Counted { rule, held, broken, may_be_hidden, anomalies, cause, reason } = counted.clone();
+            let Counted { rule, held, broken, may_be_hidden, anomalies, cause, reason, excused } =
+                counted.clone();
             let outcome = if broken > 0 {
                 let cause = UsualCause { all: cause, each: &[] };
                 RuleOutcome::Broken { anomalies: anomalies.into_iter().collect(), count: broken, cause }
+            } else if let Some((cases, example)) = excused {
+                let reason = format!("{} may have broken it, such as this: {example}", count(cases, unit));
+                RuleOutcome::NotTested { reason }
             } else if held > 0 && may_be_hidden {
                 let reason = format!("it held in {}, but {MAY_BE_HIDDEN}", count(held, unit));
                 RuleOutcome::NotTested { reason }
@@ -129,6 +159,25 @@ mod tests {
         all.merge(tally(&[&broken(30), &held("")]));
         assert_eq!(all.results("run")[0].outcome, broken(1));
         assert_eq!(all.0.len(), 1);
+    }
+
+    #[test]
+    fn no_number_of_runs_makes_up_for_one_that_may_have_broken_a_rule() {
+        let run = |verdict, excused: &[&str]| {
+            let finding = ordeal_core::Finding::new("mine", verdict, "7 may be lost");
+            RuleTally::of(&Judgement::of(vec![finding.with_remarks(Remark::ExcusedRule, excused.to_vec())]))
+        };
+        let mut all = run(ordeal_core::Verdict::Valid, &[]);
+        all.merge(run(ordeal_core::Verdict::Unknown, &[]));
+        assert_eq!(all.results("run")[0].reason(), None);
+        for _ in 0..2 {
+            all.merge(run(ordeal_core::Verdict::Unknown, &["The check `mine` passes"]));
+        }
+        let stored: RuleTally = serde_json::from_value(serde_json::json!(all)).unwrap();
+        assert_eq!(
+            stored.results("run")[0].reason().unwrap(),
+            "2 runs may have broken it, such as this: 7 may be lost"
+        );
     }
 
     #[test]

@@ -44,6 +44,14 @@ pub(super) enum Reason {
     NoPromise,
 }
 
+impl Reason {
+    /// Whether the system had to recover, and neither a fault nor an exit explains why it has not.
+    pub(super) fn leaves_system_suspect(&self) -> bool {
+        use Reason::{Damaged, DamagedMajority, Exited, Unclaimed, Unhealed};
+        !matches!(self, Unhealed { .. } | Unclaimed { .. } | DamagedMajority | Exited { .. } | Damaged { .. })
+    }
+}
+
 /// A run after its healing.
 pub(super) struct Healed<'a> {
     pub(super) dir: &'a RunDir,

@@ -225,7 +225,13 @@ impl Explorer {
                 let repeatable = draw_where(FaultKind::can_repeat, 1, rng);
                 [lasting, repeatable].concat()
             }
-            Tactic::Walk => walk::kinds(possible, &self.experience, rng),
+            Tactic::Walk => {
+                let untried_max = match proposal.pace.latest_ms {
+                    LATEST_MS => walk::UNTRIED_MAX,
+                    left_ms => walk::untried_at_end(&self.space.kinds, &self.experience, left_ms),
+                };
+                walk::kinds(possible, untried_max, &self.experience, rng)
+            }
             Tactic::Sweep => {
                 let effective = self.experience.effective_kinds();
                 let Some(batch) = sweep::next_batch(&self.sweep, &self.space, effective, &proposal.dropped)

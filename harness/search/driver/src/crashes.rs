@@ -93,6 +93,7 @@ impl Search<'_> {
 
     /// Gives the crash test a turn, if there is time for one.
     fn test_crashes(&mut self, claim: &CrashClaim) -> Result<Completion> {
+        self.campaign.results.explored.expects_crash_states = true;
         let Some(turn) = self.begin_turn()? else { return Ok(Completion::Finished) };
         self.campaign.has_run = true;
         self.save()?;
@@ -102,12 +103,12 @@ impl Search<'_> {
         if let Err(error @ Error::Spoiled(_)) = tested {
             return Err(error);
         }
-        let listed_as = format!("{} (", name(turn.recording));
-        self.campaign.results.explored.left_out.retain(|what| !what.starts_with(&listed_as));
+        self.campaign.results.explored.recordings_left_out.retain(|(number, _)| *number != turn.recording);
         match tested {
             Ok(tested) => self.record_crash_test(turn.recording, tested),
             Err(error) => {
                 self.leave_out_recording(turn.recording, &error.with_causes());
+                self.campaign.results.explored.expects_crash_states = false;
                 self.campaign.results.explored.crash_turns.is_open = false;
                 self.save()?;
                 Ok(Completion::Finished)
@@ -180,7 +181,9 @@ impl Search<'_> {
     fn record_crash_test(&mut self, recording: usize, tested: CrashTested) -> Result<Completion> {
         let CrashTested { found, dir, conclusion } = tested;
         if found.is_finished && conclusion.exit == Exit::Undecided {
-            self.leave_out_recording(recording, &format!("it is undecided; see {}", argument(&dir)));
+            let why =
+                if found.has_failed_control() { "a plain restart has failed" } else { "it is undecided" };
+            self.leave_out_recording(recording, &format!("{why}; see {}", argument(&dir)));
         }
         let mut all = Vec::new();
         for number in 0..=recording {
@@ -204,14 +207,12 @@ impl Search<'_> {
     }
 
     fn leave_out_recording(&mut self, recording: usize, why: &str) {
-        self.campaign.results.explored.left_out.insert(format!("{} ({why})", name(recording)));
+        let name =
+            if recording == 0 { NAME.to_owned() } else { format!("recording {} of {NAME}", recording + 1) };
+        self.campaign.results.explored.recordings_left_out.insert((recording, format!("{name} ({why})")));
     }
 }
 
 fn folder(recording: usize) -> String {
     if recording == 0 { FOLDER.to_owned() } else { format!("{FOLDER}-{}", recording + 1) }
-}
-
-fn name(recording: usize) -> String {
-    if recording == 0 { NAME.to_owned() } else { format!("recording {} of {NAME}", recording + 1) }
 }

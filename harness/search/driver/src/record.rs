@@ -7,11 +7,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_core::{Judgement, Plan, Verdict};
+use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::files::outcome::{RunOutcome, discard, why_not_run};
 use ordeal_judge::left_out;
-use ordeal_report::rule_results_of;
 use ordeal_search_decisions::explore::Tactic;
 use ordeal_search_decisions::{MISSES_MAX, Variant};
 
@@ -67,13 +67,14 @@ impl Search<'_> {
         self.campaign.count_error(Some(&why))
     }
 
-    /// Records a run that the budget has shortened, and that is undecided. It does not count.
-    pub(crate) fn record_shortened(&mut self, run: &PlannedRun) -> Result<()> {
+    /// Records a run that the budget has shortened, and that is undecided. Only its excuses count.
+    pub(crate) fn record_shortened(&mut self, run: &PlannedRun, judgement: &Judgement) -> Result<()> {
         self.plans.release(run);
         let seed = run.plan.seed;
         let what =
             format!("run {seed} (the budget ended its load; it was judged, is undecided, and is kept)");
         self.campaign.results.explored.left_out.insert(what);
+        self.campaign.results.explored.rules.merge(RuleTally::of(judgement).only_excused());
         self.save()
     }
 
@@ -122,7 +123,7 @@ impl Search<'_> {
         }
         let explored = &mut self.campaign.results.explored;
         explored.judged_runs += 1;
-        explored.rules.add(rule_results_of(judgement));
+        explored.rules.merge(RuleTally::of(judgement));
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         for kind in &entry.faults {
             *explored.kinds.entry(kind.clone()).or_default() += 1;

@@ -17,16 +17,15 @@ pub(crate) enum Reason {
     Suspicion,
     /// The run has left a member stuck. Each repetition is a further run, with a seed of its own.
     StuckMember,
+    /// The run has not recovered in another way. It is repeated likewise.
+    NoRecovery,
     /// The search has stopped before the run could count.
     Retry,
 }
 
 impl Reason {
-    fn threshold(self) -> Threshold {
-        match self {
-            Reason::StuckMember => stuck::THRESHOLD,
-            Reason::Suspicion | Reason::Retry => Threshold::ONCE,
-        }
+    pub(crate) fn is_about_recovery(self) -> bool {
+        matches!(self, Reason::StuckMember | Reason::NoRecovery)
     }
 }
 
@@ -61,7 +60,8 @@ pub(crate) struct Repetition {
 
 impl Repetition {
     pub(crate) fn new(reason: Reason, run: PlannedRun) -> Self {
-        let confirmation = Confirmation::new(reason.threshold());
+        let confirmation =
+            Confirmation::new(if reason.is_about_recovery() { stuck::THRESHOLD } else { Threshold::ONCE });
         Repetition { reason, run, confirmation, attempts_in_progress: 0 }
     }
 
@@ -96,6 +96,7 @@ impl Repetition {
         let why = match self.reason {
             Reason::Suspicion => "it may have a violation about time",
             Reason::StuckMember => "it has left a member stuck",
+            Reason::NoRecovery => "it did not recover",
             Reason::Retry => "it was cut short",
         };
         format!("Run {} must still be repeated, because {why}.", self.seed())
@@ -108,8 +109,8 @@ pub(crate) struct Repetitions {
     due: Vec<Repetition>,
     /// Saved repetitions whose plans must not be run. They stay due, so the search cannot pass.
     refused: Vec<Repetition>,
-    /// Once a stuck member is a violation, further runs with one would add nothing to the report.
-    has_stuck_member_recurred: bool,
+    /// Once a failure to recover has recurred, further repetitions for that reason would add nothing to the report.
+    recurred: Vec<Reason>,
 }
 
 impl Repetitions {
@@ -118,7 +119,7 @@ impl Repetitions {
     pub(crate) fn restore(saved: &[Repetition], may_run: impl Fn(&Plan) -> bool) -> Self {
         let open = saved.iter().filter(|repetition| repetition.is_open()).cloned();
         let (due, refused) = open.partition(|repetition| may_run(&repetition.run.plan));
-        Repetitions { due, refused, has_stuck_member_recurred: false }
+        Repetitions { due, refused, recurred: Vec::new() }
     }
 
     pub(crate) fn to_save(&self) -> Vec<Repetition> {
@@ -146,13 +147,13 @@ impl Repetitions {
         self.due.iter().all(|repetition| repetition.reason != Reason::Suspicion)
     }
 
-    /// Each stuck member is examined until one is a violation. That another did not recur says nothing about it.
-    pub(crate) fn accepts_stuck_member(&self) -> bool {
-        !self.has_stuck_member_recurred
-    }
-
     /// Adds a repetition of this run. It has normal speed, because a faster run gives no verdict about time.
+    ///
+    /// Each failure to recover is examined until one has recurred. That another did not says nothing about it.
     pub(crate) fn add(&mut self, reason: Reason, mut run: PlannedRun) {
+        if self.recurred.contains(&reason) {
+            return;
+        }
         run.plan.set_speed(1);
         self.due.push(Repetition::new(reason, run));
     }
@@ -177,9 +178,9 @@ impl Repetitions {
             AttemptResult::Passed => repetition.confirmation.add_pass(),
             AttemptResult::Void => {}
         }
-        if id.reason == Reason::StuckMember && repetition.confirmation.recurrence() == Recurrence::Confirmed {
-            self.has_stuck_member_recurred = true;
-            self.due.retain(|other| other.reason != Reason::StuckMember);
+        if id.reason.is_about_recovery() && repetition.confirmation.recurrence() == Recurrence::Confirmed {
+            self.recurred.push(id.reason);
+            self.due.retain(|other| other.reason != id.reason);
         }
         self.due.retain(Repetition::is_open);
     }

@@ -93,6 +93,13 @@ pub(crate) struct Exploration {
     /// The results of all recordings of the crash test. Their paths start where those of the runs do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) crashes: Option<CrashResults>,
+    /// The recordings of the crash test that have no verdict, each by its number, with a phrase for the report.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) recordings_left_out: BTreeSet<(usize, String)>,
+    /// Whether a turn of the crash test has been due, and nothing but time keeps it from trying states.
+    pub(crate) expects_crash_states: bool,
+    /// Whether a run has not recovered, and neither has a repetition of it.
+    pub(crate) fails_to_recover: bool,
     /// The runs that the search must still make. It cannot pass before that.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) due: Vec<Repetition>,
@@ -222,10 +229,19 @@ impl SearchResults {
 
     /// Whether the absence of new violations means something.
     pub(crate) fn is_conclusive(&self) -> bool {
-        let has_tested_enough =
-            self.untested().next().is_none() && !self.lacks_faults() && !self.is_too_narrow();
-        let has_open_questions = !self.explored.due.is_empty() || self.has_failed_restart();
+        let has_tested_enough = self.untested().next().is_none()
+            && !self.lacks_faults()
+            && !self.is_too_narrow()
+            && !self.lacks_crash_states();
+        let has_open_questions =
+            !self.explored.due.is_empty() || self.explored.fails_to_recover || self.has_failed_restart();
         self.is_mostly_decided() && has_tested_enough && !has_open_questions
+    }
+
+    /// Whether the time of the crash test has not sufficed for one state that had something to lose.
+    pub(crate) fn lacks_crash_states(&self) -> bool {
+        self.explored.expects_crash_states
+            && self.explored.crashes.as_ref().is_none_or(CrashResults::lacks_states)
     }
 
     /// Whether a start without a crash has failed in the crash test. Either the system or its manifest is at fault.
@@ -321,6 +337,9 @@ impl Exploration {
             (Some(ours), Some(theirs)) => Some(ours.joined(theirs)),
             (ours, theirs) => ours.or(theirs),
         };
+        self.recordings_left_out.extend(other.recordings_left_out);
+        self.expects_crash_states |= other.expects_crash_states;
+        self.fails_to_recover |= other.fails_to_recover;
         self.due.extend(other.due);
     }
 }

@@ -8,7 +8,7 @@
 //! | was shortened by the budget, and is undecided | it is kept, and does not count |
 //! | any other | it counts |
 //!
-//! In the last two cases, a run that has left a member stuck is also repeated.
+//! In the last two cases, a run that has not recovered is also repeated; see `stuck.rs`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -44,6 +44,19 @@ impl ActiveRun {
         self.repetition.is_some_and(|id| id.reason == Reason::StuckMember)
     }
 
+    fn repeats_recovery(&self) -> bool {
+        self.repetition.is_some_and(|id| id.reason.is_about_recovery())
+    }
+
+    /// Why it must be repeated, if it has not recovered. A violation in the same run may well explain that.
+    fn reason_to_repeat(&self, outcome: &RunOutcome) -> Option<Reason> {
+        if !self.repeats_stuck_member() && stuck::needs_repetition(&self.planned.plan, &outcome.judgement) {
+            return Some(Reason::StuckMember);
+        }
+        let is_unexplained = stuck::is_unrecovered(&outcome.judgement) && outcome.anomalies.is_empty();
+        (is_unexplained && !self.repeats_recovery()).then_some(Reason::NoRecovery)
+    }
+
     fn backend(&self) -> Run {
         let mut run = Run::of_plan(&self.planned.plan);
         // A frequent violation would hide all others from a sweep or a walk. These end when their nodes do not recover.
@@ -60,11 +73,14 @@ impl ActiveRun {
     fn attempt_result(&self, ended: &Ended<'_>) -> AttemptResult {
         let has_failed = match &ended.outcome {
             Some(outcome) if self.repeats_stuck_member() => stuck::has_recurred(&outcome.judgement),
+            Some(outcome) if self.repeats_recovery() => {
+                stuck::is_unrecovered(&outcome.judgement) || stuck::has_recurred(&outcome.judgement)
+            }
             Some(outcome) => !outcome.anomalies.is_empty(),
             None => false,
         };
         // Any other repetition takes the place of its run, and then counts as undecided.
-        let is_still_owed = self.repeats_stuck_member() && ended.outcome.is_none();
+        let is_still_owed = self.repeats_recovery() && ended.outcome.is_none();
         if has_failed {
             AttemptResult::Failed
         } else if ended.interrupted || is_still_owed {
@@ -190,7 +206,7 @@ impl Search<'_> {
     /// An attempt of a repetition that is due.
     fn next_repetition(&mut self) -> Option<ActiveRun> {
         let (id, mut planned) = self.repetitions.begin_attempt()?;
-        if id.reason == Reason::StuckMember {
+        if id.reason.is_about_recovery() {
             let seed = self.take_seed();
             planned = self.plans.repeat(planned, seed);
         }
@@ -219,14 +235,15 @@ impl Search<'_> {
             return self.replace_by_normal_run(run.planned, ended.out);
         }
         let _ = std::fs::remove_file(log(ended.out));
-        let is_newly_stuck =
-            !run.repeats_stuck_member() && stuck::needs_repetition(&run.planned.plan, &outcome.judgement);
-        if is_newly_stuck && self.repetitions.accepts_stuck_member() {
-            self.repetitions.add(Reason::StuckMember, run.planned.clone());
+        if run.repeats_recovery() && stuck::is_unrecovered(&outcome.judgement) {
+            self.campaign.results.explored.fails_to_recover = true;
+        }
+        if let Some(reason) = run.reason_to_repeat(outcome) {
+            self.repetitions.add(reason, run.planned.clone());
         }
         let is_decided = has_violation || outcome.judgement.verdict == Verdict::Valid;
         if ended.is_shortened && !is_decided {
-            return self.record_shortened(&run.planned);
+            return self.record_shortened(&run.planned, &outcome.judgement);
         }
         self.record_judged(&run.planned, outcome, ended.out, ended.took)
     }

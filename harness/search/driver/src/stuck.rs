@@ -1,4 +1,10 @@
-//! When a stuck member is a violation: it must be stuck again in a repetition of the plan on a fresh cluster.
+//! What a search does about a run that has not recovered: it repeats the plan on a fresh cluster.
+//!
+//! | the run | a repetition | result |
+//! |---|---|---|
+//! | has left a member stuck while the others serve | has that too | a violation |
+//! | has not recovered in any way | has not either | the search cannot pass |
+//! | has not recovered in any way | each has | the search can pass, but the rule of recovery is not held |
 
 use ordeal_core::{Finding, Judgement, Plan, Threshold, Verdict};
 use ordeal_judge::RECOVERY;
@@ -13,6 +19,11 @@ pub(crate) fn needs_repetition(plan: &Plan, judgement: &Judgement) -> bool {
         return false;
     }
     recovery(judgement).is_some_and(|finding| finding.run.is_stuck)
+}
+
+/// Whether a node or the system has not recovered, and that is no violation by itself.
+pub(crate) fn is_unrecovered(judgement: &Judgement) -> bool {
+    recovery(judgement).is_some_and(|finding| finding.run.is_unrecovered)
 }
 
 /// Whether a repetition has shown the violation.

@@ -8,7 +8,7 @@ use ordeal_campaign::{Order, Shard};
 use ordeal_engine::campaign::merge::merge;
 use ordeal_engine::{Events, Exit};
 
-use self::fixture::{Behaviour, Fixture, LOST_WRITE, RUN_TIME, UNUSABLE_NODE, text};
+use self::fixture::{Behaviour, Fixture, LOST_WRITE, RECOVERS, RUN_TIME, UNUSABLE_NODE, text};
 use crate::SearchResults;
 
 #[test]
@@ -62,6 +62,34 @@ fn a_member_that_is_stuck_only_once_leaves_its_run_undecided() {
     assert_eq!((counts.runs, counts.failed, counts.undecided), (2, 0, 1));
     assert!(fixture.has("1/plan.json"));
     assert!(text(&searched).contains("1 more run was undecided"), "{}", text(&searched));
+}
+
+#[test]
+fn a_run_that_has_not_recovered_is_repeated_and_prevents_a_pass_if_that_recurs() {
+    for (hanging, exit) in
+        [(&[2][..], Exit::Valid), (&[2, 4], Exit::Undecided), (&[2, 3, 5], Exit::Undecided)]
+    {
+        let fixture = Fixture::new(100, |run| {
+            if hanging.contains(&run.plan.seed) { Behaviour::Hangs } else { Behaviour::Passes }
+        });
+        let searched = fixture.search().unwrap();
+        let runs = fixture.runs();
+        let repetitions = runs[2..].iter().filter(|run| {
+            runs[..runs.len() - 1].iter().any(|first| {
+                first.plan.seed < run.plan.seed
+                    && run.plan == ordeal_core::Plan { seed: run.plan.seed, ..first.plan.clone() }
+            })
+        });
+        assert_eq!(repetitions.count(), if hanging.contains(&3) { 1 } else { 2 }, "{hanging:?}");
+        assert!(runs.iter().all(|run| run.order.is_none()));
+
+        let text = text(&searched);
+        assert_eq!(searched.conclusion.exit, exit, "{text}");
+        assert_eq!(text.contains("recurred on a fresh cluster"), exit == Exit::Undecided, "{text}");
+        let rules = searched.results.explored.rules.results("run");
+        let reason = rules.iter().find(|it| it.rule == RECOVERS).unwrap().reason().unwrap();
+        assert!(reason.starts_with(&format!("{} run", hanging.len())), "{reason}");
+    }
 }
 
 #[test]

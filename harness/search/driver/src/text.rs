@@ -18,6 +18,8 @@ use crate::results::{Exploration, RunsOfKind, SearchResults};
 /// What a crash test leaves out although the runs have power losses.
 const ONLY_KILLS: &str = "power losses in the crash test (it tried only kills; it needs both `power-loss` and \
                           `torn-write` in --faults, without a choice of nodes)";
+const NO_RECOVERY: &str = "The system did not recover after a run, and that recurred on a fresh cluster. To make this a \
+                           violation, end the command with: -- --promise recovery=60s";
 
 impl Results for SearchResults {
     fn report(&self, dir: &Path) -> Report {
@@ -27,6 +29,7 @@ impl Results for SearchResults {
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(count(runs, "run"), self.summary(causes.len()), exit);
         report.left_out.extend(explored.left_out.iter().map(|what| explored.omission(what)));
+        report.left_out.extend(explored.recordings_left_out.iter().map(|(_, phrase)| phrase.clone()));
         report.left_out.extend(left_by_sweep(&explored.sweep));
         report.findings.extend(causes.iter().map(|cause| findings::of_violation(cause, explored, dir)));
         let mut rules = explored.rules.results("run");
@@ -34,12 +37,12 @@ impl Results for SearchResults {
             report.remarks.push(RULES_UNRECORDED.to_owned());
         }
         if let Some(crashes) = &explored.crashes {
-            let of_crashes = crashes.report(dir);
+            let of_crashes = crashes.report_beside(dir, !causes.is_empty());
             if of_crashes.findings.iter().any(is_violation) {
                 rules = explored.rules.clone().beside_violation().results("run");
             }
             rules.extend(crashes.own_rules());
-            add_crash_test(&mut report, of_crashes, self.has_failed_restart());
+            add_crash_test(&mut report, of_crashes, crashes.failed_restart(dir));
             report.remarks.extend(crashes.lone_starts.remark());
             if crashes.crash == CrashKind::Kill && explored.kinds.contains_key("power-loss") {
                 report.left_out.insert(ONLY_KILLS.to_owned());
@@ -67,14 +70,14 @@ fn is_violation(finding: &Finding) -> bool {
 }
 
 /// Of the findings of the crash test, the search only reports the violations, unless a restart has failed.
-fn add_crash_test(report: &mut Report, mut crashes: Report, has_failed_restart: bool) {
-    crashes.findings.retain(|finding| has_failed_restart || is_violation(finding));
+fn add_crash_test(report: &mut Report, mut crashes: Report, failed_restart: Option<String>) {
+    crashes.findings.retain(|finding| failed_restart.is_some() || is_violation(finding));
     if crashes.findings.iter().any(is_violation) {
         report.summary.insert_str(0, "The crash test has found a violation. ");
     }
     report.tried += &format!(" and {}", crashes.tried);
     report.findings.extend(crashes.findings);
-    report.remarks.push(format!("Crash test: {}", crashes.summary));
+    report.remarks.push(format!("Crash test: {}", failed_restart.unwrap_or(crashes.summary)));
 }
 
 impl SearchResults {
@@ -92,7 +95,9 @@ impl SearchResults {
             headline += " The search is unfinished.";
         }
         let mut lines = vec![headline];
-        if self.lacks_faults() {
+        if self.explored.fails_to_recover {
+            lines.push(NO_RECOVERY.to_owned());
+        } else if self.lacks_faults() {
             lines.push(
                 "No fault was tested: a violation ended each run before its first one. Fix that first."
                     .to_owned(),
@@ -102,6 +107,12 @@ impl SearchResults {
         }
         if self.has_failed_restart() {
             lines.push("In the crash test, the system has failed a start without any crash.".to_owned());
+        }
+        if self.lacks_crash_states() {
+            lines.push(
+                "The time did not suffice for any crash state with acknowledged data. Raise --budget."
+                    .to_owned(),
+            );
         }
         lines.extend(self.untested().map(|(kind, runs)| self.explored.not_tested(kind, runs)));
         lines.extend(self.explored.due.iter().map(Repetition::describe));
@@ -118,6 +129,10 @@ impl Exploration {
             let total = count(total, "run");
             format!("{} of {total} with it came to no verdict. Remove the reason below", runs.undecided)
         };
+        // Without that fault, the search would pass over a system that hangs.
+        if self.fails_to_recover {
+            return format!("Not tested: {kind}; {why}.");
+        }
         let faults = findings::faults_without(&self.schedule, &[kind.to_owned()]);
         format!("Not tested: {kind}; {why}, or pass --faults {faults}")
     }
@@ -223,6 +238,49 @@ mod tests {
     }
 
     #[test]
+    fn beside_a_violation_a_failed_restart_is_not_called_undecided() {
+        let restart = r#"{"standing": "undecided", "after_s": 1, "symptom": "lost", "detail": "7 is gone", "saved": "u/1"}"#;
+        let mut results = with_stale_read();
+        let crashes = results.explored.crashes.get_or_insert_default();
+        crashes.obstacle = Some("it does not pass a restart".to_owned());
+        crashes.unexplained.push(serde_json::from_str(restart).unwrap());
+        let text = text(&results);
+        assert!(text.contains("A plain restart") && text.contains("7 is gone"), "{text}");
+        assert!(!text.to_lowercase().contains("undecided"), "{text}");
+    }
+
+    #[test]
+    fn a_crash_test_that_was_due_must_have_passed_a_state_with_data() {
+        for (passed, is_vacuous, exit) in
+            [(0, false, Exit::Undecided), (2, true, Exit::Undecided), (1, false, Exit::Valid)]
+        {
+            let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
+            results.counts.runs = 20;
+            results.explored.expects_crash_states = true;
+            let crashes = results.explored.crashes.get_or_insert_default();
+            (crashes.is_finished, crashes.passed, crashes.is_vacuous) = (true, passed, is_vacuous);
+            assert_eq!(conclusion(&results).exit, exit);
+            assert_eq!(
+                text(&results).contains("did not suffice for any crash state"),
+                exit == Exit::Undecided
+            );
+        }
+    }
+
+    /// One run, which has the violation `stale`.
+    fn with_stale_read() -> SearchResults {
+        let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
+        let plan = ordeal_core::Plan::nothing("register", "memory");
+        let example = ordeal_search_decisions::Example::new("1".to_owned(), String::new(), &plan);
+        let variant = serde_json::json!({
+            "anomaly": "stale", "faults": [], "runs": 1, "runs_with_line": 0, "first_s": 1, "smallest": example, "kept": [],
+        });
+        results.explored.variants.add_run(vec![serde_json::from_value(variant).unwrap()]);
+        (results.counts.runs, results.counts.failed) = (1, 1);
+        results
+    }
+
+    #[test]
     fn what_only_some_runs_have_left_out_is_given_with_their_number() {
         let part = |runs_without_loss| {
             let mut results = SearchResults::default();
@@ -318,14 +376,7 @@ mod tests {
     #[test]
     fn a_known_violation_that_keeps_all_faults_from_being_tested_prevents_a_pass() {
         for (runs_with_kill, exit) in [(0, Exit::Undecided), (1, Exit::Valid)] {
-            let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
-            let plan = ordeal_core::Plan::nothing("register", "memory");
-            let example = ordeal_search_decisions::Example::new("1".to_owned(), String::new(), &plan);
-            let variant = serde_json::json!({
-                "anomaly": "stale", "faults": [], "runs": 1, "runs_with_line": 0, "first_s": 1, "smallest": example, "kept": [],
-            });
-            results.explored.variants.add_run(vec![serde_json::from_value(variant).unwrap()]);
-            (results.counts.runs, results.counts.failed) = (1, 1);
+            let mut results = with_stale_read();
             results.explored.known.insert("stale".parse().unwrap());
             results.explored.kinds.insert("kill".to_owned(), runs_with_kill);
             assert_eq!(conclusion(&results).exit, exit);

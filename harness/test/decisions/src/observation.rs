@@ -74,6 +74,8 @@ impl Observation {
 pub struct Aftermath {
     /// The writes that got an error from it.
     pub errors: Vec<Call>,
+    /// The first of them, with that error.
+    pub first_error: Option<Request>,
     /// Whether the request with the fault had not made all its usual writes when its error was handled.
     pub lacks_writes: bool,
     /// Whether Ordeal has answered requests in place of the stack, because they have an id that it has handed over.

@@ -8,6 +8,7 @@ mod at_call;
 mod attempts;
 mod confirm;
 mod examine;
+mod false_refusal;
 mod findings;
 mod half_applied;
 mod health;

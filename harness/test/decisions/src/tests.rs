@@ -3,7 +3,7 @@
 use ordeal_core::suite::{CallFault, Placement, Point, Purpose};
 
 use crate::observation::{Aftermath, Injection, Observation, ProbeResult};
-use crate::testing::{first, kill_during, ran};
+use crate::testing::{first, kill_during, ran, requests};
 use crate::trials::script::{PlacedFault, Script, Wait};
 
 /// A fault at the call `CALLER>CALLEE LABEL` in the first request of this route, or else in a job.
@@ -28,6 +28,7 @@ pub(super) fn failing_payment() -> Script {
 /// | `hangs`, `leaves` | The suite has waited for all of a long hold. The caller has closed the held call. |
 /// | `forever`, `unprobed` | The probe was in vain. Its request did not have to be sent again. |
 /// | `refused`, `partial` | The payment got an error. It had not made all its writes by then. |
+/// | `error:STATUS,WORD…` | That error, if it is not 500. |
 /// | `simulated` | Ordeal has answered a later request. |
 /// | `prompt`, `quiet` | The suite did not have to wait. Nothing was written during the wait. |
 /// | `overdue`, `unchanged` | All the time of the wait has passed. The same, unless the wait is at reads. |
@@ -36,8 +37,14 @@ pub(super) fn observe(script: &Script, exit_code: i32, text: &str) -> Observatio
     let has = |flag| text.split([' ', ';']).any(|word| word == flag);
     let observed = ran(text);
     let stands_still = script.wait.is_some_and(|(wait, _)| wait != Wait::AtReads);
+    let error = text
+        .split([' ', ';'])
+        .find_map(|word| word.strip_prefix("error:"))
+        .unwrap_or("500")
+        .replace(',', " ");
     let aftermath = Aftermath {
         errors: if has("refused") { vec![first("POST /pay")] } else { Vec::new() },
+        first_error: if has("refused") { requests(&format!("POST /pay {error}")).pop() } else { None },
         lacks_writes: has("partial"),
         has_simulated_answers: has("simulated"),
         has_caller_left: has("leaves"),

@@ -161,6 +161,21 @@ fn crashes_fall_within_recoveries_and_the_next_write() {
 
 #[test]
 #[ignore = "a long campaign"]
+fn a_start_that_empties_the_log_is_not_blamed_on_a_torn_write() {
+    let dir = store("");
+    let line =
+        "crash-test --target ./store --single-crash --out c -- --for 300ms --rate 20 -o flaw=truncation";
+    let is_found = || {
+        dir.path("c/crash-test.json").exists()
+            && dir.read("c/crash-test.json").contains("second_start_failure")
+    };
+    let said = stdout(&until_it_holds(&dir, line, "the second start", is_found));
+    assert!(said.contains("Two restarts are enough") && !said.contains("takes a power loss"), "{said}");
+    assert!(said.contains("lost-element after stopped"), "{said}");
+}
+
+#[test]
+#[ignore = "a long campaign"]
 fn a_write_behind_a_torn_record_must_survive_the_next_start() {
     let dir = store("");
     let line =

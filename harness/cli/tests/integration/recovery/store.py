@@ -89,6 +89,8 @@ if not is_new:
     assert not records or records.pop(0) == folder, "the log was moved"
 if is_new or flaw != "torn-tail":
     rewrite(in_place=flaw == "recovery" and not is_new)
+if flaw == "truncation":
+    write("log", "w", json.dumps(folder) + "\n")
 listener = socket.create_server(("", 8080))
 while True:
     threading.Thread(target=serve, args=[listener.accept()[0].detach()]).start()

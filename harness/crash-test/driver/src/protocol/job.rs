@@ -4,7 +4,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::Symptom;
 use ordeal_crash_test_decisions::TrialResult;
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::pool::Engine;
@@ -41,15 +40,12 @@ impl Backend for WorkerBackend {
     fn outcome(&self, out: &Path) -> JobResult {
         match Reply::read(out).map(|reply| reply.result) {
             Ok(TrialResult::Passed) => JobResult::Passed,
-            Ok(TrialResult::Failed { symptom, detail }) => {
-                let symptom = Symptom::from_stored(&symptom);
-                JobResult::Failed(vec![Failure {
-                    symptom,
-                    impacts: [].into(),
-                    message: detail,
-                    after_s: None,
-                }])
-            }
+            Ok(TrialResult::Failed { symptom, detail }) => JobResult::Failed(vec![Failure {
+                symptom: symptom.to_symptom(),
+                impacts: [].into(),
+                message: detail,
+                after_s: None,
+            }]),
             Ok(TrialResult::Hung { detail: why } | TrialResult::Undecided { why }) => {
                 JobResult::Undecided(why)
             }

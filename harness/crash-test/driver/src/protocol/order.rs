@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ordeal_crash_test_decisions::Tear;
+use ordeal_crash_test_decisions::{Tear, TrialSymptom};
 use ordeal_nemesis::disk::CallFault;
 use serde::{Deserialize, Serialize};
 
@@ -40,8 +40,10 @@ pub(crate) struct TrialOrder {
     /// With this, only this node is started, and nothing is read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lone_node: Option<usize>,
-    /// How the crash has torn a write. That is part of the class of a recovery, and makes a target start twice.
+    /// How the crash has torn a write. That is part of the class of a recovery.
     pub(crate) tear: Option<Tear>,
+    /// Whether a target is sent a write, is killed, and starts once more. By default, that follows a torn write.
+    pub(crate) starts_twice: Option<bool>,
     /// This replaces the stored `--check`.
     pub(crate) check: Option<String>,
     /// This replaces the stored `--ends-within`.
@@ -53,7 +55,7 @@ pub(crate) struct TrialOrder {
     /// With this, the load runs first, and the start is on what that leaves.
     pub(crate) failing_call: Option<FailingCall>,
     /// With this, a check that fails after that load is repeated on the same files, unless it has one of these symptoms.
-    pub(crate) confirmed_symptoms: Option<BTreeSet<String>>,
+    pub(crate) confirmed_symptoms: Option<BTreeSet<TrialSymptom>>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]

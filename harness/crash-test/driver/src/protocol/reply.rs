@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_core::rules::RuleResult;
 use ordeal_crash_test_decisions::{CatchUp, TrialResult};
+use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::{Error, Result, usage};
 use ordeal_engine::files::outcome::why_not_run;
 use ordeal_nemesis::disk::{Hit, Recording};
@@ -50,7 +50,10 @@ pub(crate) struct Observations {
     pub(crate) has_left_damage: bool,
     /// How the rules of a target's checkers have fared.
     #[serde(default)]
-    pub(crate) held: Vec<RuleResult>,
+    pub(crate) held: RuleTally,
+    /// Whether a target has come as far as its second start.
+    #[serde(default)]
+    pub(crate) has_started_twice: bool,
 }
 
 /// What the commands of one trial have done to files outside the data.

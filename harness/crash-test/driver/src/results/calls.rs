@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use ordeal_core::words;
-use ordeal_crash_test_decisions::{HANG, ListedFault, Novelty, TrialResult};
+use ordeal_crash_test_decisions::{ListedFault, Novelty, TrialResult, TrialSymptom};
 use ordeal_nemesis::disk::{CallFault, Point, masked};
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +49,7 @@ pub(crate) struct CallGroup {
     /// `None` if the trial has ended without a result.
     #[serde(rename = "disruption")]
     pub(crate) injection: Option<CallInjection>,
-    pub(crate) symptom: String,
+    pub(crate) symptom: TrialSymptom,
     pub(crate) detail: String,
     pub(crate) saved: PathBuf,
     pub(crate) loads: u64,
@@ -141,8 +141,8 @@ impl CallGroup {
 
     /// Whether the symptoms have the same words, except where each names a file at which its own faults have come.
     fn differs_only_in_files(&self, other: &CallGroup) -> bool {
-        let ours = Vec::from_iter(words(&self.symptom));
-        let theirs = Vec::from_iter(words(&other.symptom));
+        let texts = [self, other].map(|group| group.symptom.to_string());
+        let [ours, theirs] = texts.each_ref().map(|text| Vec::from_iter(words(text)));
         let fits = |(our, their): (&&str, &&str)| our == their || (self.names(our) && other.names(their));
         ours.len() == theirs.len() && ours.iter().zip(&theirs).all(fits)
     }
@@ -197,7 +197,7 @@ impl CallResults {
     }
 
     pub(crate) fn has_confirmed_hang(&self) -> bool {
-        self.confirmed().any(|group| group.symptom == HANG)
+        self.confirmed().any(|group| group.symptom == TrialSymptom::Hang)
     }
 
     /// The groups that are violations.
@@ -206,7 +206,7 @@ impl CallResults {
     }
 
     /// The symptoms with which a load with this fault would be like a confirmed one.
-    pub(crate) fn symptoms_confirmed_for(&self, fault: &CallFault) -> BTreeSet<String> {
+    pub(crate) fn symptoms_confirmed_for(&self, fault: &CallFault) -> BTreeSet<TrialSymptom> {
         let fits = |group: &&CallGroup| {
             let calls_fit = group.fault.point.call == fault.point.call || group.fits_any_call();
             calls_fit && group.injection_kind() == InjectionKind::of(fault)
@@ -274,7 +274,7 @@ mod tests {
         CallGroup {
             status: TrialStatus::Failed,
             injection: None,
-            symptom: symptom.to_owned(),
+            symptom: symptom.into(),
             detail: String::new(),
             saved: PathBuf::new(),
             loads: 1,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use ordeal_core::text::thousands;
-use ordeal_crash_test_decisions::{Cause, StateConfirmation, TrialResult};
+use ordeal_crash_test_decisions::{Cause, StateConfirmation, TrialResult, TrialSymptom};
 use ordeal_engine::error::{Context, Result};
 use ordeal_engine::event::Event;
 use ordeal_engine::files::folder;
@@ -33,7 +33,7 @@ pub(crate) struct TrialFolder<'a> {
 /// The trial of a state that has not passed.
 pub(crate) struct StateEvidence<'a> {
     trial: TrialFolder<'a>,
-    symptom: String,
+    pub(crate) symptom: TrialSymptom,
     pub(crate) detail: String,
 }
 

@@ -34,6 +34,7 @@ impl CrashResults {
 
         self.has_overflowed |= other.has_overflowed;
         self.obstacle = self.obstacle.or(other.obstacle);
+        self.second_start_failure = self.second_start_failure.or(other.second_start_failure);
         self.doubt = self.doubt.or(other.doubt);
         // One shard is enough to show that states pass after a write, and that the check can fail.
         self.is_vacuous &= other.is_vacuous;

@@ -5,8 +5,8 @@ use std::path::Path;
 use ordeal_engine::campaign::results::Format;
 use ordeal_engine::files::outcome::discard;
 
-use super::CrashResults;
 use super::status::TrialStatus;
+use super::{CrashResults, UnexplainedTrial};
 use crate::layout;
 
 /// A recording costs as much as several states, so a slow system must not get a new one after only a few.
@@ -21,9 +21,20 @@ impl CrashResults {
         self.is_finished && can_go_on && !has_failure && !has_paid_off
     }
 
+    /// Whether its time has ended before any state has passed that had something to lose.
+    pub fn lacks_states(&self) -> bool {
+        self.needs_more_time() && !self.has_meaningful_pass()
+    }
+
     /// Whether a trial has failed without any crash, and has thereby ended the crash test.
     pub fn has_failed_control(&self) -> bool {
-        self.obstacle.is_some() && self.has(TrialStatus::Undecided)
+        self.failed_control().is_some()
+    }
+
+    /// That trial.
+    pub(crate) fn failed_control(&self) -> Option<&UnexplainedTrial> {
+        self.obstacle.as_ref()?;
+        self.unexplained.iter().rfind(|example| example.status == TrialStatus::Undecided)
     }
 
     /// Adds the crash test of a later recording. Both must be [located](CrashResults::located).

@@ -21,6 +21,8 @@ pub(super) struct StateAttempt {
 pub(super) enum Purpose {
     /// The state is that before or after the whole load, which must pass.
     Control,
+    /// The state is that after the whole load, and starts twice. If that fails, no torn write is to blame.
+    SecondStart,
     /// The explorer has listed the state.
     Explore { records_recovery: bool },
     /// Only one node of the state is started.

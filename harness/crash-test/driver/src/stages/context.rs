@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_crash_test_decisions::{Tear, Timeouts, TrialResult};
+use ordeal_crash_test_decisions::{Crash, Moment, Tear, Timeouts, TrialResult};
 use ordeal_engine::error::Result;
 
 use super::turn::Turn;
@@ -48,6 +48,10 @@ impl<'a> StageContext<'a> {
 
     pub(super) fn now(&self) -> Instant {
         self.campaign.budget.clock.now()
+    }
+
+    pub(super) fn kill_after_load(&self) -> Crash {
+        Crash::kill(Moment::last_with(self.campaign.results.calls as usize))
     }
 
     /// Whether new states and failing calls may be tried.

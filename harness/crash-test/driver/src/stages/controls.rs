@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ordeal_campaign::general_line;
 use ordeal_core::DiskModel;
-use ordeal_crash_test_decisions::{Crash, CrashState, Loss, MachineSharing, Moment, TrialResult};
+use ordeal_crash_test_decisions::{Crash, CrashState, Loss, MachineSharing, TrialResult};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;
 use ordeal_engine::pool::stage::Completion;
@@ -30,7 +30,7 @@ pub(super) fn try_power_loss(
         return Ok(Completion::Finished);
     }
     let state =
-        states.explorer.state(Crash { disk, loss: Loss::Unsynced, ..kill_after_load(&states.context) });
+        states.explorer.state(Crash { disk, loss: Loss::Unsynced, ..states.context.kill_after_load() });
     let JobEnd::Replied(reply) = check(engine, &states.context, state)? else {
         return Ok(Completion::Interrupted);
     };
@@ -50,7 +50,7 @@ pub(super) fn try_damaged_files(engine: &Engine, states: &mut StateTrials<'_, '_
         return Ok(Completion::Finished);
     }
 
-    let whole = states.explorer.state(kill_after_load(&states.context));
+    let whole = states.explorer.state(states.context.kill_after_load());
     let damages: [fn(&Files) -> Files; 4] = [
         Files::emptied,
         Files::clone,
@@ -76,10 +76,6 @@ pub(super) fn try_damaged_files(engine: &Engine, states: &mut StateTrials<'_, '_
     }
     states.context.campaign.results.is_blind = true;
     Ok(Completion::Finished)
-}
-
-fn kill_after_load(context: &StageContext<'_>) -> Crash {
-    Crash::kill(Moment::last_with(context.campaign.results.calls as usize))
 }
 
 /// Tries a state alone, without `--load-again`.

@@ -51,6 +51,7 @@ pub(super) struct StateTrials<'a, 'c> {
     /// Whether a cause is being confirmed. The next failure is traced after that, because it may have the same cause.
     is_confirming: bool,
     is_busy: bool,
+    has_queued_second_start: bool,
 }
 
 /// What one step of choosing a trial has yielded.
@@ -68,10 +69,8 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         recoveries: Recoveries<'a>,
         first_write: u64,
     ) -> Self {
-        let after_load = Moment::last_with(context.campaign.results.calls as usize);
-        let controls = [after_load, Moment::first_with(0)].map(|moment| {
-            StateAttempt::new(explorer.state(Crash::kill(moment)), Purpose::Control, MachineSharing::Alone)
-        });
+        let controls = [context.kill_after_load(), Crash::kill(Moment::first_with(0))]
+            .map(|crash| StateAttempt::new(explorer.state(crash), Purpose::Control, MachineSharing::Alone));
         StateTrials {
             suspects: SuspectedHangs::new(context.campaign.budget.clock.clone()),
             lone: LoneStarts::new(&explorer),
@@ -84,6 +83,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
             started_trials: 0,
             is_confirming: false,
             is_busy: false,
+            has_queued_second_start: false,
         }
     }
 
@@ -256,13 +256,21 @@ impl<'a, 'c> StateTrials<'a, 'c> {
         match attempt.purpose {
             Purpose::Lone(_) => self.times.lone += took,
             Purpose::Explore { .. } => self.times.cluster += took,
-            Purpose::Control | Purpose::Trace | Purpose::Confirm(_) => {}
+            Purpose::Control | Purpose::SecondStart | Purpose::Trace | Purpose::Confirm(_) => {}
         }
         let is_target = self.context.request.subject_kind() == SubjectKind::Target;
         // A target only records a start that has something to lose.
         if is_target && attempt.records_recovery() && attempt.state.acknowledged >= self.first_write {
             self.recoveries.add_time(took);
         }
+    }
+
+    /// Once a second start fails without a torn write, it would be blamed on each of those.
+    fn starts_twice(&self, attempt: &StateAttempt) -> Option<bool> {
+        if matches!(attempt.purpose, Purpose::SecondStart) {
+            return Some(true);
+        }
+        self.context.campaign.results.second_start_failure.is_some().then_some(false)
     }
 
     fn order(&self, attempt: &StateAttempt) -> TrialOrder {
@@ -278,6 +286,7 @@ impl<'a, 'c> StateTrials<'a, 'c> {
             },
             known_recoveries: attempt.records_recovery().then(|| self.recoveries.classes().to_vec()),
             lone_node: attempt.lone_node(),
+            starts_twice: self.starts_twice(attempt),
             outside: campaign.results.outside.to_watch(attempt.is_control_or_confirmation()),
             ..self.context.last_try_order(
                 attempt.state.acknowledged,

@@ -216,7 +216,7 @@ fn has_leftover(files: &Files) -> bool {
 }
 
 fn failed(symptom: &str) -> TrialResult {
-    TrialResult::Failed { symptom: symptom.to_owned(), detail: format!("The check says: {symptom}.") }
+    TrialResult::Failed { symptom: symptom.into(), detail: format!("The check says: {symptom}.") }
 }
 
 fn hung() -> TrialResult {

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use ordeal_campaign::{Impact, Symptom, general_line};
+use ordeal_campaign::{Impact, general_line};
 use ordeal_core::{Effect, Fate, names};
-use ordeal_crash_test_decisions::{Cause, CrashKind, DrawingRow, Exposure};
+use ordeal_crash_test_decisions::{Cause, CrashKind, DrawingRow, Exposure, TrialSymptom};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_engine::campaign::report::{Finding, Signature, link};
 use ordeal_engine::quote::argument;
@@ -61,6 +61,20 @@ impl CrashResults {
         of_causes.into_iter().chain(of_calls.into_iter().map(|(_, finding)| finding)).chain(others).collect()
     }
 
+    fn is_failed_control(&self, example: &UnexplainedTrial) -> bool {
+        self.failed_control().is_some_and(|control| control.saved == example.saved)
+    }
+
+    /// A remark on the start without a crash that has ended the crash test, if one has.
+    pub fn failed_restart(&self, dir: &Path) -> Option<String> {
+        let UnexplainedTrial { detail, saved, .. } = self.failed_control()?;
+        let again = argument(dir.join(saved));
+        let what = detail.lines().next().unwrap_or_default().trim_end_matches(['.', ':']);
+        Some(format!(
+            "A plain restart has failed: {what}. To see it, run `ordeal crash-test --again {again}`."
+        ))
+    }
+
     fn cause_finding(&self, failure: &TracedFailure, dir: &Path) -> Finding {
         let TracedFailure { cause, states, symptom, detail, saved, .. } = failure;
         let mut extent =
@@ -93,7 +107,11 @@ impl CrashResults {
     fn unexplained_finding(&self, example: &UnexplainedTrial, dir: &Path) -> Finding {
         let UnexplainedTrial { status, symptom, detail, saved, .. } = example;
         let related = self.failures.iter().find(|failure| failure.cause.symptoms.contains(symptom));
+        let is_second_start = self.second_start_failure.as_ref() == Some(symptom);
         let title = match status {
+            TrialStatus::Failed if is_second_start => {
+                "two restarts are enough, and no file call needs to be lost: look at what a start does to the files"
+            }
             TrialStatus::Recorded => "the system has failed without any crash",
             TrialStatus::Failed if related.is_some() => {
                 "a state has failed in another way, which may have a cause of its own"
@@ -106,6 +124,7 @@ impl CrashResults {
             TrialStatus::Mapped => {
                 "a state has failed, but may lack stores through `mmap` that a kill would keep"
             }
+            TrialStatus::Undecided if self.is_failed_control(example) => "a plain restart has failed",
             TrialStatus::Undecided => "a state is undecided",
         };
         // A related cause has counted it already.
@@ -113,7 +132,7 @@ impl CrashResults {
         let mut finding =
             Finding { section: section(title, detail, saved, dir), cases, ..Finding::default() };
         if *status == TrialStatus::Recorded {
-            let symptom = Symptom::from_stored(symptom);
+            let symptom = symptom.to_symptom();
             let run = dir.join(saved);
             finding.section.commands =
                 vec![("see it".to_owned(), format!("ordeal check {}", argument(&run)))];
@@ -122,6 +141,7 @@ impl CrashResults {
             finding.signatures.push(Signature { symptom, impacts: [].into() });
         } else if *status == TrialStatus::Failed {
             let impact = match related {
+                _ if is_second_start => impact_of(CrashKind::Kill),
                 Some(failure) => impact_of_cause(&failure.cause),
                 None => impact_of(self.crash),
             };
@@ -150,8 +170,8 @@ impl CrashResults {
 }
 
 /// Whether two symptoms differ in nothing but their messages.
-fn is_same_anomaly(one: &str, other: &str) -> bool {
-    Symptom::from_stored(one).anomaly == Symptom::from_stored(other).anomaly
+fn is_same_anomaly(one: &TrialSymptom, other: &TrialSymptom) -> bool {
+    one.to_symptom().anomaly == other.to_symptom().anomaly
 }
 
 /// Whether a failing state was met on the way to this cause, and fails like its state.
@@ -266,8 +286,8 @@ fn impact_of_cause(cause: &Cause) -> Impact {
 }
 
 /// What `--known` matches.
-fn signature(symptom: &str, impact: Impact) -> Signature {
-    Signature { symptom: Symptom::from_stored(symptom), impacts: [impact].into() }
+fn signature(symptom: &TrialSymptom, impact: Impact) -> Signature {
+    Signature { symptom: symptom.to_symptom(), impacts: [impact].into() }
 }
 
 fn section(sentence: &str, detail: &str, saved: &Path, dir: &Path) -> Section {

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use ordeal_campaign::Symptom;
-use ordeal_core::rules::{Cause, CheckerRules, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult, UsualCause};
-use ordeal_crash_test_decisions::{HANG, SubjectKind};
+use ordeal_core::rules::{
+    Cause, CheckerRules, Excuse, Ground, MAY_BE_HIDDEN, Rule, RuleOutcome, RuleResult, UsualCause,
+};
+use ordeal_crash_test_decisions::{HANG, SubjectKind, TrialSymptom};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_report::{ListedRule, count};
 
@@ -47,9 +48,9 @@ enum RuleTopic {
 }
 
 impl RuleTopic {
-    fn of(injection: InjectionKind, symptom: &str) -> RuleTopic {
+    fn of(injection: InjectionKind, symptom: &TrialSymptom) -> RuleTopic {
         match injection {
-            _ if symptom == HANG => RuleTopic::Hangs,
+            _ if *symptom == TrialSymptom::Hang => RuleTopic::Hangs,
             InjectionKind::Crash => RuleTopic::Crashes,
             InjectionKind::FailedCall => RuleTopic::FailedCalls,
         }
@@ -79,11 +80,16 @@ impl CrashResults {
     }
 
     /// The rule that a kept failure breaks. For a target, that is the rule of its checker, if there is one.
-    pub(super) fn rule_broken_by(&self, injection: InjectionKind, symptom: &str, saved: &Path) -> ListedRule {
+    pub(super) fn rule_broken_by(
+        &self,
+        injection: InjectionKind,
+        symptom: &TrialSymptom,
+        saved: &Path,
+    ) -> ListedRule {
         let topic = RuleTopic::of(injection, symptom);
         let is_of_checker = self.subject_kind() == SubjectKind::Target && topic != RuleTopic::Hangs;
         let result = if is_of_checker
-            && let Some(rule) = broken_rule(&saved.join(layout::RUN), &Symptom::from_stored(symptom))
+            && let Some(rule) = broken_rule(&saved.join(layout::RUN), &symptom.to_symptom())
         {
             // The checker's guess at the cause is left out, because the crash test knows it better.
             RuleResult { outcome: broken(1, UsualCause::default()), ..rule.result }
@@ -101,6 +107,7 @@ impl CrashResults {
         if !has_failed && self.why_not_held(RuleTopic::Crashes).is_none() {
             let of_checkers = self.held.results("crash state").into_iter();
             rules.extend(of_checkers.filter(|rule| matches!(rule.outcome, RuleOutcome::Held { .. })));
+            rules.extend(self.held.clone().only_excused().results("crash state"));
         }
         rules
     }
@@ -145,7 +152,7 @@ impl CrashResults {
 
     fn unbroken_outcome(&self, topic: RuleTopic) -> RuleOutcome {
         if let Some(reason) = self.why_not_held(topic) {
-            return RuleOutcome::NotTested { reason: reason.to_owned() };
+            return RuleOutcome::NotTested { reason };
         }
         let chances = match topic {
             RuleTopic::Crashes | RuleTopic::Hangs => count(self.passed, "crash state"),
@@ -158,14 +165,12 @@ impl CrashResults {
         self.failing_calls.passed.saturating_sub(self.failing_calls.passed_crashes)
     }
 
-    /// The first row that applies to the rule; `None` if it holds unless it is broken.
-    fn why_not_held(&self, topic: RuleTopic) -> Option<&'static str> {
+    /// The first reason that applies to the rule; `None` if it holds unless it is broken.
+    fn why_not_held(&self, topic: RuleTopic) -> Option<String> {
         let needs_states = topic.is_tested_by(InjectionKind::Crash);
         let needs_errors = topic == RuleTopic::FailedCalls;
         let has_violation = self.violations().iter().any(|(injection, _)| topic.is_tested_by(*injection));
-        let mut loads =
-            self.failing_calls.groups.iter().filter(|group| topic.is_tested_by(group.injection_kind()));
-        let has_flaky_load = loads.any(|group| group.status == TrialStatus::Flaky);
+        let excuse = self.excuse(topic).map(|excuse| excuse.to_string());
         let rows = [
             (self.obstacle.is_some(), "no crash could be tried"),
             (self.is_blind, "--check also passes on damaged files"),
@@ -175,22 +180,42 @@ impl CrashResults {
             ),
             // Each trial inherits the symptoms of the recorded run, and is not judged by them.
             (has_violation || self.has_overflowed || self.has(TrialStatus::Recorded), MAY_BE_HIDDEN),
-            (has_flaky_load, "a load has failed, but that is not confirmed"),
+            (excuse.is_some(), excuse.as_deref().unwrap_or_default()),
             (
                 needs_states && self.suspected_hangs > 0,
                 "some starts were slow, and were not repeated alone; raise --budget",
             ),
-            (needs_states && self.has_unconfirmed_state(), "a state has failed, but that is not confirmed"),
             (
                 needs_states && self.lone_starts.open > 0,
                 "a lone start has failed, and was not repeated in the cluster",
             ),
             (needs_states && !self.has_meaningful_pass(), "no state with acknowledged data has passed"),
-            (needs_states && self.has_many_undecided(), "too many states are undecided"),
             (needs_errors && self.loads_passed_with_error() == 0, "no load with a failed call has passed"),
-            (needs_errors && self.failing_calls.has_many_undecided(), "too many loads are undecided"),
         ];
-        rows.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+        rows.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason.to_owned())
+    }
+
+    /// The trials of a rule without a violation that have not passed: they are undecided, or have not failed again.
+    fn excuse(&self, topic: RuleTopic) -> Option<Excuse> {
+        let mut cases = 0;
+        let mut example = None;
+        if topic.is_tested_by(InjectionKind::Crash) {
+            cases = self.failed.saturating_add(self.undecided);
+            example =
+                self.unexplained.first().map(|state| format!("a state has ended with \"{}\"", state.symptom));
+        }
+        for group in
+            self.failing_calls.groups.iter().filter(|group| topic.is_tested_by(group.injection_kind()))
+        {
+            cases = cases.saturating_add(group.loads);
+            example.get_or_insert_with(|| format!("a load has ended with \"{}\"", group.symptom));
+        }
+        if cases == 0 && topic == RuleTopic::FailedCalls && self.failing_calls.has_many_undecided() {
+            cases = self.failing_calls.undecided;
+        }
+        let example = example.unwrap_or_else(|| "a trial has not passed".to_owned());
+        let ground = Ground::Undecidable("No repetition has confirmed a failure");
+        (cases > 0).then_some(Excuse { count: cases as usize, example, ground })
     }
 }
 
@@ -220,7 +245,7 @@ mod tests {
     }
 
     fn with_state(status: TrialStatus, symptom: &str) -> CrashResults {
-        let symptom = symptom.to_owned();
+        let symptom = symptom.into();
         let state = UnexplainedTrial { status, after_s: 0, symptom, detail: String::new(), saved: "".into() };
         CrashResults { failed: u64::from(status.is_failure()), unexplained: vec![state], ..passing() }
     }
@@ -239,7 +264,7 @@ mod tests {
         let group = CallGroup {
             status,
             injection: None,
-            symptom: symptom.to_owned(),
+            symptom: symptom.into(),
             detail: String::new(),
             saved: "".into(),
             loads: 1,
@@ -274,6 +299,8 @@ mod tests {
             (changed(|it| it.failing_calls.passed = 2), "9?9"),
             (changed(|it| it.failing_calls.undecided = 3), "9?9"),
             (changed(|it| it.undecided = 3), "?4?"),
+            (changed(|it| (it.passed, it.undecided) = (99, 1)), "?4?"),
+            (with_load(CallFailure::Io, TrialStatus::Undecided, "slow"), "9??"),
             (changed(|it| it.suspected_hangs = 1), "?4?"),
             (changed(|it| it.lone_starts.open = 1), "?4?"),
             (with_state(Failed, "exit code 1"), "✗4?"),
@@ -288,6 +315,17 @@ mod tests {
         ] {
             assert_eq!(outcomes(&results), expected, "{results:?}");
         }
+    }
+
+    #[test]
+    fn failures_that_are_not_confirmed_are_counted_with_an_example() {
+        let results =
+            CrashResults { failed: 2, undecided: 1, ..with_state(TrialStatus::Flaky, "exit code 1: gone") };
+        let reason = results.own_rules()[0].reason().cloned().unwrap();
+        assert!(
+            reason.starts_with("a state has ended with \"exit code 1: gone\" (3 such cases in all)"),
+            "{reason}"
+        );
     }
 
     #[test]

@@ -16,6 +16,17 @@ use crate::results::{Coverage, CrashResults};
 
 impl Results for CrashResults {
     fn report(&self, dir: &Path) -> Report {
+        self.report_beside(dir, false)
+    }
+
+    fn merged((dir, first): (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self> {
+        Ok(others.into_iter().fold(first.located(&dir), |all, (dir, part)| all.joined(part.located(&dir))))
+    }
+}
+
+impl CrashResults {
+    /// The report. `has_other_violation`: whether the search to which it belongs has found one.
+    pub fn report_beside(&self, dir: &Path, has_other_violation: bool) -> Report {
         let exit = if self.is_conclusive() { Exit::Valid } else { Exit::Undecided };
         let mut report = Report::new(self.tried(), self.headline().to_string(), exit);
         report.rules = Some(self.rule_results());
@@ -27,15 +38,16 @@ impl Results for CrashResults {
         if self.has_tried_any() {
             report.remarks.extend(self.remarks());
         }
+        // A failed restart may be the manifest's fault, unless the system is known to be broken.
+        if let Some(remark) = self.failed_restart(dir)
+            && (has_other_violation || report.findings.iter().any(|finding| !finding.signatures.is_empty()))
+        {
+            report.findings.retain(|finding| !finding.signatures.is_empty());
+            report.remarks.push(remark);
+        }
         report
     }
 
-    fn merged((dir, first): (PathBuf, Self), others: Vec<(PathBuf, Self)>) -> Result<Self> {
-        Ok(others.into_iter().fold(first.located(&dir), |all, (dir, part)| all.joined(part.located(&dir))))
-    }
-}
-
-impl CrashResults {
     fn has_tried_any(&self) -> bool {
         self.states() > 0 || self.failing_calls.tried() > 0
     }

@@ -18,9 +18,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::general_line;
+use ordeal_campaign::{Symptom, general_line};
 use ordeal_core::TimeLimit;
-use ordeal_crash_test_decisions::{TrialResult, recovery_class};
+use ordeal_crash_test_decisions::{TrialResult, TrialSymptom, recovery_class};
 use ordeal_engine::error::{Context, Error, Result, unusable, usage};
 use ordeal_engine::event::Events;
 use ordeal_nemesis::disk::{Files, Observers, Probe, Recorder};
@@ -198,12 +198,10 @@ impl Commands {
             TrialResult::Passed
         } else {
             let code = check.code.unwrap_or_default();
-            let symptom = match ordeal_os::text::without_colours(&check.log).trim_end().lines().next_back() {
-                Some(last_line) => format!("exit code {code}: {}", general_line(last_line)),
-                None => format!("exit code {code}"),
-            };
+            let log = ordeal_os::text::without_colours(&check.log);
+            let fatal_line = log.trim_end().lines().next_back().map(general_line);
             TrialResult::Failed {
-                symptom,
+                symptom: TrialSymptom::Other(Symptom { anomaly: format!("exit code {code}"), fatal_line }),
                 detail: format!("--check exited with code {code}{}", check.quoted_log()),
             }
         };

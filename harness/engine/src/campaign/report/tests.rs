@@ -7,7 +7,10 @@ fn report(symptoms: &[&str]) -> Report {
     let finding = |symptom: &&str| Finding {
         section: Section { title: (*symptom).to_owned(), ..Section::default() },
         signatures: vec![Signature {
-            symptom: Symptom::from_stored(symptom),
+            symptom: Symptom {
+                anomaly: symptom.split(": ").next().unwrap().to_owned(),
+                fatal_line: symptom.split_once(": ").map(|(_, line)| line.to_owned()),
+            },
             impacts: [Impact::UnsyncedLost].into(),
         }],
         rule: None,

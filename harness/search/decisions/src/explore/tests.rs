@@ -107,6 +107,20 @@ fn walks_try_every_kind_soon_and_drop_one_without_effect() {
 }
 
 #[test]
+fn a_walk_that_may_be_the_last_tries_half_of_the_kinds_if_it_has_the_time() {
+    let mut space = space(true, 3);
+    let delay = FaultKind::of(&step("delay", 0));
+    space.kinds.extend((0..20).map(|number| {
+        let mut kind = delay.clone();
+        kind.action = Some(format!("action-{number}"));
+        kind
+    }));
+    let untried = |room_ms| Explorer::new(space.clone(), None).propose_within(1, room_ms).untried.len();
+    assert!(2 * untried(45_000) >= space.kinds.len());
+    assert!(2 * untried(600_000) < space.kinds.len() && 2 * untried(5_000) < space.kinds.len());
+}
+
+#[test]
 fn each_kind_of_damage_has_runs_of_its_own() {
     let mut space = space(true, 3);
     let mut wipe = FaultKind::of(&step("wipe", 0));

@@ -17,8 +17,10 @@ use super::tactic::Tactic;
 const MOVES: usize = 20;
 /// The most kinds that are drawn to take nodes away.
 const AWAY_MAX: u64 = 2;
-/// The most kinds that a walk gets because they have not taken effect yet.
+/// The most kinds that a walk gets because they have not taken effect yet, unless the search is about to end.
 pub const UNTRIED_MAX: usize = 3;
+/// How long a walk is expected to need for one such kind.
+const UNTRIED_MS: u64 = 2_000;
 /// The probability that a walk has restarts, each action, damage to files, and one further kind.
 const WITH_RESTARTS: f64 = 0.8;
 const WITH_ACTION: f64 = 0.7;
@@ -69,8 +71,20 @@ impl Move {
     }
 }
 
-/// Draws the kinds of a walk. Those that have not taken effect yet come first.
-pub(super) fn kinds(all: &[&FaultKind], experience: &Experience, rng: &mut Rng) -> Vec<FaultKind> {
+/// How many untried kinds a walk gets that may be the last. A search only passes if half of its kinds have taken effect.
+pub(super) fn untried_at_end(all: &[FaultKind], experience: &Experience, time_ms: u64) -> usize {
+    let missing = all.len().div_ceil(2).saturating_sub(experience.effective_kinds().len());
+    // Some will have no effect.
+    (missing + UNTRIED_MAX).min((time_ms / UNTRIED_MS) as usize).max(UNTRIED_MAX)
+}
+
+/// Draws the kinds of a walk. Up to `untried_max` that have not taken effect yet come first.
+pub(super) fn kinds(
+    all: &[&FaultKind],
+    untried_max: usize,
+    experience: &Experience,
+    rng: &mut Rng,
+) -> Vec<FaultKind> {
     let repeatable: Vec<&FaultKind> = all.iter().copied().filter(|kind| kind.can_repeat()).collect();
     let draw_for = |purpose: Move, count: usize, rng: &mut Rng| {
         let candidates = repeatable.iter().copied().filter(|kind| purpose.can_use(kind));
@@ -94,7 +108,7 @@ pub(super) fn kinds(all: &[&FaultKind], experience: &Experience, rng: &mut Rng) 
     untried.retain(|kind| !experience.has_taken_effect(kind.label()));
     rng.shuffle(&mut untried);
     sort_by_key(&mut untried, |kind| (experience.tries(Tactic::Walk, kind.label()), drawn.contains(kind)));
-    let mut kinds: Vec<FaultKind> = untried.into_iter().take(UNTRIED_MAX).cloned().collect();
+    let mut kinds: Vec<FaultKind> = untried.into_iter().take(untried_max).cloned().collect();
     for kind in drawn {
         if !kinds.contains(&kind) {
             kinds.push(kind);

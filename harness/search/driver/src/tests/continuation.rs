@@ -161,7 +161,7 @@ fn the_crash_test_has_a_turn_long_before_the_end_and_an_interrupted_one_is_due_w
     fixture.request.options.budget = Some(std::time::Duration::from_secs(60));
     let explored = fixture.search().unwrap().results.explored;
     assert!(!explored.crash_turns.is_open && explored.crash_turns.from_s == [90]);
-    assert!(explored.left_out.iter().all(|what| !what.contains("no time")), "{:?}", explored.left_out);
+    assert!(explored.recordings_left_out.iter().all(|(_, what)| !what.contains("no time")));
 }
 
 #[test]
@@ -171,6 +171,6 @@ fn no_crash_test_begins_after_the_budget() {
     fixture.claim_crashes();
     fixture.set_run_time(100);
     let searched = fixture.search().unwrap();
-    assert!(searched.results.explored.crash_turns.is_empty());
+    assert!(searched.results.explored.crash_turns.is_empty() && searched.results.lacks_crash_states());
     assert!(text(&searched).contains("the runs left no time for it"), "{}", text(&searched));
 }

@@ -20,6 +20,8 @@ use crate::{SearchRequest, Searched, search};
 const RESULTS_FILE: &str = "search.json";
 pub(super) const RUN_TIME: Duration = Duration::from_secs(10);
 pub(super) const LOST_WRITE: &str = "lost-write";
+/// A simulated run stores no rules, so each finding is one.
+pub(super) const RECOVERS: &str = "The check `recovery` passes";
 pub(super) const UNUSABLE_NODE: &str = "unusable-node";
 
 #[derive(Clone, Copy)]
@@ -28,6 +30,8 @@ pub(super) enum Behaviour {
     LosesWrite,
     /// A member is stuck. That is a violation if the run has the order to confirm it.
     Stuck,
+    /// The only node does not recover, which is no violation.
+    Hangs,
     /// This violation is about time, so a faster run only suspects it.
     MissesDeadline,
     /// The run ends without a verdict.
@@ -75,6 +79,11 @@ impl SimulatedBackend for SimulatedSystem {
             Behaviour::Stuck => {
                 let mut finding = undecided(RECOVERY);
                 finding.run.is_stuck = true;
+                vec![finding]
+            }
+            Behaviour::Hangs => {
+                let mut finding = undecided(RECOVERY).with_remarks(Remark::ExcusedRule, [RECOVERS]);
+                finding.run.is_unrecovered = true;
                 vec![finding]
             }
             Behaviour::MissesDeadline if run.plan.speed() == 1 => vec![violation("model", "late")],

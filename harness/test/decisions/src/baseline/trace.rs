@@ -127,6 +127,8 @@ impl Trace {
             let mut call = call.clone();
             if is_delivery {
                 call.label.access = Access::Delivery;
+            } else if is_in_job && call.label.is_blocking_pop {
+                call.label.access = Access::Read;
             }
             calls_by_place.insert(place, TracedCall { point, call, task, cause, is_leaf: true });
         }
@@ -223,4 +225,23 @@ impl Trace {
 /// The subject of the jobs of a service.
 pub(crate) fn job_of(service: &str) -> String {
     format!("a job of {service}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observation::services::Services;
+    use crate::testing::ran;
+
+    #[test]
+    fn a_blocking_pop_is_a_write_only_if_a_request_waits_for_it() {
+        let mut observed = ran("POST /take 200; api>db BLPOP pool; worker>db BLPOP jobs");
+        for call in &mut observed.calls {
+            call.label.is_blocking_pop = true;
+        }
+        let mut baseline = Baseline::of(&observed, &observed);
+        baseline.learn_calls(&[observed.clone(), observed.clone()], &Services::default());
+        let accesses = Vec::from_iter(Trace::of(&baseline, &observed).calls.iter().map(TracedCall::access));
+        assert_eq!(accesses, [Access::Write, Access::Read]);
+    }
 }

@@ -11,12 +11,15 @@ pub(crate) enum NotJudged {
     Inconclusive(InconclusiveReason),
     /// A write was refused, also when it was sent again.
     Refused(String),
-    SeveralErrors,
     Crash,
-    NotRecurring,
     AlsoWithout,
     /// The suite has passed, but cannot be made to look at the data after a job has come again.
     TestsEndFirst,
+
+    SeveralErrors,
+    NotRecurring,
+    /// A write was rejected with a 4xx, and may have taken effect.
+    Rejected(String),
 
     Unreadable,
     SuiteHung,
@@ -39,6 +42,8 @@ pub(crate) enum NotJudged {
 pub(crate) enum Consequence {
     /// A correct stack may do this, or the fault is not its cause. It is only listed.
     Listed,
+    /// It may break a rule, which is therefore not held. The run can still be valid.
+    Excused,
     /// It may hide a violation, so the run is undecided if it recurs.
     OpenIfItRecurs,
     /// Whether it recurs cannot be found out, so the run is undecided.
@@ -50,11 +55,12 @@ impl NotJudged {
         match self {
             NotJudged::Inconclusive(_)
             | NotJudged::Refused(_)
-            | NotJudged::SeveralErrors
             | NotJudged::Crash
-            | NotJudged::NotRecurring
             | NotJudged::AlsoWithout
             | NotJudged::TestsEndFirst => Consequence::Listed,
+            NotJudged::SeveralErrors | NotJudged::NotRecurring | NotJudged::Rejected(_) => {
+                Consequence::Excused
+            }
             NotJudged::Unreadable
             | NotJudged::SuiteHung
             | NotJudged::RefusedAfterFault(_)
@@ -74,6 +80,11 @@ impl fmt::Display for NotJudged {
             NotJudged::Inconclusive(reason) => reason.fmt(out),
             NotJudged::Refused(route) => write!(out, "`{route}` was refused, also when it was sent again"),
             NotJudged::SeveralErrors => write!(out, "several writes got an error"),
+            NotJudged::Rejected(route) => write!(
+                out,
+                "`{route}` was rejected, but the tests do not show that it had no effect; if that answer only says that \
+                 the write may have failed, name it with `--refusal`"
+            ),
             NotJudged::Crash => write!(out, "a service crashed, which is reported by itself"),
             NotJudged::NotRecurring => write!(out, "the failure did not recur"),
             NotJudged::AlsoWithout => {

@@ -11,7 +11,7 @@ pub(crate) fn is_violation(settings: &Settings, trial: &Repetition, result: Exam
     match result {
         Examination::NoRecovery { .. } => true,
         _ if trial.unusual.is_some() => false,
-        Examination::WrongAnswer { .. } => true,
+        Examination::WrongAnswer { .. } | Examination::FalseRefusal { .. } => true,
         Examination::HalfApplied { .. } | Examination::NeverCompleted { .. } => {
             settings.suite_completes_ms.is_some()
         }

@@ -49,6 +49,7 @@ impl RepetitionResult {
             met: if observed.injected.is_empty() { None } else { Some(0) },
             difference: None,
             unusual: None,
+            rejection: None,
             reconnection: None,
             on_error: if observed.aftermath.errors.is_empty() { None } else { Some(script.on_error) },
             waited_ms: observed.aftermath.waited_ms,
@@ -81,6 +82,12 @@ impl RepetitionResult {
         if !self.injected().is_empty() {
             let idle = &recording.services.idle_traffic;
             self.record.met = Some(reach::faults_met(&recording.baseline, idle, &self.observed));
+        }
+        let aftermath = &self.observed.aftermath;
+        if let ([write], Some(error)) = (&aftermath.errors[..], &aftermath.first_error)
+            && error.is_rejected()
+        {
+            self.record.rejection = recording.baseline.difference(write, error).map(Box::new);
         }
         if self.observed.exit_code == Some(0) {
             self.learn_from_pass(&mut recording.baseline);

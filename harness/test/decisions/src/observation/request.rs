@@ -205,6 +205,12 @@ impl Request {
         is_named && self.is_read() && matches!(self.form(), Form::Refusal(..400))
     }
 
+    /// Whether its answer says that nothing was done, as a 4xx does unless the user has named it with `--refusal`.
+    pub(crate) fn is_rejected(&self) -> bool {
+        let is_client_error = self.status.is_some_and(|status| status >= 400 && !asks_to_retry(status));
+        is_client_error && self.reply.as_ref().is_some_and(|reply| !reply.is_named_refusal)
+    }
+
     /// Whether it is a write that Ordeal sent again, and that got what a duplicate may get.
     pub(crate) fn is_refused_retry(&self) -> bool {
         match self.form() {

@@ -34,14 +34,23 @@ pub struct Label {
     pub shape: u64,
     /// Tells calls of one shape apart, where the shape says little. Calls from one place in the code may differ in it.
     pub variant: u64,
-    /// Whether it looks like a read, and only counts as more because it calls a function.
+    /// Whether it may well be a read, and only counts as more because it calls a function or is not known.
     pub is_write_presumed: bool,
+    /// Whether it waits for an item, and takes that. In a job, it is no write, because its answer is a delivery.
+    pub is_blocking_pop: bool,
 }
 
 impl Label {
     /// `detail`: what else the calls from one place in the code have in common.
     pub fn new(text: String, access: Access, detail: impl Hash) -> Self {
-        Label { shape: hash((&text, detail)), text, access, variant: 0, is_write_presumed: false }
+        Label {
+            shape: hash((&text, detail)),
+            text,
+            access,
+            variant: 0,
+            is_write_presumed: false,
+            is_blocking_pop: false,
+        }
     }
 
     /// `detail`: what may differ between a poll and another call of its shape.

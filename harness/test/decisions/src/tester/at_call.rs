@@ -7,6 +7,7 @@
 //! | passes | `acknowledged`, if the call is part of a job | `wrong-answer` |
 //! | fails, and exactly one write got an error that a safe retry did not cure | `half_applied` | `half-applied` |
 //! | fails otherwise | `acknowledged` | `wrong-answer`, `never-completed` |
+//! | is cleared by those, but its write was rejected with a 4xx | `false_refusal` | `wrong-answer` |
 //!
 //! If that examination cannot judge the failure, `open_question` finds out whether it rules out a valid verdict. A
 //! confirmed failure with an [unusual answer](crate::baseline::Baseline::unusual_answer) is a question, and no violation.
@@ -46,7 +47,11 @@ impl<S: Stack> Tester<'_, S> {
 
     /// Examines the trial, and records a failure that is confirmed.
     async fn judge_call(&mut self, trial: &RepetitionResult) -> Result<CallResult, S::Error> {
-        let examination = match self.examine_call(trial).await {
+        let examined = match (self.examine_call(trial).await, &trial.record.rejection) {
+            (Err(EarlyEnd::Passed), Some(rejection)) => self.examine_rejection(trial, &rejection.call).await,
+            (examined, _) => examined,
+        };
+        let examination = match examined {
             Err(EarlyEnd::StackError(error)) => return Err(error),
             Err(EarlyEnd::Passed) => return Ok(CallResult::Passed),
             Err(EarlyEnd::NotJudged(why)) => return self.weigh(trial, why).await,
@@ -69,7 +74,7 @@ impl<S: Stack> Tester<'_, S> {
             Examination::Unproven => UNPROVEN,
             _ => NO_PROMISE,
         };
-        Ok(CallResult::NotJudged { why: why.to_owned(), is_open: true })
+        Ok(CallResult::NotJudged { why: why.to_owned(), is_open: true, is_excused: false })
     }
 
     async fn examine_call(&mut self, trial: &RepetitionResult) -> OrEarlyEnd<Examination, S> {
@@ -107,6 +112,7 @@ fn timeout_result(observed: &Observation) -> CallResult {
         CallResult::NotJudged {
             why: "the tests gave up before the call timed out".to_owned(),
             is_open: false,
+            is_excused: false,
         }
     }
 }

@@ -106,7 +106,7 @@ impl<S: Stack> Tester<'_, S> {
         Err(EarlyEnd::NotJudged(NotJudged::FreshAnswer(write.route.clone())))
     }
 
-    async fn expect_wrong_resend_despite_wait(
+    pub(super) async fn expect_wrong_resend_despite_wait(
         &mut self,
         resent: &CallFailure,
         write: &Call,
@@ -117,7 +117,7 @@ impl<S: Stack> Tester<'_, S> {
         Ok(waited)
     }
 
-    fn require_predictable_answer(&self, write: &Call) -> OrEarlyEnd<(), S> {
+    pub(super) fn require_predictable_answer(&self, write: &Call) -> OrEarlyEnd<(), S> {
         if self.recording.baseline.can_predict_answer(write) {
             Ok(())
         } else {
@@ -126,7 +126,7 @@ impl<S: Stack> Tester<'_, S> {
     }
 
     /// Makes sure that an old id in the substituted answer is not by itself what has failed the suite.
-    async fn require_usable_answer(
+    pub(super) async fn require_usable_answer(
         &mut self,
         answered: &RepetitionResult,
         write: &Call,

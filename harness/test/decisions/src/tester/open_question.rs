@@ -30,11 +30,15 @@ impl<S: Stack> Tester<'_, S> {
         if why == NotJudged::NotRecurring && call.is_some_and(|(point, _)| point.label == TURN) {
             why = NotJudged::LostAtMessage;
         }
-        let is_open = why.consequence() != Consequence::Listed;
+        let is_open = !matches!(why.consequence(), Consequence::Listed | Consequence::Excused);
         if is_open {
             self.findings.open_subjects.extend(self.recording.subject(trial.injected()));
         }
-        Ok(CallResult::NotJudged { why: why.to_string(), is_open })
+        Ok(CallResult::NotJudged {
+            why: why.to_string(),
+            is_open,
+            is_excused: why.consequence() == Consequence::Excused,
+        })
     }
 
     /// Whether another fault in the same request or job has left a question open. A second one changes no verdict.

@@ -1,6 +1,6 @@
 //! Puts a violation into words.
 
-use ordeal_core::suite::{Examination, InconclusiveReason, Reconnection, Repetition, Sequence};
+use ordeal_core::suite::{Difference, Examination, InconclusiveReason, Reconnection, Repetition, Sequence};
 use ordeal_core::{Anomaly, Message, NamePlace, SuiteTrial};
 use serde_json::json;
 
@@ -26,6 +26,7 @@ impl SuiteHistory {
     pub(super) fn anomaly(&self, trial: &Repetition, violation: &Violation<'_>) -> Anomaly {
         let Description { name, shown_by, claim, proof } = match *violation {
             Violation::WrongAnswer { last, recurred } => wrong_answer(trial, last, recurred),
+            Violation::FalseRefusal { last, rejection } => false_refusal(trial, last, rejection),
             Violation::HalfApplied(ref write) => half_applied(write),
             Violation::NeverCompleted { last } => never_completed(trial, last),
             Violation::Stuck { reconnection, recurred } => stuck_process(trial, reconnection, recurred),
@@ -84,6 +85,16 @@ fn wrong_answer<'a>(trial: &'a Repetition, last: &'a Repetition, recurred: u32) 
     };
     let proof = format!("{basis} {}", describe_recurrences(recurred));
     Description { name: "wrong-answer", shown_by: last, claim, proof }
+}
+
+fn false_refusal<'a>(trial: &Repetition, last: &'a Repetition, rejection: &Difference) -> Description<'a> {
+    let Difference { call, got, .. } = rejection;
+    let claim = format!("{call} is rejected with {got} {}, although it takes effect.", condition(trial));
+    let effect = format!("If the client retries it, {}.", answer_after_wait(last));
+    let claim = with_suite(Message::new(claim).and_lines([effect]), trial);
+    let proof = "It recurred on a fresh stack. If that answer only says that the write may have failed, name it with \
+                 `--refusal`. If the stack needs longer to undo the write, raise `--completes-within`.";
+    Description { name: "wrong-answer", shown_by: last, claim, proof: proof.to_owned() }
 }
 
 /// Describes what `tester/half_applied.rs` has decided.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_core::Verdict;
-use ordeal_core::suite::{CallResult, Examination, Purpose, Reconnection, Repetition};
+use ordeal_core::suite::{CallResult, Difference, Examination, Purpose, Reconnection, Repetition};
 
 use super::account::{Account, Standing};
 use super::doubt::{Doubt, PartialWrite, Scope};
@@ -14,6 +14,7 @@ use crate::evidence::repetition::may_be_leftovers;
 /// A confirmed failure that breaks a rule, with all its evidence.
 pub(super) enum Violation<'a> {
     WrongAnswer { last: &'a Repetition, recurred: u32 },
+    FalseRefusal { last: &'a Repetition, rejection: &'a Difference },
     HalfApplied(PartialWrite<'a>),
     NeverCompleted { last: &'a Repetition },
     Stuck { reconnection: Reconnection, recurred: u32 },
@@ -99,6 +100,10 @@ impl<'a> Decision<'a> {
                 let last = history.last_recurrence_of(trial).filter(|last| !last.faults.is_empty())?;
                 self.broken(trial, Violation::WrongAnswer { last, recurred })
             }
+            Examination::FalseRefusal { last } => {
+                let last = history.repetition(last)?;
+                self.broken(trial, Violation::FalseRefusal { last, rejection: last.rejection.as_deref()? })
+            }
             Examination::NoRecovery { last } => {
                 self.broken(trial, Violation::NoRecovery { last: history.repetition(last)? })
             }
@@ -134,7 +139,7 @@ impl<'a> Decision<'a> {
         }
         match (result, history.repetition(number)) {
             (CallResult::Failed, _) | (_, None) => self.doubts.push(Doubt::Incomplete(number)),
-            (CallResult::NotJudged { why, is_open: true }, Some(trial)) => {
+            (CallResult::NotJudged { why, is_open: true, .. }, Some(trial)) => {
                 self.doubts.push(Doubt::OpenAtCall(trial, why));
             }
             (CallResult::NotJudged { .. } | CallResult::Passed | CallResult::NotReached, _)
@@ -195,8 +200,13 @@ impl SuiteHistory {
 
     /// The question that takes the place of this result, if an answer of the failure may be an honest refusal.
     fn unusual_answer<'a>(&'a self, trial: &'a Repetition, result: Examination) -> Option<Doubt<'a>> {
-        use Examination::{HalfApplied, NeverCompleted, Unproven, WrongAnswer};
-        let (WrongAnswer { .. } | HalfApplied { .. } | NeverCompleted { .. } | Unproven) = result else {
+        use Examination::{FalseRefusal, HalfApplied, NeverCompleted, Unproven, WrongAnswer};
+        let (WrongAnswer { .. }
+        | FalseRefusal { .. }
+        | HalfApplied { .. }
+        | NeverCompleted { .. }
+        | Unproven) = result
+        else {
             return None;
         };
         let mut failures = self.last_recurrence_of(trial).into_iter().chain([trial]);

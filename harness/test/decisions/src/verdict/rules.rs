@@ -1,11 +1,12 @@
 //! The rules that a suite tests, and the evidence for them.
 
 use ordeal_core::Finding;
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
-use ordeal_core::suite::{CallFault, InjectedFault, Repetition, WORKLOAD};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
+use ordeal_core::suite::{CallFault, CallResult, Examination, InjectedFault, Repetition, WORKLOAD};
 
 use super::account::Account;
 use super::history::SuiteHistory;
+use super::wording::faults;
 use crate::baseline::recording::Visibility;
 use crate::observation::request::is_read_route;
 
@@ -63,8 +64,41 @@ pub(super) fn with_chances(mut finding: Finding, history: &SuiteHistory, account
         (RECOVERY, (history.recoveries, "the tests never passed on a stack that had met a fault")),
     ] {
         finding = if count > 0 { finding.tested(&rule, count) } else { finding.not_tested(&rule, otherwise) };
+        finding = finding.excusing(&RULES, &rule, &excuse(history, &rule));
     }
     finding
+}
+
+/// The trials that may have broken this rule, and were neither confirmed nor cleared.
+fn excuse(history: &SuiteHistory, rule: &Rule) -> Excuse {
+    let mut excuse = Excuse::new(Ground::Undecidable("Ordeal cannot tell whether the stack is at fault"));
+    for trial in history.trials() {
+        if let Some((doubted, why)) = doubted_rule(history, trial)
+            && doubted.sentence == rule.sentence
+        {
+            excuse.note(|| format!("with {}, {why}; see {}", faults(trial), trial.output));
+        }
+    }
+    excuse
+}
+
+/// The rule that a trial may have broken, and why that is not known.
+fn doubted_rule<'a>(history: &'a SuiteHistory, trial: &Repetition) -> Option<(Rule, &'a str)> {
+    if let Some(CallResult::NotJudged { why, is_excused: true, .. }) = history.call_results.get(&trial.number)
+    {
+        let may_be_half_applied = trial.on_error.is_some() && trial.rejection.is_none();
+        return Some((if may_be_half_applied { WHOLE_WRITES } else { RIGHT_ANSWERS }, why));
+    }
+    match history.examination_of(trial)? {
+        Examination::NotRecurring => {
+            let rule = if trial.reconnection.is_some() { RECOVERY } else { RIGHT_ANSWERS };
+            Some((rule, "the tests failed, but not again on a fresh stack"))
+        }
+        Examination::Unexplained { .. } => {
+            Some((RECOVERY, "the tests kept failing, but not on a fresh stack"))
+        }
+        _ => None,
+    }
 }
 
 /// Whether a fault could have lost the work of a write or a job, and the suite got no error for it.

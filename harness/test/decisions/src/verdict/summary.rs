@@ -109,7 +109,7 @@ impl SuiteHistory {
     pub(super) fn failures_not_counted(&self) -> Vec<String> {
         let mut phrases = Vec::new();
         for (number, result) in &self.call_results {
-            if let CallResult::NotJudged { why, is_open } = result
+            if let CallResult::NotJudged { why, is_open, .. } = result
                 && let Some(trial) = self.repetition(*number)
                 && let Some(faults) = trial.fault_words()
             {

@@ -25,6 +25,7 @@ fn repetition(purpose: Purpose, exit_code: i32, inconclusive: Option<Inconclusiv
         met: Some(1),
         difference: None,
         unusual: None,
+        rejection: None,
         reconnection: None,
         on_error: None,
         waited_ms: None,

@@ -257,7 +257,7 @@ impl TracedConnection {
         // HTTP promises that a read has no effect, which is better evidence than the form of a query.
         let serves_reads =
             is_awaited && open_requests.iter().all(|open| is_read_method(&requests[*open].method));
-        if label.is_write_presumed && serves_reads {
+        if (label.is_write_presumed && serves_reads) || (label.is_blocking_pop && !is_awaited) {
             label.access = label.access.min(Access::Read);
         }
         let is_routine = self.routine_shapes.contains(&label.shape);

@@ -1,5 +1,8 @@
 //! Labels the commands of Redis by name and the prefix of their key: `SET lock:*`. Source: the RESP specification.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use ordeal_os::secrets::mask;
 use ordeal_test_decisions::{Access, CallAnswer, Label};
 
@@ -9,16 +12,10 @@ use super::parser::{Input, Parser, Transaction, WrongProtocol, is_word};
 const ARGUMENT_BYTES_MAX: usize = 128;
 /// The longest line with a length.
 const LINE_BYTES_MAX: usize = 16;
-/// Commands that only prepare or check a connection.
-const HOUSEKEEPING: &str = "AUTH CLIENT CLUSTER COMMAND CONFIG ECHO HELLO INFO PING PSUBSCRIBE PUNSUBSCRIBE QUIT READONLY \
-                            SCRIPT SELECT SUBSCRIBE UNSUBSCRIBE UNWATCH WATCH";
-/// How the names of reads end. Those that wait for a job are among them: what matters is their answer.
-const READS: &str = "BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZPOPMAX BZPOPMIN CARD COUNT EXISTS GET GETALL INDEX KEYS LEN \
-                     MEMBER MEMBERS RANGE SCAN TIME TTL TYPE VALS XPENDING XREAD XREADGROUP ZRANGEBYSCORE ZRANK ZSCORE _RO";
-/// The commands that are recognised in their inline form. Other protocols consist of lines too.
-const INLINE: &str = "APPEND AUTH BLPOP BRPOP DECR DECRBY DEL DISCARD EXEC EXISTS EXPIRE GET GETDEL HDEL HGET HGETALL HINCRBY \
-                      HSET INCR INCRBY LLEN LPOP LPUSH LRANGE MGET MSET MULTI PING PUBLISH RPOP RPUSH SADD SELECT SET SETEX \
-                      SETNX SISMEMBER SMEMBERS SREM TTL WATCH ZADD ZRANGE ZREM";
+/// What each command does to the data, by `COMMAND` of Redis 7.0 and Valkey 9.1. `tests/redis.rs` compares it with those.
+pub(super) static COMMANDS: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
+    include_str!("redis/commands.txt").lines().filter_map(|line| line.split_once(' ')).collect()
+});
 /// The answers that carry no data: null, an empty array and zero.
 const EMPTY_ANSWERS: [&[u8]; 5] = [b"$-1\r\n", b"*-1\r\n", b"*0\r\n", b"_\r\n", b":0\r\n"];
 
@@ -120,11 +117,7 @@ fn inline_words(bytes: &[u8]) -> Option<(usize, Vec<String>)> {
 
 fn is_inline_command(words: &[String]) -> bool {
     let is_http = words.get(2).is_some_and(|word| word.starts_with("HTTP/"));
-    !is_http && words.first().is_some_and(|name| is_listed(INLINE, name))
-}
-
-fn is_listed(names: &str, name: &str) -> bool {
-    names.split(' ').any(|known| known == name)
+    !is_http && words.first().is_some_and(|name| COMMANDS.contains_key(name.as_str()))
 }
 
 /// Returns the label of a command, unless it uses no data. Its words must be masked.
@@ -140,25 +133,31 @@ fn execute(words: &[String], transaction: &mut Transaction) -> Option<Label> {
             None
         }
         "EXEC" => transaction.commit(&name),
-        _ if is_listed(HOUSEKEEPING, &name) => None,
         _ => {
-            let label = label(&name, words.get(1).map_or("", String::as_str));
+            let label = label(&name, words.get(1).map_or("", String::as_str))?;
             let object = label.text.clone();
             Some(transaction.include(label, &object))
         }
     }
 }
 
-fn label(name: &str, key: &str) -> Label {
-    let is_read = name != "SETRANGE" && READS.split(' ').any(|ending| name.ends_with(ending));
-    let access = if is_read { Access::Read } else { Access::Write };
+fn label(name: &str, key: &str) -> Option<Label> {
+    let kind = COMMANDS.get(name).copied();
+    let access = match kind {
+        Some("read") => Access::Read,
+        Some("write" | "pop") => Access::Write,
+        Some(_) => return None,
+        // The command of a module may do anything.
+        None => Access::Unknown,
+    };
     let text = match key.split_once(':') {
         Some((prefix, _)) if is_word(prefix) => format!("{name} {prefix}:*"),
         _ => name.to_owned(),
     };
     // A script, or a key without an id, is the same each time, and may be one that is polled.
     let is_constant = matches!(name, "EVAL" | "EVALSHA") || key.split(':').all(is_word);
-    Label::new(text, access, is_constant.then_some(key))
+    let label = Label::new(text, access, is_constant.then_some(key));
+    Some(Label { is_write_presumed: kind.is_none(), is_blocking_pop: kind == Some("pop"), ..label })
 }
 
 fn read_answer(bytes: &[u8]) -> CallAnswer {

@@ -97,6 +97,13 @@ fn statement(all_tokens: &[&str]) -> Option<Statement> {
         "truncate" | "notify" | "call" | "copy" | "execute" => write(verb, name(&tokens[1..])),
         "create" | "alter" | "drop" | "do" | "refresh" => write(verb, ""),
         "select" | "with" => select(tokens, possible_writer(all_tokens)),
+        // The name of a cursor often has a counter, so neither the label nor the shape has it.
+        "declare" => {
+            let query = &tokens[tokens.iter().position(|token| *token == "for")?..];
+            let table = outermost_from(query).map_or("", |from| name(&query[from + 1..]));
+            Some(Statement::query(verb, table, Access::Read, query))
+        }
+        "fetch" | "move" => Some(Statement::query(verb, "", Access::Read, ())),
         _ => None,
     }
 }

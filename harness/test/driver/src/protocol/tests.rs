@@ -1,4 +1,5 @@
 mod postgres;
+mod redis;
 mod secrets;
 
 use ordeal_core::Rng;

@@ -251,7 +251,7 @@ fn notes(stacks: &[(&StackRecord, StackRole)]) -> BTreeSet<String> {
 fn rules(stacks: &[(&StackRecord, StackRole)]) -> Vec<RuleResult> {
     let mut tally = RuleTally::default();
     for run in stacks.iter().filter_map(|(record, _)| KeptRun::read(&record.dir)) {
-        tally.add(run.results());
+        tally.merge(run.tally());
     }
     tally.results("stack")
 }

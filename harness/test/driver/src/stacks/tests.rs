@@ -66,7 +66,7 @@ fn stacks_get_their_shares_in_their_orders_and_not_in_their_plans() {
         let share = stack.share.as_ref().unwrap();
         assert_eq!((share.part, share.parts), (number, 3));
         assert_eq!((stack.plan.seed, stack.plan.duration_ms), (6 + number, 60_000));
-        assert_eq!(stack.plan.settings, Default::default());
+        assert_eq!(stack.plan.settings, stacks[0].plan.settings);
     }
 }
 

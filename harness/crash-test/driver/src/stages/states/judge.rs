@@ -11,6 +11,7 @@ use ordeal_engine::error::Result;
 use ordeal_runner::names_full_disk;
 
 use super::StateTrials;
+use crate::protocol::order::TrialOrder;
 use crate::protocol::reply::Reply;
 use crate::results::journal::JournalEntry;
 use crate::results::keep::{self, StateEvidence, TrialFolder};
@@ -43,8 +44,8 @@ impl StateTrials<'_, '_> {
 
         let symptom = reply.result.symptom();
         let timeouts = &mut self.context.timeouts;
-        timeouts.add_catch_up(reply.catch_up, symptom.as_deref());
-        if timeouts.needs_whole_wait(reply.catch_up, symptom.as_deref()) {
+        timeouts.add_catch_up(reply.catch_up, symptom.as_ref());
+        if timeouts.needs_whole_wait(reply.catch_up, symptom.as_ref()) {
             self.log_if_listed(&attempt);
             self.waiting.push_front(StateAttempt { needs_whole_wait: true, ..attempt });
             return Ok(());
@@ -72,16 +73,28 @@ impl StateTrials<'_, '_> {
         let result = state_result(&reply.result);
         if matches!(result, StateResult::Failed(_)) {
             self.log_if_listed(&attempt);
+            if reply.observed.has_started_twice {
+                self.queue_second_start();
+            }
         }
         let timeout = attempt.timeout(&self.context.timeouts, MachineSharing::Alone);
         let tear = attempt.state.crash.loss.tear();
-        let order = self.context.last_try_order(attempt.state.acknowledged, tear, timeout);
+        let order = TrialOrder {
+            starts_twice: Some(reply.observed.has_started_twice),
+            ..self.context.last_try_order(attempt.state.acknowledged, tear, timeout)
+        };
         let StateAttempt { state, purpose, .. } = attempt;
         let evidence = StateEvidence::of(&reply.result, TrialFolder { out, files: &state.files, order });
         match purpose {
             Purpose::Control => match evidence {
                 Some(evidence) => self.fail_control(&state, evidence),
                 None => Ok(()),
+            },
+            Purpose::SecondStart => match (evidence, result) {
+                (Some(evidence), StateResult::Failed(_)) if reply.observed.has_started_twice => {
+                    self.fail_second_start(evidence)
+                }
+                _ => Ok(()),
             },
             Purpose::Explore { .. } | Purpose::Trace => {
                 if let Some(class) = reply.recovery {
@@ -94,7 +107,7 @@ impl StateTrials<'_, '_> {
                     )?;
                 }
                 if result == StateResult::Passed {
-                    self.context.campaign.results.held.add(reply.observed.held);
+                    self.context.campaign.results.held.merge(reply.observed.held);
                 }
                 self.count_state(&state, result, evidence)
             }
@@ -102,6 +115,22 @@ impl StateTrials<'_, '_> {
             // It is no result of its state.
             Purpose::Lone(_) => Ok(()),
         }
+    }
+
+    /// Only states with a torn write start twice, so the first that fails then needs a control without one.
+    fn queue_second_start(&mut self) {
+        if !std::mem::replace(&mut self.has_queued_second_start, true) {
+            let state = self.explorer.state(self.context.kill_after_load());
+            self.waiting.push_front(StateAttempt::new(state, Purpose::SecondStart, MachineSharing::Alone));
+        }
+    }
+
+    /// This state has passed a single start. It replaces the torn one as the example of its symptom.
+    fn fail_second_start(&mut self, evidence: StateEvidence<'_>) -> Result<()> {
+        let results = &mut self.context.campaign.results;
+        results.unexplained.retain(|example| example.symptom != evidence.symptom);
+        results.second_start_failure = Some(evidence.symptom.clone());
+        keep::add_unexplained(self.context.campaign, TrialStatus::Failed, evidence)
     }
 
     /// Makes a failure undecided if a sync that Ordeal has not seen may have stored what the crash loses.
@@ -183,7 +212,7 @@ pub(in crate::stages) fn state_result(result: &TrialResult) -> StateResult {
         (_, None) => StateResult::Passed,
         (TrialResult::Undecided { .. }, _) => StateResult::Undecided,
         // A quota of this machine can cause that, although the disk has room.
-        (_, Some(symptom)) if names_full_disk(std::slice::from_ref(&symptom)) => StateResult::Undecided,
+        (_, Some(symptom)) if names_full_disk(&[symptom.to_string()]) => StateResult::Undecided,
         (_, Some(symptom)) => StateResult::Failed(symptom),
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn execute(
         std::fs::write(run.dir.plan(), config.plan.to_json()).at(trial.dir)?;
     }
     let earlier_starts = EARLIER_STARTS * if trial.order.records_recovery() { 2 } else { 1 };
-    let starts_twice = trial.order.tear.is_some()
+    let starts_twice = trial.order.starts_twice.unwrap_or(trial.order.tear.is_some())
         && stage == Stage::Serving
         && config.workload.properties(&config.plan).only_stores;
     let options = RecoveryOptions {
@@ -79,8 +79,9 @@ pub(super) fn execute(
     })?;
 
     let hint = verdict::hint(stage, times.has_started_twice);
-    let finished =
+    let mut finished =
         verdict::of_recovery(run, resolved.workload.clone(), &end, hint, has_data, &options.inherited)?;
+    finished.observed.has_started_twice = times.has_started_twice;
     run.drop_data();
     runtime.shutdown_background();
     let recovery_calls = match disks {

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use ordeal_campaign::{Symptom, general_line};
 use ordeal_core::{Anomaly, Judgement, Workload};
-use ordeal_crash_test_decisions::TrialResult;
+use ordeal_crash_test_decisions::{TrialResult, TrialSymptom};
+use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::Result;
 use ordeal_engine::files::outcome::fatal_line;
 use ordeal_engine::run::judge;
 use ordeal_engine::run::recording::Recording;
 use ordeal_judge::{RunJudged, has_excused_exit, timeless_violation};
-use ordeal_report::rule_results_of;
 use ordeal_runner::Stage;
 
 use super::recover::RecoveryEnd;
@@ -42,7 +42,7 @@ pub(super) fn of_recovery(
         judge::save(&run.dir, &judged, run.events);
     }
     let mut finished = Reply::of(result);
-    finished.observed.held = rule_results_of(&judged.judgement);
+    finished.observed.held = RuleTally::of(&judged.judgement);
     Ok(finished)
 }
 
@@ -51,9 +51,7 @@ fn without_inherited(judgement: &Judgement, inherited: &[Symptom]) -> Judgement 
     let mut findings = judgement.findings.clone();
     findings.retain_mut(|finding| {
         let had_none = finding.anomalies.is_empty();
-        finding
-            .anomalies
-            .retain(|anomaly| inherited.iter().all(|known| known.to_stored() != symptom(anomaly)));
+        finding.anomalies.retain(|anomaly| !inherited.contains(&symptom(anomaly).to_symptom()));
         had_none || !finding.anomalies.is_empty()
     });
     Judgement::of(findings)
@@ -118,8 +116,8 @@ fn result_of(end: &RecoveryEnd, hint: &str, has_data: bool, judgement: &Judgemen
     }
 }
 
-fn symptom(anomaly: &Anomaly) -> String {
-    Symptom { anomaly: anomaly.name.clone(), fatal_line: fatal_line(anomaly) }.to_stored()
+fn symptom(anomaly: &Anomaly) -> TrialSymptom {
+    TrialSymptom::Other(Symptom { anomaly: anomaly.name.clone(), fatal_line: fatal_line(anomaly) })
 }
 
 /// The fatal line once more, unless the log ends with it: a long stack trace can follow it.

@@ -61,6 +61,87 @@ fn a_write_is_half_applied_only_if_neither_nothing_nor_everything_has_happened()
     }
 }
 
+/// Why the rule about wrong answers is not held; `None` if it is, or is broken.
+fn doubt_about_answers(tested: &TestRun) -> Option<String> {
+    let rules = ordeal_core::rules::rule_results(&tested.finding, Some(&crate::verdict::RULES));
+    rules.iter().find(|it| it.rule.ends_with("no wrong answers")).unwrap().reason().cloned()
+}
+
+/// The sum if a write that got an error has been applied wholly.
+fn sum_if_applied(script: &Script) -> (&'static str, &'static str) {
+    (if script.on_error == OnError::UsualAnswer { "5" } else { "7" }, "")
+}
+
+#[test]
+fn a_write_that_is_rejected_and_takes_effect_is_a_wrong_answer() {
+    for error in ["402,=broke", "409,=broke"] {
+        let found = tried(&format!("refused error:{error}"), sum_if_applied);
+        assert!(matches!(
+            found.results[..],
+            [Examination::FalseRefusal { .. }, Examination::SameCause { .. }]
+        ));
+        let [anomaly] = &found.finding.anomalies[..] else { panic!("{:?}", found.finding) };
+        assert_eq!((found.verdict, &*anomaly.name), (Verdict::Invalid, "wrong-answer"));
+        assert!(
+            anomaly
+                .message
+                .to_string()
+                .contains("`broke` if `api → db: SET b` fails, although it takes effect")
+        );
+    }
+}
+
+#[test]
+fn an_error_that_leaves_the_outcome_open_may_take_effect() {
+    for error in ["503", "429", "408", "402,named", "200,=error"] {
+        let tested = tried(&format!("refused error:{error}"), sum_if_applied);
+        assert_eq!((tested.verdict, doubt_about_answers(&tested)), (Verdict::Valid, None), "{error}");
+    }
+}
+
+#[test]
+fn a_rejected_write_may_be_undone_at_once_or_later() {
+    for after_ms in [None, Some(1_000), Some(15_000)] {
+        let tested = tried("refused error:402", |script| {
+            let is_undone = after_ms.is_none_or(|ms| waits(script, ms));
+            (if is_undone == (script.on_error == OnError::Resend) { "5" } else { "7" }, "")
+        });
+        assert_eq!((tested.verdict, doubt_about_answers(&tested)), (Verdict::Valid, None), "{after_ms:?}");
+    }
+}
+
+#[test]
+fn a_rejection_after_all_writes_keeps_the_rule_from_being_held_if_the_tests_pass_either_way() {
+    for (flags, is_held) in [("refused error:402", false), ("refused error:402 partial", true)] {
+        let mut trials = 0;
+        let tested = run(failing_twice("SET b"), |script, _| {
+            trials += usize::from(script.purpose == Purpose::Faults);
+            let flags = if trials == 1 && !script.faults.is_empty() { flags } else { "" };
+            (0, WITHOUT_FAULTS.replace("=ok", &format!("=ok {flags}")))
+        });
+        let doubt = doubt_about_answers(&tested);
+        assert_eq!((tested.verdict, doubt.is_none()), (Verdict::Valid, is_held));
+        assert!(doubt.is_none_or(|why| why.contains("`POST /pay` was rejected")));
+    }
+}
+
+#[test]
+fn a_wrong_answer_that_does_not_recur_keeps_the_rule_from_being_held() {
+    let mut count = 0;
+    let at_call = tried("prompt", |_| {
+        count += 1;
+        (if count == 1 { "7" } else { "5" }, "")
+    });
+    let mut has_failed = false;
+    let of_service = run(Vec::new(), |script, _| {
+        if restarts_the_store(script) && !std::mem::replace(&mut has_failed, true) { WRONG } else { PASSES }
+    });
+    for tested in [at_call, of_service] {
+        assert_eq!(tested.verdict, Verdict::Valid);
+        assert!(doubt_about_answers(&tested).unwrap().contains("cannot tell"));
+    }
+}
+
 #[test]
 fn a_missing_effect_is_undecided_without_a_promise_and_a_double_one_is_wrong() {
     let lost = tried("", |_| ("7", ""));

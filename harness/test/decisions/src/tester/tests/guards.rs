@@ -40,7 +40,7 @@ fn result(with_fault: impl FnMut(&Script) -> (i32, String)) -> CallResult {
 
 #[track_caller]
 fn assert_not_judged(result: &CallResult, words: &str, expected_open: bool) {
-    let CallResult::NotJudged { why, is_open } = result else { panic!("{result:?}") };
+    let CallResult::NotJudged { why, is_open, .. } = result else { panic!("{result:?}") };
     assert!(why.contains(words) && *is_open == expected_open, "{result:?}");
 }
 

@@ -22,7 +22,7 @@ fn result(is_fresh: bool, flags: impl Fn(&Script) -> &'static str) -> CallResult
 
 #[test]
 fn a_failure_that_the_substituted_answer_alone_causes_is_only_listed() {
-    let CallResult::NotJudged { why, is_open } = result(false, |_| "refused") else { panic!() };
+    let CallResult::NotJudged { why, is_open, .. } = result(false, |_| "refused") else { panic!() };
     assert!(why.contains("also fail without the fault") && !is_open, "{why}");
 }
 
@@ -41,7 +41,7 @@ fn if_the_tests_need_a_fresh_id_the_calls_can_clear_the_stack_but_not_convict_it
         });
         match found {
             CallResult::Passed => assert!(is_cleared, "{at_once}, then {after_wait}"),
-            CallResult::NotJudged { why, is_open: true } if why.contains("need a value") => {
+            CallResult::NotJudged { why, is_open: true, .. } if why.contains("need a value") => {
                 assert!(!is_cleared, "{at_once}, then {after_wait}");
             }
             other => panic!("{at_once}, then {after_wait}: {other:?}"),

@@ -54,6 +54,7 @@ impl ProxiedRequest<'_> {
         }
         hold_suite(&state).await;
         if is_affected && is_error && self.exchange.can_be_sent() {
+            state.observations().aftermath.first_error.get_or_insert(request);
             self.handle_write_error(first).await
         } else {
             self.retry_after(first).await

@@ -87,6 +87,15 @@ fn a_selected_function_that_is_given_values_may_write() {
 }
 
 #[test]
+fn a_cursor_is_read_by_calls_that_do_not_have_its_name() {
+    let declaration =
+        r#"DECLARE "curs_7" NO SCROLL CURSOR WITH HOLD FOR SELECT id FROM shop.orders FOR UPDATE"#;
+    assert_eq!(call(declaration), "DECLARE orders: Read");
+    assert_eq!(call(r#"FETCH FORWARD 100 FROM "curs_7""#), "FETCH: Read");
+    assert_eq!(call(r#"CLOSE "curs_7""#), "");
+}
+
+#[test]
 fn both_phases_of_a_commit_are_calls() {
     assert_eq!(call("BEGIN; DELETE FROM a; PREPARE TRANSACTION 'x'"), "PREPARE a: Write");
     assert_eq!(call("COMMIT PREPARED 'x'"), "COMMIT PREPARED: Write");
