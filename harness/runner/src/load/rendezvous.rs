@@ -13,7 +13,7 @@ use ordeal_os::mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
-/// A worker waits for the other one for this many latencies, within these bounds.
+/// A worker waits for the other one for this many latencies, within these bounds. A slow system raises the upper one.
 const WAIT_LATENCIES: u32 = 4;
 const WAIT_MIN: Duration = Duration::from_millis(20);
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -83,8 +83,15 @@ impl Rendezvous {
         Arc::strong_count(&self.drawing) > 1
     }
 
-    /// Returns as soon as another worker begins the second write; `None` if none is free in time.
-    pub(super) async fn invite(&self, ask: Ask, race: &Race, latency: Duration) -> Option<Rival> {
+    /// Returns as soon as another worker begins the second write; `None` if none is free in time. `latency`: that
+    /// of the worker's last write. `usual`: that of the system without load.
+    pub(super) async fn invite(
+        &self,
+        ask: Ask,
+        race: &Race,
+        latency: Duration,
+        usual: Duration,
+    ) -> Option<Rival> {
         let is_drawn = race.second.is_none();
         let mut places = self.rivals(ask);
         let is_wanted = |place: &usize| (*place == ask.node) == race.same_node;
@@ -98,15 +105,16 @@ impl Rendezvous {
         let _drawing = is_drawn.then(|| Arc::clone(&self.drawing));
         let (accepted, acceptance) = oneshot::channel();
         let (running, ended) = oneshot::channel();
+        let wait_max = WAIT_MAX.max(usual * WAIT_LATENCIES);
         let delay = match race.offset {
-            RaceOffset::Share(share) => latency.min(WAIT_MAX).mul_f64(share),
+            RaceOffset::Share(share) => latency.min(wait_max).mul_f64(share),
             RaceOffset::Time(time) => time,
         };
         let invitation =
             Invitation { write: race.second.clone(), delay, accepted: Some(accepted), _running: running };
         mutex::lock(&self.invitations).push((places, invitation));
         self.posted.notify_waiters();
-        let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, WAIT_MAX);
+        let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, wait_max);
         timeout(wait, acceptance).await.ok()?.ok()?;
         Some(Rival { ended, wait })
     }
@@ -156,7 +164,7 @@ mod tests {
             let rendezvous = Rendezvous::default();
             (0..4).for_each(|thread| rendezvous.add_writer(ask(thread)));
             let race = race(same_node);
-            let (rival, write) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY), async {
+            let (rival, write) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY, LATENCY), async {
                 let mut invitation = rendezvous.try_take(place)?;
                 invitation.accept().then_some(invitation)
             });
@@ -171,7 +179,7 @@ mod tests {
         let rendezvous = Rendezvous::default();
         (0..2).for_each(|thread| rendezvous.add_writer(ask(thread)));
         let race = Race { second: None, ..race(true) };
-        let (rival, _invitation) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY), async {
+        let (rival, _invitation) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY, LATENCY), async {
             let mut invitation = rendezvous.try_take(1).unwrap();
             assert!(rendezvous.awaits_drawn_write() && invitation.accept());
             invitation

@@ -266,7 +266,9 @@ impl<'a> Worker<'a> {
     }
 
     async fn send_first(&mut self, race: Race) -> Result<(), RunError> {
-        let rival = self.source.rendezvous.invite(self.ask(), &race, self.latency.unwrap_or_default()).await;
+        let usual = Duration::from_millis(self.clients.adaptation().latency_ms);
+        let rival =
+            self.source.rendezvous.invite(self.ask(), &race, self.latency.unwrap_or_default(), usual).await;
         self.send(&race.first).await?;
         if let Some(rival) = rival {
             rival.finish().await;
