@@ -253,8 +253,9 @@ impl<'c> AvailabilityLog<'c> {
         let finding = self.judge(&measured, &outages, slices.width_ns(), &faults, &baseline);
         let finding = match self.limit_ms {
             None => finding,
-            Some(limit_ms) if length(load) <= limit_ms.saturating_mul(1_000_000) => finding
-                .unjudged_promise(&SHORT, "the load was shorter than `--max-outage`; a longer run tests it"),
+            Some(limit_ms) if length(load) <= limit_ms.saturating_mul(1_000_000) => {
+                finding.not_tested(&SHORT, "the load was shorter than the limit; a longer run tests it")
+            }
             Some(_) => finding.tested(&SHORT, self.operations.len()),
         };
         finding

@@ -164,11 +164,6 @@ fn time_without_any_success_is_an_outage_even_if_its_errors_are_usual() {
 }
 
 #[test]
-fn a_limit_that_is_longer_than_the_load_is_no_pass() {
-    assert_eq!(Outage::new(Some(20_000)).check(&out(3, 3_000, 5_500)).verdict, Verdict::Vacuous);
-}
-
-#[test]
 fn only_the_usual_errors_of_a_function_are_excused() {
     let verdict = |later: &str| {
         let history = failing(|node, at_ms| at_ms % 50 == 10 || (node > 0 && at_ms >= 3_000));

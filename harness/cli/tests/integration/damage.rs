@@ -40,7 +40,8 @@ fn a_system_that_survives_damage_may_refuse_files_but_not_stumble_over_them() {
         let run = format!("run --target . --load '{load}' --faults '{fault}(n3) at 100ms for 500ms' {more}");
         let printed = dir.call(&run).says(&format!("{fault} 1 (1 proved)"));
         assert!(!printed.both().contains("other settings"), "{printed}");
-        let found = (printed.code == Some(1), printed.both().contains("n3 panicked"));
-        assert_eq!(found, (is_violation, is_violation), "{printed}");
+        let found = (printed.code == Some(1), printed.both().contains("Note: n3 panicked"));
+        assert!(printed.both().contains("n3 panicked"), "{printed}");
+        assert_eq!(found, (is_violation, !is_violation), "{printed}");
     }
 }
