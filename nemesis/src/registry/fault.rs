@@ -193,7 +193,7 @@ impl Nemesis for Fault {
             }
             if let Some(chosen) = &step.marks.among
                 && step.marks.is_aimed_by_run()
-                && self.fault.subject(&step.args)? != Some(Selection::Primary)
+                && !matches!(Selection::of(&step.args), Ok(Selection::Primary))
             {
                 self.fault.relist(&mut step.args, chosen);
             }

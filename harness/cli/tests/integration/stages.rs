@@ -43,7 +43,7 @@ fn only_the_selected_stages_run_and_the_others_are_not_tested() {
         .call("run iot --nodes 3 --rate 50 --stages failover --out run")
         .exits(0)
         .says("stages: failover\n")
-        .says("the stages burst, availability, random, power-loss, double-failover, split, ")
+        .says("the stages burst, availability, random, power-loss, double-failover, split,")
         .says("broken-connections (leave out `--stages`)");
 }
 
@@ -69,7 +69,7 @@ fn raft_without_primary(arguments: &str) -> Folder {
 #[ignore = "long"]
 fn a_leader_that_nobody_names_is_found_and_cut_off() {
     raft_without_primary(r#""--bug", "read-without-read-index""#)
-        .call("run --target . --stages failover,split --stop-at-violation")
+        .call("run --target . --stages failover,split")
         .exits(1)
         .says("stale-answer");
     raft_without_primary("")

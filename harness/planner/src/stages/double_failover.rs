@@ -38,8 +38,9 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         let links = Vec::from_iter(quorums.iter().flat_map(|group| links_within(group)));
         let successor = if possible.is_empty() { Primary } else { Nodes(&replicas) };
         let at_ms = script.end_ms();
-        script.add(&["partition"], &[Links(&links)], at_ms, DEPOSED_MS + ELECTION_MS);
         script.add(&["kill"], &[successor], at_ms, DEPOSED_MS);
+        // A successor that is cut off first may resign before it is found.
+        script.add(&["partition"], &[Links(&links)], at_ms + DEPOSED_MS / 2, DEPOSED_MS / 2 + ELECTION_MS);
         for step in &mut script.steps[1..] {
             step.marks.after_deposing = Some(true);
         }

@@ -42,5 +42,8 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
             duration_ms += AWAY_MS + REST_MS;
         }
     }
+    if !facts.can_fail_over() {
+        script.mark_as_extra();
+    }
     script.finish(duration_ms)
 }

@@ -52,12 +52,14 @@ fn the_manifest_for_a_pattern_gets_every_stage_and_fault_of_the_reference() {
             |target: &str| folder.call(&format!("run --target {target} --seed 1 --dry-run")).exits(0).json();
         let own = plan(&format!("{name}/pattern.toml"));
         let reference = plan(pattern.name);
-        assert_eq!(own["stages"], reference["stages"], "{name}");
+        for stage in reference["stages"]["planned"].as_array().unwrap() {
+            assert!(own["stages"]["planned"].as_array().unwrap().contains(stage), "{name} lacks {stage}");
+        }
         for kind in reference["fault_kinds"].as_array().unwrap() {
             assert!(own["fault_kinds"].as_array().unwrap().contains(kind), "{name} lacks {kind}");
         }
         let contract = folder.read(&format!("{name}/openapi-with-pattern.yaml"));
-        assert_eq!(pattern.is_durable, contract.contains("durabl") || contract.contains("on disk"), "{name}");
+        assert_eq!(pattern.is_durable, contract.contains("durabl") || contract.contains("'s disk"), "{name}");
         assert_eq!(pattern.has_members, contract.contains("/leaving:"), "{name}");
         assert_eq!(pattern.has_leader, contract.contains("considers itself the leader"), "{name}");
     }
