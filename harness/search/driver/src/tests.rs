@@ -8,7 +8,7 @@ use ordeal_campaign::{Order, Shard};
 use ordeal_engine::campaign::merge::merge;
 use ordeal_engine::{Events, Exit};
 
-use self::fixture::{Behaviour, Fixture, LOST_WRITE, RECOVERS, RUN_TIME, UNUSABLE_NODE, text};
+use self::fixture::{Behaviour, Fixture, LOST_WRITE, RECOVERS, RUN_TIME, SimulatedRun, UNUSABLE_NODE, text};
 use crate::SearchResults;
 
 #[test]
@@ -74,13 +74,10 @@ fn a_run_that_has_not_recovered_is_repeated_and_prevents_a_pass_if_that_recurs()
         });
         let searched = fixture.search().unwrap();
         let runs = fixture.runs();
-        let repetitions = runs[2..].iter().filter(|run| {
-            runs[..runs.len() - 1].iter().any(|first| {
-                first.plan.seed < run.plan.seed
-                    && run.plan == ordeal_core::Plan { seed: run.plan.seed, ..first.plan.clone() }
-            })
-        });
-        assert_eq!(repetitions.count(), if hanging.contains(&3) { 1 } else { 2 }, "{hanging:?}");
+        let is_repetition =
+            |run: &&SimulatedRun| ordeal_core::Plan { seed: 2, ..run.plan.clone() } == runs[1].plan;
+        let repetitions = runs[2..].iter().filter(is_repetition).count();
+        assert_eq!(repetitions, if hanging.contains(&3) { 1 } else { 2 }, "{hanging:?}");
         assert!(runs.iter().all(|run| run.order.is_none()));
 
         let text = text(&searched);

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordeal_campaign::Order;
+use ordeal_core::rules::{RuleOutcome, RuleResult};
 use ordeal_core::{Anomaly, Finding, Judgement, Plan, Remark, Verdict};
 use ordeal_engine::error::{Error, Result};
 use ordeal_engine::pool::simulation::{SimulatedBackend, SimulatedJob, Simulation};
@@ -20,8 +21,7 @@ use crate::{SearchRequest, Searched, search};
 const RESULTS_FILE: &str = "search.json";
 pub(super) const RUN_TIME: Duration = Duration::from_secs(10);
 pub(super) const LOST_WRITE: &str = "lost-write";
-/// A simulated run stores no rules, so each finding is one.
-pub(super) const RECOVERS: &str = "The check `recovery` passes";
+pub(super) const RECOVERS: &str = "After healing, every node serves requests again";
 pub(super) const UNUSABLE_NODE: &str = "unusable-node";
 
 #[derive(Clone, Copy)]
@@ -84,6 +84,8 @@ impl SimulatedBackend for SimulatedSystem {
             Behaviour::Hangs => {
                 let mut finding = undecided(RECOVERY).with_remarks(Remark::ExcusedRule, [RECOVERS]);
                 finding.run.is_unrecovered = true;
+                let outcome = RuleOutcome::NotTested { reason: "n1 was not ready".to_owned() };
+                finding.rule_results = Some(vec![RuleResult { rule: RECOVERS.to_owned(), outcome }]);
                 vec![finding]
             }
             Behaviour::MissesDeadline if run.plan.speed() == 1 => vec![violation("model", "late")],
