@@ -111,7 +111,6 @@ impl Entry {
                 Ok(Box::new(ReferenceTarget {
                     name,
                     workload: [self.default_workload],
-                    bugs: self.bugs,
                     supports_joining: self.joining.is_some(),
                     has_versions: self.version_option() == Some(VERSION),
                     requests: Default::default(),

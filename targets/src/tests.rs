@@ -47,7 +47,6 @@ fn registry_entries_are_consistent() {
             continue; // not installed here
         };
         assert_eq!(target.name(), entry.name);
-        assert_eq!(target.bugs(), entry.bugs);
         assert!(target.workloads().contains(&entry.default_workload));
         let node = &cluster(1).nodes[0];
         for workload in target.workloads() {

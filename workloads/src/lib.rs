@@ -5,15 +5,11 @@
 //! contract, and the list of checkers. [`WORKLOADS`] is the registry that the help texts, `ordeal list` and the tests
 //! use. A manifest can declare [`custom`] operations instead, with a [`model`] as a program.
 
-/// The methods of a workload that name and describe it, from the constants of its module.
+/// The methods of a workload that name it and give its probes, from the constants of its module.
 macro_rules! named_by_constants {
     () => {
         fn name(&self) -> &'static str {
             NAME
-        }
-
-        fn about(&self) -> &'static str {
-            ABOUT
         }
 
         fn probes(&self, plan: &ordeal_core::Plan) -> Option<Box<dyn ordeal_core::Probes>> {

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::rules::CheckerRules;
 use ordeal_core::{
-    Checker, Event, FaultCounts, FaultReport, Finding, HarnessEvent, InjectionId, Intake, Operation, Reach,
-    RunEvent, Verdict, finding_names,
+    Checker, Event, FaultCounts, FaultFields, FaultReport, Finding, HarnessEvent, InjectionId, Intake,
+    Operation, Reach, RunEvent, Verdict, finding_names,
 };
 use serde_json::Value;
 
@@ -102,7 +102,7 @@ impl Tally {
             self.skipped = (self.skipped.0 + 1, why(report, index));
             return;
         }
-        if let Some(other) = report.seen["interrupted_by"].as_str() {
+        if let Some(other) = FaultFields(&report.seen).interrupted_by() {
             self.interrupted = (self.interrupted.0 + 1, other.to_owned());
         }
         match report.proved {
@@ -135,24 +135,13 @@ impl Tally {
 
 /// What the probe observed, or what went wrong.
 fn why(report: &FaultReport, index: u64) -> String {
-    match (report.error.as_deref().or_else(|| reason_in(&report.seen)), &report.seen) {
+    match (report.error.as_deref().or_else(|| FaultFields(&report.seen).reason()), &report.seen) {
         (Some(error), _) => first_and_last_line(error),
         (None, Value::Null) => "no reason given".to_owned(),
         (None, Value::String(seen)) => seen.clone(),
         (None, _) => {
             format!("its probe did not confirm it; event {index} of the history has the measurements")
         }
-    }
-}
-
-/// The first reason in words in a probe's observations, which may be those of several nodes.
-fn reason_in(seen: &Value) -> Option<&str> {
-    match seen {
-        Value::Object(fields) => {
-            seen["error"].as_str().or(seen["why"].as_str()).or_else(|| fields.values().find_map(reason_in))
-        }
-        Value::Array(parts) => parts.iter().find_map(reason_in),
-        _ => None,
     }
 }
 
@@ -205,7 +194,7 @@ impl InjectionTallies<'_> {
     fn tally(&mut self, report: &FaultReport, event: &Event) -> &mut Tally {
         let fault = &report.fault;
         let begun = self.actions.get(&(fault.clone(), InjectionId::of(event)));
-        let Some(action) = report.args["action"].as_str().or(begun.map(String::as_str)) else {
+        let Some(action) = FaultFields(&report.args).action().or(begun.map(String::as_str)) else {
             return self.tallies.entry(fault.clone()).or_default();
         };
         let planned = self.planned;
@@ -226,7 +215,7 @@ impl Intake for InjectionTallies<'_> {
     fn mark(&mut self, event: &Event) {
         match HarnessEvent::of(event) {
             Some(HarnessEvent::Inject { fault, args }) => {
-                if let Some(action) = args["action"].as_str() {
+                if let Some(action) = FaultFields(&args).action() {
                     self.actions.insert((fault, InjectionId::of(event)), action.to_owned());
                 }
             }

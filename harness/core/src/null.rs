@@ -50,10 +50,6 @@ impl Workload for NullWorkload {
         "null"
     }
 
-    fn about(&self) -> &'static str {
-        "no operations"
-    }
-
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(NullGenerator)
     }

@@ -49,11 +49,6 @@ pub trait Target: Send + Sync {
     /// The names of the supported workloads; the first is the default.
     fn workloads(&self) -> &[&'static str];
 
-    /// The planted bugs that it can be started with.
-    fn bugs(&self) -> &[Bug] {
-        &[]
-    }
-
     /// The roles of its nodes.
     fn topology(&self) -> Topology {
         Topology::default()

@@ -157,7 +157,7 @@ impl FaultWindow {
 
     /// The names of the affected nodes; none if the fault does not list nodes or was not verified.
     pub fn nodes(&self) -> impl Iterator<Item = &str> {
-        self.installed["nodes"].as_array().into_iter().flatten().filter_map(Value::as_str)
+        crate::FaultFields(&self.installed).nodes()
     }
 
     /// The links that were cut, as pairs of sender and receiver.

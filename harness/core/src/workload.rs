@@ -73,9 +73,6 @@ pub trait Workload: Send + Sync {
     /// The name on the command line and in plans.
     fn name(&self) -> &'static str;
 
-    /// A description in one line.
-    fn about(&self) -> &'static str;
-
     /// Operations that prepare the system before the load, e.g. opening accounts. Each is repeated until it succeeds,
     /// so it must be idempotent.
     fn opening(&self, _plan: &Plan) -> Vec<Op> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Effect, FaultStep, Plan, Regions, Target, Words, names};
+use ordeal_core::{Effect, FaultFields, FaultStep, Plan, Regions, Target, Words, names};
 use ordeal_nemesis::{Clause, FaultContext, Group, Kind, Need, Registry, no_other_users};
 
 use crate::allowed::AllowedFaults;
@@ -72,7 +72,7 @@ pub(crate) fn fault_context(
     let context = Arc::new(FaultContext {
         machine: ordeal_nemesis::machine(),
         clock_monotonic: request.clock_monotonic
-            || plan.faults.iter().any(|step| step.args["monotonic"] == true),
+            || plan.faults.iter().any(|step| FaultFields(&step.args).is_monotonic()),
         joining: plan.joining,
         leaving_from: leaving_from(&**target, plan),
         version: target.versions().map(|versions| versions.current().to_owned()),

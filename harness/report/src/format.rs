@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::text::{cut, thousands};
 use ordeal_core::{
-    Anomaly, DiskModel, ErrorCount, Event, EventKind, FaultWindow, HarnessEvent, History, NodeNames, Plan,
-    Process, Role, Timeline, Topology, URL_TARGET, Wording,
+    Anomaly, DiskModel, ErrorCount, Event, EventKind, FaultFields, FaultWindow, HarnessEvent, History,
+    NodeNames, Plan, Process, Role, Timeline, Topology, URL_TARGET, Wording,
 };
 use serde_json::Value;
 
@@ -228,7 +228,7 @@ pub(crate) fn faults_in_words(judged: &Judged<'_>) -> Option<String> {
     sort_by_key(&mut counts, |(_, (_, proved))| std::cmp::Reverse(*proved));
     let mut mechanisms = BTreeMap::new();
     for fault in Timeline::of(&judged.history.events).faults {
-        if let Some(mechanism) = fault.installed["mechanism"].as_str() {
+        if let Some(mechanism) = FaultFields(&fault.installed).mechanism() {
             mechanisms.insert(fault.fault.clone(), mechanism.to_owned());
         }
     }

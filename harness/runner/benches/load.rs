@@ -149,10 +149,6 @@ impl Workload for Bounded {
         self.name
     }
 
-    fn about(&self) -> &'static str {
-        "bounded"
-    }
-
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         if self.name == "patients" {
             let read = Op::new("read-summary", Key::Text("p1".to_owned()), serde_json::Value::Null);

@@ -155,7 +155,6 @@ pub(crate) const FIRST_VERSION: &str = "1";
 pub(crate) struct ReferenceTarget {
     pub(crate) name: &'static str,
     pub(crate) workload: [&'static str; 1],
-    pub(crate) bugs: &'static [Bug],
     pub(crate) supports_joining: bool,
     pub(crate) has_versions: bool,
     pub(crate) requests: Arc<Requests>,
@@ -170,10 +169,6 @@ impl Target for ReferenceTarget {
 
     fn workloads(&self) -> &[&'static str] {
         &self.workload
-    }
-
-    fn bugs(&self) -> &[Bug] {
-        self.bugs
     }
 
     fn topology(&self) -> Topology {

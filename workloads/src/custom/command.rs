@@ -14,10 +14,6 @@ impl Workload for Command {
         Plan::COMMAND
     }
 
-    fn about(&self) -> &'static str {
-        "a command of your own, such as a test suite (`ordeal run --load COMMAND`)"
-    }
-
     fn promises(&self) -> &'static [Promise] {
         &[Promise {
             name: Plan::PREPARE,

@@ -90,10 +90,6 @@ impl Workload for Variant {
         self.object.name()
     }
 
-    fn about(&self) -> &'static str {
-        self.object.about()
-    }
-
     fn promises(&self) -> &'static [Promise] {
         self.object.promises()
     }

@@ -116,10 +116,6 @@ impl Workload for Requests {
         NAME
     }
 
-    fn about(&self) -> &'static str {
-        ABOUT
-    }
-
     fn properties(&self, _plan: &Plan) -> Properties {
         let writes = self.file.of_kind(Kind::Write).into_iter();
         Properties {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use ordeal_core::{Effect, Event, HarnessEvent, Injection, Timeline};
+use ordeal_core::{Effect, Event, FaultFields, HarnessEvent, Injection, Timeline};
 
 use crate::history::recall::{OpRecord, Witnesses};
 
@@ -27,9 +27,7 @@ impl Skew {
     fn of(fault: &Injection) -> Skew {
         let lasted_ms =
             i64::try_from(fault.to_ns.saturating_sub(fault.from_ns) / 1_000_000 + 1).unwrap_or(i64::MAX);
-        let of_step = fault.installed["offset_ms"].as_i64().map(|ms| ms.saturating_mul(1_000_000));
-        let of_drift = fault.installed["ppm"].as_i64().map(|ppm| ppm.saturating_mul(lasted_ms));
-        let (ahead_ns, behind_ns) = match of_step.or(of_drift) {
+        let (ahead_ns, behind_ns) = match FaultFields(&fault.installed).skew_ns(lasted_ms) {
             Some(ns) => (ns.max(0).unsigned_abs(), ns.min(0).unsigned_abs()),
             None => (u64::MAX, u64::MAX),
         };

@@ -4,8 +4,8 @@
 use std::collections::{BTreeSet, HashMap};
 
 use ordeal_core::{
-    Anomaly, Effect, Effects, Event, FaultReport, HarnessEvent, InjectionId, Message, NodeExit, NodeNames,
-    Restart, RunEvent, Topology, names,
+    Anomaly, Effect, Effects, Event, FaultFields, FaultReport, HarnessEvent, InjectionId, Message, NodeExit,
+    NodeNames, Restart, RunEvent, Topology, names,
 };
 use serde_json::json;
 
@@ -71,12 +71,7 @@ struct Stop {
 impl Stop {
     /// The files of a node that it changed, as far as its proof names them.
     fn files(&self, node: &str) -> Vec<&str> {
-        let of_node = self.report.seen.as_array().into_iter().flatten().filter(|seen| seen["node"] == node);
-        let files = of_node.flat_map(|seen| {
-            let lost = seen["changed_files"].as_array().into_iter().flatten();
-            lost.chain([&seen["damaged"]["file"]]).filter_map(|path| path.as_str())
-        });
-        BTreeSet::from_iter(files).into_iter().collect()
+        BTreeSet::from_iter(FaultFields(&self.report.seen).files_of(node)).into_iter().collect()
     }
 }
 

@@ -141,10 +141,6 @@ impl Target for MemoryTarget {
         WORKLOADS
     }
 
-    fn bugs(&self) -> &[Bug] {
-        BUGS
-    }
-
     fn launch(&self, _node: &NodeSpec, _cluster: &ClusterSpec) -> Result<Option<Launch>, TargetError> {
         Ok(None)
     }

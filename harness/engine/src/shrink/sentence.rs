@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::text::joined;
-use ordeal_core::{Effect, FaultStep, FaultWindow, Hit, Plan, name_and_hit};
+use ordeal_core::{Effect, FaultFields, FaultStep, FaultWindow, Hit, Plan, name_and_hit};
 use ordeal_nemesis::Registry;
 
 /// More faults than this are only counted.
@@ -52,7 +52,7 @@ fn one(step: &FaultStep, window: Option<&FaultWindow>, nodes: usize) -> String {
     let unseen = || (step.fault.clone(), Hit::Nodes(Vec::new()));
     let (name, hit) = window.map_or_else(unseen, |window| name_and_hit(&step.fault, &window.installed));
     let name =
-        step.args["port"].as_u64().map_or_else(|| name.clone(), |port| format!("{name} (port {port})"));
+        FaultFields(&step.args).port().map_or_else(|| name.clone(), |port| format!("{name} (port {port})"));
     let phrase = match hit {
         Hit::OneWay(from, to) => {
             return format!("{name} {} from {} in one direction for {time}", joined(&from), joined(&to));

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::{Condition, Event, FaultReport, Plan, Reach, RunEvent};
+use ordeal_core::{Condition, Event, FaultFields, FaultReport, Plan, Reach, RunEvent};
 use ordeal_nemesis::{Feature, Registry};
 
 use super::clauses::{self, Clause};
@@ -109,7 +109,7 @@ fn without_traffic(
     let mut by_port: BTreeMap<(&str, Option<u64>), Vec<&FaultReport>> = BTreeMap::new();
     attempts
         .iter()
-        .for_each(|it| by_port.entry((&it.fault, it.installed["port"].as_u64())).or_default().push(it));
+        .for_each(|it| by_port.entry((&it.fault, FaultFields(&it.installed).port())).or_default().push(it));
     // The reason of the last one, if each that was proved has one.
     let always = |reports: &[&FaultReport], reason: fn(Reach) -> Option<String>| {
         let reasons = reports.iter().filter(|it| it.proved).map(|it| reason(Reach::of(&it.seen)));
@@ -119,7 +119,7 @@ fn without_traffic(
     for ((kind, port), reports) in by_port {
         let own: Vec<_> = clauses
             .iter()
-            .filter(|it| it.first.fault == kind && it.first.args["port"].as_u64() == port)
+            .filter(|it| it.first.fault == kind && FaultFields(&it.first.args).port() == port)
             .collect();
         let missed = reports.iter().find_map(|it| Reach::of(&it.seen).missed);
         // A clause that was not proved is reported by itself.
@@ -128,7 +128,7 @@ fn without_traffic(
                 unmet.push(Unmet::NoTraffic { what: kind.to_owned(), why });
             }
             missed => {
-                tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection; {advice})")))
+                tally.left_out.extend(missed.map(|_| format!("{kind} (it hit no connection; {advice})")));
             }
         }
         for reason in [|reach: Reach| reach.unused, |reach: Reach| reach.left_out] {
@@ -157,9 +157,8 @@ fn reason(report: &FaultReport) -> Option<String> {
 
 /// The nodes on which these attempts took effect.
 fn hit<'a>(reports: impl Iterator<Item = &'a FaultReport>) -> BTreeSet<String> {
-    let nodes =
-        reports.filter(|report| report.proved).filter_map(|report| report.installed["nodes"].as_array());
-    nodes.flatten().filter_map(|node| Some(node.as_str()?.to_owned())).collect()
+    let proved = reports.filter(|report| report.proved);
+    proved.flat_map(|report| FaultFields(&report.installed).nodes()).map(str::to_owned).collect()
 }
 
 /// The nodes that have no data.

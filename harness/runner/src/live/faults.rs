@@ -3,7 +3,7 @@
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use ordeal_core::{Arming, BoxFuture, FaultReport, FaultStep, InjectionId};
+use ordeal_core::{Arming, BoxFuture, FaultFields, FaultReport, FaultStep, InjectionId};
 use ordeal_os::mutex::lock;
 
 use super::LiveCluster;
@@ -129,7 +129,7 @@ impl LiveCluster {
 
 /// Why an injection or a healing was not proved.
 fn reason(report: &FaultReport) -> String {
-    let in_words = report.error.as_deref().or(report.seen["error"].as_str()).or(report.seen["why"].as_str());
+    let in_words = report.error.as_deref().or(FaultFields(&report.seen).reason());
     in_words
         .map_or_else(|| format!("its probe saw {}", ordeal_core::names::named(&report.seen)), str::to_owned)
 }

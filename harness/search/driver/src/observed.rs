@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use ordeal_campaign::Impact;
 use ordeal_core::{
-    CallSequence, EventKind, HarnessEvent, Injection, InjectionId, Marks, Phase, Reach, RunEvent, Timeline,
-    TrialPart,
+    CallSequence, EventKind, FaultFields, HarnessEvent, Injection, InjectionId, Marks, Phase, Reach,
+    RunEvent, Timeline, TrialPart,
 };
 use ordeal_engine::files::saved;
 use ordeal_nemesis::disk::CallClass;
@@ -134,7 +134,7 @@ impl Observed {
     }
 
     fn add_step(&mut self, fault: &str, args: &Value, has_effect: bool) {
-        let label = args["action"].as_str().unwrap_or(fault);
+        let label = FaultFields(args).action().unwrap_or(fault);
         *self.feedback.effects.entry(label.to_owned()).or_default() |= has_effect;
         if let Some(mark) = Marks::of(args).scenario.filter(|mark| mark.part == Some(TrialPart::Injection)) {
             let outcome = if has_effect { TrialOutcome::Hit } else { TrialOutcome::Missed };

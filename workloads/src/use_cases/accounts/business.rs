@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::checkers::BANK_RULES;
 use super::load::Load;
 use super::op::AccountOp;
-use super::{ABOUT, Accounts, NAME, RETRIES, final_reads, total_checker};
+use super::{Accounts, NAME, RETRIES, final_reads, total_checker};
 use crate::checking::responses::{Constant, response_to, with_shared_checkers};
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};

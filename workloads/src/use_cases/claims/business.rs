@@ -16,7 +16,7 @@ use ordeal_core::{Checker, Client, EndState, Generator, Plan, Workload};
 use super::faults::LEASE;
 use super::load::Load;
 use super::op::ClaimOp;
-use super::{ABOUT, Claims, MERGED, NAME, RETRIES, checkers, final_reads};
+use super::{Claims, MERGED, NAME, RETRIES, checkers, final_reads};
 use crate::checking::responses::with_shared_checkers;
 use crate::load::draw::{MIX, SKEW};
 use crate::load::final_reads::{EveryKey, on_every_node};

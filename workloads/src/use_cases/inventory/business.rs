@@ -19,7 +19,7 @@ use serde::Deserialize;
 use super::http::send;
 use super::load::Load;
 use super::op::{InventoryOp, asked, business_sku, warehouse};
-use super::{ABOUT, CONVERGENCE_MS, Inventory, NAME, RETRIES, checkers};
+use super::{CONVERGENCE_MS, Inventory, NAME, RETRIES, checkers};
 use crate::checking::responses::with_shared_checkers;
 use crate::http::body::parse;
 use crate::http::by_contract::outcome;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::http::post;
 use super::load::machine_reads;
 use super::op::{IotOp, READ, READING, RESET};
-use super::{ABOUT, Iot, NAME, RETRIES, checkers};
+use super::{Iot, NAME, RETRIES, checkers};
 use crate::checking::mismatch::Fields;
 use crate::checking::responses::{Constant, response_to, with_shared_checkers};
 use crate::http::by_contract::outcome;

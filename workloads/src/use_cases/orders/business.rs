@@ -19,7 +19,7 @@ use ordeal_core::{Checker, Client, EndState, Generator, Op, Plan, Workload};
 
 use super::checkers::quiet_ms;
 use super::op::{OrderOp, WINDOW, sku_name};
-use super::{ABOUT, NAME, Orders, RETRIES};
+use super::{NAME, Orders, RETRIES};
 use crate::checking::responses::{self, with_shared_checkers};
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope, stated};

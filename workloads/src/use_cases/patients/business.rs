@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 
 use ordeal_core::{Checker, Client, EndState, Generator, Plan, Workload};
 
-use super::{ABOUT, NAME, Patients, RETRIES};
+use super::{NAME, Patients, RETRIES};
 use crate::load::draw::{MIX, SKEW};
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::serving::SERVE_MS;

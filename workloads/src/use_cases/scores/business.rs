@@ -19,7 +19,7 @@ use super::faults::LEASE;
 use super::http::{PAGES_MAX, Page, ScoreBody, put_goal};
 use super::load::Load;
 use super::op::{Score, ScoreOp, match_name};
-use super::{ABOUT, NAME, RETRIES, Scores};
+use super::{NAME, RETRIES, Scores};
 use crate::checking::adapter::Adapter;
 use crate::checking::responses::{self, with_shared_checkers};
 use crate::http::body::{parse, parse_nullable};

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::checkers::register_names;
 use super::op::{StockOp, nth_price, request_id, symbol_name};
 use super::terms::{LEASE, STALENESS};
-use super::{ABOUT, NAME, RETRIES, coordinators};
+use super::{NAME, RETRIES, coordinators};
 use crate::checking::responses::with_shared_checkers;
 use crate::http::body::parse_nullable;
 use crate::http::by_contract::outcome;

@@ -13,7 +13,7 @@ use ordeal_core::{Checker, Client, EndState, Generator, Plan, Promise, Workload}
 use super::customers::Customers;
 use super::load::Load;
 use super::op::TelecomOp;
-use super::{ABOUT, NAME, RETRIES, Telecom, checkers, checkers_of_calls, http};
+use super::{NAME, RETRIES, Telecom, checkers, checkers_of_calls, http};
 use crate::checking::responses::with_shared_checkers;
 use crate::load::final_reads::{EveryKey, on_every_node};
 use crate::promises::scope;

@@ -14,7 +14,7 @@ use ordeal_core::{Checker, Client, EndState, Generator, Plan, Workload};
 use self::finals::Finals;
 use super::checkers::{ANSWERS, DECISIONS, EXECUTIONS};
 use super::load::Load;
-use super::{ABOUT, CONVERGENCE_MS, NAME, RETRIES, Trades, http};
+use super::{CONVERGENCE_MS, NAME, RETRIES, Trades, http};
 use crate::checking::responses::with_shared_checkers;
 use crate::promises::{IDEMPOTENCY_KEYS, PATTERN, PROBES, scope};
 use crate::use_cases::parts::serving::SERVE_MS;

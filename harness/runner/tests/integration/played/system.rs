@@ -25,10 +25,6 @@ impl ordeal_core::Workload for Idle {
         "idle"
     }
 
-    fn about(&self) -> &'static str {
-        "pings"
-    }
-
     fn generator(&self, _plan: &Plan) -> Box<dyn ordeal_core::Generator> {
         let ping = ordeal_core::Op::new("ping", ordeal_core::Key::Int(0), serde_json::Value::Null);
         Box::new(ordeal_core::Endless(move || ping.clone()))

@@ -192,10 +192,6 @@ impl Workload for Raw {
         self.0.name
     }
 
-    fn about(&self) -> &'static str {
-        "the requests of probes"
-    }
-
     fn generator(&self, _plan: &Plan) -> Box<dyn Generator> {
         Box::new(Sequence::new(Vec::new()))
     }

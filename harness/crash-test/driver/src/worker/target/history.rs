@@ -10,7 +10,8 @@ use std::time::{Duration, SystemTime};
 
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Effect, Effects, Event, EventKind, FaultReport, HarnessEvent, InjectionId, Phase, Timeline, names,
+    Effect, Effects, Event, EventKind, FaultFields, FaultReport, HarnessEvent, InjectionId, Phase, Timeline,
+    names,
 };
 use ordeal_judge::CRASH;
 use ordeal_runner::Stage;
@@ -124,7 +125,7 @@ struct ClusterAtCrash<'a> {
     open: BTreeMap<u64, &'a Event>,
     running_nodes: BTreeSet<String>,
     /// The action of the last injection.
-    last_action: Value,
+    last_action: Option<String>,
 }
 
 impl<'a> ClusterAtCrash<'a> {
@@ -133,7 +134,7 @@ impl<'a> ClusterAtCrash<'a> {
             stage: Stage::Starting,
             open: BTreeMap::new(),
             running_nodes: BTreeSet::new(),
-            last_action: Value::Null,
+            last_action: None,
         };
         for event in events {
             cluster.apply(event);
@@ -159,7 +160,9 @@ impl<'a> ClusterAtCrash<'a> {
             Some(HarnessEvent::NodeStopped { node, .. }) => {
                 self.running_nodes.remove(&node);
             }
-            Some(HarnessEvent::Inject { args, .. }) => self.last_action = args["action"].clone(),
+            Some(HarnessEvent::Inject { args, .. }) => {
+                self.last_action = FaultFields(&args).action().map(str::to_owned);
+            }
             _ if event.f == SETUP => self.stage = Stage::SettingUp,
             _ => {}
         }
@@ -167,7 +170,7 @@ impl<'a> ClusterAtCrash<'a> {
 
     /// Actions run one after another, so only the last one can be in progress. It is listed with each of its nodes.
     fn interrupted_actions(&self, timeline: &Timeline) -> Vec<(String, usize)> {
-        match (self.last_action.as_str(), timeline.injections.last()) {
+        match (self.last_action.as_deref(), timeline.injections.last()) {
             (Some(action), Some(unhealed)) if unhealed.to_ns == u64::MAX => {
                 let nodes = unhealed.effects.nodes(Effect::Operated);
                 nodes.filter_map(|node| Some((action.to_owned(), names::index(node)?))).collect()

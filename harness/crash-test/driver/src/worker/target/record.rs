@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use ordeal_core::{Container, Event, FaultStep, HarnessEvent, History, Phase};
+use ordeal_core::{Container, Event, FaultFields, FaultStep, HarnessEvent, History, Phase};
 use ordeal_engine::error::{Context, Error, Result};
 use ordeal_nemesis::disk::{Files, Probe};
 use ordeal_nemesis::scheduler_for;
@@ -223,7 +223,7 @@ async fn drive(cluster: &LiveCluster, milestones: &mut Milestones) -> Result<()>
     let stop = FaultStep::new(KILL, args, 0, 2 * STOP_TIMEOUT_MS);
     match cluster.inject(stop).await {
         Err(CallError::Run(error)) => return Err(error.into()),
-        Ok(stopped) if stopped.installed["killed"][0].is_null() => {}
+        Ok(stopped) if !FaultFields(&stopped.installed).has_killed() => {}
         _ => left_out.push(format!(
             "the end of a clean stop (a node did not exit within {} s of its `stop-signal`)",
             STOP_TIMEOUT_MS / 1_000
