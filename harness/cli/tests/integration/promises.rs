@@ -66,7 +66,7 @@ fn holders_must_report_a_loss(fault: &str) {
     ]);
     let run = format!(
         "run lock --target . --seed 1 -o flaw=lapses --promise lease-ms=1000 --promise renews=true \
-         --promise reports-loss=true --promise may-be-lost=true --faults '{fault} every 3s for 2s from 1s' --for 16s"
+         --promise reports-loss=true --promise may-be-lost=true --faults '{fault} every 3s for 2s from 1s' --for 28s"
     );
     let reported = dir.call(&run).exits(0).says("✓ A client that has lost its lock cannot release it");
     reported.says("which `may-be-lost` allows");
