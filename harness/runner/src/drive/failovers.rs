@@ -84,16 +84,16 @@ impl Driver {
         hit: &mut Vec<usize>,
         stop: &mut watch::Receiver<bool>,
     ) -> Result<Option<Attempt>, RecorderError> {
-        let mut step = step.clone();
-        for node in step.marks.leader_among[1..].to_vec() {
+        let mut moved = step.clone();
+        for &node in &step.marks.leader_among[1..] {
             let only_cuts = attempt.report.proved && attempt.effects.has(Effect::LinkCut);
             if !only_cuts || timeout(search.stall, self.others_write(hit, WRITES, stop)).await != Ok(true) {
                 break;
             }
             self.injections.heal(attempt.id).await?;
-            step.marks.among = Some(vec![node]);
+            moved.marks.among = Some(vec![node]);
             *hit = vec![node];
-            let Some(next) = self.inject_after(attempt.id, fault, &step, stop).await? else {
+            let Some(next) = self.inject_after(attempt.id, fault, &moved, stop).await? else {
                 return Ok(None);
             };
             attempt = next;
