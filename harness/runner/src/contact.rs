@@ -119,7 +119,7 @@ impl Clients {
                 has_written |= kind == EventKind::Ok;
                 if !has_written && cause == Some(Cause::Timeout) && tried.values().any(|of| of.succeeded > 0)
                 {
-                    self.allow_slowness();
+                    self.allow_slowness(true);
                 }
             }
             let of = tried.entry(op.f.to_string()).or_default();

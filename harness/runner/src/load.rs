@@ -53,8 +53,8 @@ use crate::{Journal, Progress, RunConfig};
 /// Timeout for a client to start.
 const CLIENT_START_TIMEOUT: Duration = Duration::from_secs(30);
 const CLIENT_START_POLL: Duration = Duration::from_millis(10);
-/// The least timeout of an operation while a system that may be slow is measured.
-const MEASURING_TIMEOUT: Duration = Duration::from_secs(10);
+/// The least timeout of an operation if only slowness can delay it, because no fault is active.
+const PATIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest error that a history keeps.
 const ERROR_BYTES_MAX: usize = 4096;
 /// An operation with this many client errors is given up, because it will never succeed.
@@ -127,7 +127,7 @@ impl Clients {
             serving_founders: topology.serving(spec.founders).len(),
             spec,
             latencies: Mutex::default(),
-            may_be_slow: AtomicBool::new(properties.judges_by_replay),
+            may_be_slow: AtomicBool::new(false),
             adaptation: OnceLock::new(),
             overload: Overload::new(plan.concurrency),
             interrupt: config.interrupt.clone(),
@@ -150,16 +150,11 @@ impl Clients {
 
     /// The timeout of an operation that begins now.
     pub(crate) fn op_timeout(&self) -> Duration {
-        let planned = Duration::from_millis(self.plan.op_timeout_ms);
-        match self.adaptation.get() {
-            Some(adaptation) => adaptation.op_timeout_ms.map_or(planned, Duration::from_millis),
-            None if self.may_be_slow.load(Ordering::Relaxed)
-                && self.plan.settings.derives(Derived::OpTimeout) =>
-            {
-                planned.max(MEASURING_TIMEOUT)
-            }
-            None => planned,
-        }
+        let timeout =
+            Duration::from_millis(self.adaptation().op_timeout_ms.unwrap_or(self.plan.op_timeout_ms));
+        let is_patient =
+            self.may_be_slow.load(Ordering::Relaxed) && self.plan.settings.derives(Derived::OpTimeout);
+        if is_patient { timeout.max(PATIENT_TIMEOUT) } else { timeout }
     }
 
     /// The plan as the workload sees it, with what the measuring has changed.
@@ -172,9 +167,9 @@ impl Clients {
         self.adaptation.get().copied().unwrap_or_default()
     }
 
-    /// Gives operations more time until the measuring ends.
-    pub(crate) fn allow_slowness(&self) {
-        self.may_be_slow.store(true, Ordering::Relaxed);
+    /// Gives operations more time, or ends that.
+    pub(crate) fn allow_slowness(&self, is_allowed: bool) {
+        self.may_be_slow.store(is_allowed, Ordering::Relaxed);
     }
 
     /// Notes the latency of a successful operation, until the measuring ends.

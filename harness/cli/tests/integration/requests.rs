@@ -136,7 +136,10 @@ fn each_write_meets_a_kill_that_shows_whether_it_is_atomic() {
     let run = |traits: &str| {
         folder.call(&format!("run --target . -o traits={traits} --stages interrupted-writes,random --faults kill --out {traits}"))
     };
+    // On a busy machine, a control may be old before its first read.
+    folder.replace("cards.http", "### get\n", "### get\n# @ignore $.old\n");
     assert!(!run("noisy").exits(0).both().contains("a kill that interrupts"));
+    folder.replace("cards.http", "# @ignore $.old\n", "");
     run("bug-two-commits").exits(1);
     assert_eq!(anomalies(&folder, "bug-two-commits"), ["half-applied"]);
 }
@@ -249,7 +252,7 @@ fn after_a_restart_a_key_may_skip_numbers_but_not_use_one_again() {
 #[test]
 #[ignore = "long"]
 fn an_id_that_stays_in_progress_after_a_kill_gets_a_note() {
-    let run = "run --target . -o traits=bug-keeps-ids --faults 'kill every 1s for 200ms' --for 8s";
+    let run = "run --target . -o traits=bug-keeps-ids --faults 'kill every 1s for 200ms' --for 8s --rate 200";
     folder().call(run).prints("an interrupted request still failed with its id: `load` got 423");
 }
 

@@ -195,7 +195,9 @@ impl LiveCluster {
         let source = Arc::new(Source::new(generator, None, seed));
         let workers = concurrency.max(self.clients.serving.len());
         let _demand = self.clients.bursts.demand();
+        self.clients.allow_slowness(true);
         let outcome = self.clients.load(&source, workers, &self.config.interrupt).await;
+        self.clients.allow_slowness(false);
         self.clients.parked().clear();
         outcome
     }
@@ -212,6 +214,7 @@ impl LiveCluster {
 
     /// Ends the measuring of the system, and applies what follows from it, once.
     async fn adapt(&self) -> Result<(), RunError> {
+        self.clients.allow_slowness(false);
         let adaptation = self.clients.measured();
         if self.clients.adaptation.set(adaptation).is_err() || !adaptation.is_slow() {
             return Ok(());

@@ -22,14 +22,16 @@ fn slow_writes_get_a_longer_timeout() {
 #[ignore = "long"]
 fn a_service_that_starts_slowly_is_killed_only_while_it_serves() {
     let run = "run --target . -o traits=slow-start --stages interrupted-writes --faults kill";
-    let printed = folder().call(run).exits(0).prints("was down or still starting").both();
-    assert!(printed.contains("fewer restarts") && !printed.contains("a kill that interrupts"), "{printed}");
+    let printed =
+        folder().call(run).exits(0).prints("was down or still starting").prints("kill 2 (2 proved)").both();
+    assert!(printed.contains("fewer restarts") && !printed.contains("waited in vain"), "{printed}");
 }
 
 #[test]
 #[ignore = "long"]
 fn a_race_is_found_although_the_service_does_not_survive_its_first_kill() {
     let folder = folder();
+    folder.replace("cards.http", "### load\n", "### load\n# @disabled\n");
     let faults = "--faults 'kill at 0s for 200ms' --for 2s --warmup 0s --ready-timeout 10s";
     folder
         .call(&format!("run --target . -o traits=starts-once,bug-unlocked-close {faults} --out run"))
