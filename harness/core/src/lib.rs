@@ -154,10 +154,10 @@ pub use rng::{Rng, splitmix64};
 pub use run_event::RunEvent;
 pub use scenario::{CallSequence, FileCalls, ScenarioMark, TrialPart};
 pub use scheduler::{
-    Decision, Expectation, FixedPlan, Observation, Order, Scheduler, StepFacts, Wait, WriteOutage,
-    outage_ms_min, scheduler_with,
+    Adaptation, Decision, Expectation, FixedPlan, Observation, Order, Scheduler, StepFacts, Wait,
+    WriteOutage, outage_ms_min, scheduler_with,
 };
-pub use settings::{Availability, Damage, NamedSteps, SettingError, Settings, TIME_MS_MAX};
+pub use settings::{Availability, Damage, Derived, NamedSteps, SettingError, Settings, TIME_MS_MAX};
 pub use share::Share;
 pub use split::words;
 pub use stage_span::StageSpan;

@@ -5,9 +5,6 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-pub use crate::scheduler::Adaptation;
-pub use crate::settings::Derived;
-
 /// The highest factor.
 pub const MAX: u32 = 50;
 

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use ordeal_checkers::series::{Instants, Ranked};
-use ordeal_core::speed::Adaptation;
 use ordeal_core::text::count;
 use ordeal_core::{
-    Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, Remark, RunEvent,
-    Timeline, Topology, Verdict, Workload, finding_names, outage_ms_min,
+    Adaptation, Checker, Event, EventKind, Finding, Intake, Judgement, Operation, Phase, Plan, Remark,
+    RunEvent, Timeline, Topology, Verdict, Workload, finding_names, outage_ms_min,
 };
 
 use crate::checking::streaming;

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ordeal_core::speed::Derived;
-use ordeal_core::{Availability, CheckTime, Plan, SettingError, Settings, Workload};
+use ordeal_core::{Availability, CheckTime, Derived, Plan, SettingError, Settings, Workload};
 use ordeal_targets::manifest::Defaults;
 
 use crate::RunRequest;

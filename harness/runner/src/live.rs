@@ -21,10 +21,10 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use ordeal_core::speed::{Derived, in_real_time};
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Event, HarnessEvent, NodeNames, Obligation, Phase,
-    RunEvent, SetupStage, TimeLimit, Topology,
+    BoxFuture, Check, CheckTime, Cluster, ClusterSpec, Derived, Event, HarnessEvent, NodeNames, Obligation,
+    Phase, RunEvent, SetupStage, TimeLimit, Topology,
 };
 use ordeal_os::mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard, watch};

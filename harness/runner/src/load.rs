@@ -26,10 +26,10 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
-use ordeal_core::speed::{Adaptation, Derived, in_real_time};
+use ordeal_core::speed::in_real_time;
 use ordeal_core::{
-    Client, ClusterSpec, EndState, ErrorKind, Event, EventKind, Op, OpError, Outcome, Plan, Properties,
-    Target, TargetError, Topology, Workload, watch_pages,
+    Adaptation, Client, ClusterSpec, Derived, EndState, ErrorKind, Event, EventKind, Op, OpError, Outcome,
+    Plan, Properties, Target, TargetError, Topology, Workload, watch_pages,
 };
 use ordeal_os::mutex::lock;
 use serde_json::Value;

@@ -16,6 +16,8 @@ pub(super) const STAGE: Stage = Stage {
 const FAULTS: [&str; 3] = ["partition", "pause", "kill"];
 /// The planned time of a failover. It lasts longer if the system needs that.
 const FAILOVER_MS: u64 = 1_000;
+/// The system may have no leader, so a short load spends its time on the random faults and on `availability` first.
+const PRIORITY_WITHOUT_LEADER: u8 = 9;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "failovers");
@@ -29,8 +31,11 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     }
     let duration_ms = script.end_ms();
     let mut steps = script.finish(duration_ms)?;
-    if !is_named && !facts.is_leaderless {
-        steps.lacking = Some(facts.without_leader());
+    if !is_named {
+        steps.priority = Some(PRIORITY_WITHOUT_LEADER);
+        if !facts.is_leaderless {
+            steps.lacking = Some(facts.without_leader());
+        }
     }
     Ok(steps)
 }

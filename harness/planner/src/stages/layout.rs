@@ -54,7 +54,9 @@ impl Layout {
     fn fit(&mut self, budget_ms: u64, has_timetable: bool) {
         let needed_ms = self.planned().map(|(_, it)| it.duration_ms).sum::<u64>().max(LOAD_MS_MIN);
         let mut by_priority = Vec::from_iter(&mut self.stages);
-        sort_by_key(&mut by_priority, |(_, priority, _)| *priority);
+        sort_by_key(&mut by_priority, |(_, usual, planned)| {
+            planned.as_ref().ok().and_then(|it| it.priority).unwrap_or(*usual)
+        });
         let room_ms = if budget_ms < LOAD_MS_MIN { 0 } else { budget_ms };
         let mut spent_ms = 0;
         for (stage, _, planned) in by_priority {

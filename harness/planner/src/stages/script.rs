@@ -128,6 +128,6 @@ impl<'a> Script<'a> {
         if steps.is_empty() {
             return Err(lacking.unwrap_or(LeftOut::Unsuited));
         }
-        Ok(Steps { steps, duration_ms, recovery: None, lacking })
+        Ok(Steps { steps, duration_ms, lacking, ..Steps::default() })
     }
 }

@@ -137,6 +137,8 @@ pub(super) struct Steps {
     pub(super) recovery: Option<Condition>,
     /// Why a part of the stage is missing.
     pub(super) lacking: Option<LeftOut>,
+    /// Replaces the priority of its stage, if these steps are less likely to find anything.
+    pub(super) priority: Option<u8>,
 }
 
 /// Why a run lacks a stage.

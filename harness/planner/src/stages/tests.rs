@@ -402,6 +402,9 @@ fn replicas_without_a_primary_are_cut_off_in_turn_and_the_rest_is_named() {
         assert_eq!(BTreeSet::from_iter(&first.marks.leader_among), BTreeSet::from([&0, &1, &2]), "{stage}");
     }
     assert_eq!(kinds(&unnamed, "failover"), ["partition"]);
+    let short = |system| stages(&plan(&system, "duration = '10s'", |_| {}));
+    assert_eq!(short(("register", format!("nodes = 3\n{NODE}"))), ["burst", "random"]);
+    assert_eq!(short(with_primary()), ["burst", "failover", "random"]);
     for stage in ["failover", "standbys"] {
         assert!(remedy(&unnamed, stage).unwrap().contains("`primary = ["), "{stage}");
     }
