@@ -195,7 +195,12 @@ impl Nemesis for Fault {
                 && step.marks.is_aimed_by_run()
                 && !matches!(Selection::of(&step.args), Ok(Selection::Primary))
             {
-                self.fault.relist(&mut step.args, chosen);
+                // A leader takes the place of only one of several listed nodes.
+                let mut listed = self.fault.listed(&step.args).unwrap_or_default();
+                let count =
+                    if step.marks.leader_among.is_empty() { chosen.len() } else { listed.len().max(1) };
+                listed.retain(|node| !chosen.contains(node));
+                self.fault.relist(&mut step.args, &[&chosen[..], &listed].concat()[..count]);
             }
             if step.marks.follower == Some(true) {
                 self.spare_primaries(cluster, &mut step).await;

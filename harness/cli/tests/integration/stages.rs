@@ -99,6 +99,20 @@ fn a_deposed_leader_gets_many_writes_and_its_successor_fails_before_the_healing(
 }
 
 #[test]
+#[ignore = "long"]
+fn the_split_cuts_off_the_leader_with_a_follower() {
+    need_sandbox();
+    let dir = Folder::new();
+    dir.call("run iot --nodes 5 --rate 50 --promise probes=none --stages split --out run").exits(0);
+    let history = dir.json_lines("run/history.jsonl");
+    let injected = history.iter().position(|it| it["f"] == "inject" && it["type"] == "info").unwrap();
+    let primaries = history[..injected].iter().rfind(|it| it["f"] == "primaries").unwrap();
+    let cut = history[injected]["value"]["installed"]["cut"].as_array().unwrap();
+    let of_leader = cut.iter().filter(|link| link[0] == primaries["value"]["nodes"][0]);
+    assert_eq!((cut.len(), of_leader.count()), (12, 3));
+}
+
+#[test]
 fn a_named_group_without_a_possible_fault_is_undecided() {
     let dir = example("replicas");
     let run =

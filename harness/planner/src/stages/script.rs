@@ -89,6 +89,11 @@ impl<'a> Script<'a> {
         Some(step)
     }
 
+    /// Whether this fault may take any node, and not only certain ones.
+    pub(super) fn may_take_any_node(&mut self, fault: &str) -> bool {
+        self.step(fault, &[Argument::AnyNode]).is_ok()
+    }
+
     fn step(&mut self, name: &str, arguments: &[Argument<'_>]) -> Result<FaultStep, MissingFault> {
         let Facts { setting, topology, actions, allowed, build, .. } = self.facts;
         let not_allowed = || MissingFault::NotAllowed(name.to_owned());

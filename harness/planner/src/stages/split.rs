@@ -24,10 +24,12 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     }
     let covered = (1..=away.len()).rfind(|count| facts.must_serve_without(&away[..*count]));
     away.truncate(covered.unwrap_or(away.len()));
-    // A primary has more to get wrong, and it falls behind like any other node.
-    let mut arguments = vec![if away.len() == 1 && facts.can_fail_over() { Primary } else { Side(&away) }];
-    let mut possible = facts.possible_leaders(&mut script.rng);
-    possible.retain(|node| away.len() == 1 && (covered.is_none() || facts.must_serve_without(&[*node])));
+    // A leader has more to get wrong, and it falls behind like any other node.
+    let takes_primary = away.len() == 1 && facts.can_fail_over();
+    let mut arguments = vec![if takes_primary { Primary } else { Side(&away) }];
+    let mut possible =
+        if takes_primary { Vec::new() } else { leaders_in_place_of(&away, facts, &mut script) };
+    possible.retain(|node| covered.is_none() || facts.must_serve_without(&[*node]));
     // Without a primary, the nodes of such clients may exchange nothing themselves.
     if facts.topology.client_routes() && !facts.can_fail_over() {
         arguments.push(Clients);
@@ -37,6 +39,20 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         step.marks.leader_among = possible;
     }
     script.finish(LONG_MS + RECOVERY_MS)
+}
+
+/// The nodes of which the leader can replace one of these, so that each role keeps its majority.
+fn leaders_in_place_of(away: &[usize], facts: &Facts<'_>, script: &mut Script<'_>) -> Vec<usize> {
+    let mut possible = facts.possible_leaders(&mut script.rng);
+    if facts.can_fail_over() {
+        possible = facts.quorums(&mut script.rng).concat();
+    }
+    let has_one_role = facts.replicas(&mut script.rng).len() == 1;
+    if (away.len() == 1 || has_one_role) && script.may_take_any_node("partition") {
+        possible
+    } else {
+        Vec::new()
+    }
 }
 
 /// The largest minority of each role, or one of its two nodes.

@@ -324,6 +324,8 @@ fn the_split_cuts_off_a_minority_of_each_role_and_nothing_else_happens_meanwhile
         assert_eq!(step.args["sides"][0].as_array().unwrap().len(), 2);
         assert_eq!(step.marks.until, Some(Condition::Service), "it is a trial of availability");
     }
+    let five = ("register", format!("nodes = 5\nprimary = ['true']\n{NODE}"));
+    assert_eq!(split(&five, "").marks.leader_among.len(), 5, "the run puts the primary among the two");
     let on_primary = split(&with_primary(), "");
     assert_eq!((&on_primary.args["shape"], on_primary.marks.until), (&json!("primary"), None));
     let roles = format!("[roles.api]\ncount = 2\nclients = true\n{NODE}[roles.db]\ncount = 3\n{NODE}");

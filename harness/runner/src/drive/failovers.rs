@@ -91,9 +91,16 @@ impl Driver {
                 break;
             }
             self.injections.heal(attempt.id).await?;
+            // Only a fault on a system that works again tests a promised failover.
+            _ = timeout(USUAL_MAX, self.others_write(&[], WRITES, stop)).await;
             moved.marks.among = Some(vec![node]);
-            *hit = vec![node];
-            let Some(next) = self.inject_after(attempt.id, fault, &moved, stop).await? else {
+            // A partition has no locks to wait for, so only the end of the load prevents it.
+            let Ok((permit, _)) = self.in_turn(&**fault, &moved, Instant::now(), Duration::ZERO, stop).await
+            else {
+                return Ok(None);
+            };
+            hit.clone_from(&permit.aim.targets);
+            let Some(next) = self.injections.inject(fault, &moved, permit, None).await? else {
                 return Ok(None);
             };
             attempt = next;

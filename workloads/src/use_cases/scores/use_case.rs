@@ -30,8 +30,8 @@ impl UseCase for Scores {
         Some(Exchange { operation, request, response })
     }
 
-    fn default_faults(&self, plan: &Plan, _topology: &Topology) -> Option<DefaultFaults> {
-        Some(faults::default_faults(plan))
+    fn default_faults(&self, plan: &Plan, topology: &Topology) -> Option<DefaultFaults> {
+        Some(faults::default_faults(plan, topology))
     }
 }
 
