@@ -1,6 +1,7 @@
 //! Services that are slow to log in, to write or to start.
 
 use super::{anomalies, folder};
+use crate::common::Printed;
 
 #[test]
 #[ignore = "long"]
@@ -21,9 +22,10 @@ fn slow_writes_get_a_longer_timeout() {
 #[test]
 #[ignore = "long"]
 fn a_service_that_starts_slowly_is_killed_only_while_it_serves() {
-    let run = "run --target . -o traits=slow-start --stages interrupted-writes --faults kill";
-    let printed =
-        folder().call(run).exits(0).prints("was down or still starting").prints("kill 2 (2 proved)").both();
+    let folder = folder();
+    let run = "run --target . -o traits=slow-start --stages interrupted-writes --faults kill --out run";
+    let printed = folder.call(run).exits(0).prints("kill 2 (2 proved)").both();
+    Printed::of(folder.command("show run").env_remove("ORDEAL_VERBOSE")).prints("down or still starting");
     assert!(printed.contains("fewer restarts") && !printed.contains("waited in vain"), "{printed}");
 }
 
