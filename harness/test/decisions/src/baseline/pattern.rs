@@ -100,6 +100,11 @@ impl Pattern {
         self.shape.new_field(&json(request)?).cloned()
     }
 
+    /// Whether this answer has more nulls than the example. A null may say that the service does not know the value.
+    pub(super) fn lacks_value(&self, request: &Request) -> bool {
+        nulls(&value(request)) > nulls(&value(&self.example))
+    }
+
     /// The first value that differs, with the name of its field if it has one.
     pub(super) fn first_other_value(&self, request: &Request) -> Option<(String, Value)> {
         let example = value(&self.example);
@@ -255,6 +260,14 @@ impl Shape {
             Shape::Items(shapes) => shapes.iter().all(Shape::is_exact),
             Shape::Fields(shapes) => shapes.iter().all(|(_, shape)| shape.is_exact()),
         }
+    }
+}
+
+fn nulls(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.iter().map(nulls).sum(),
+        Value::Object(fields) => fields.values().map(nulls).sum(),
+        other => other.is_null().into(),
     }
 }
 

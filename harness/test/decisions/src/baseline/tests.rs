@@ -94,6 +94,9 @@ fn an_answer_is_unusual_only_if_the_stack_has_given_it_after_the_fault() {
         (r#"GET /a 200 ={"n":1}; POST /pay 200 =void hit"#, Some("200:void")),
         (r#"GET /a 200 ={"n":1}; POST /pay 200 =void hit refused"#, None),
         (r#"GET /a 200 ={"n":2,"late":1} hit; POST /pay 200 =paid"#, Some(r#"200:"late""#)),
+        (r#"GET /a 200 ={"n":null} hit; POST /pay 200 =paid"#, Some(r#"200:"n":null"#)),
+        (r#"GET /a 200 ={"n":0} hit; POST /pay 200 =paid"#, None),
+        (r#"GET /a 200 ={"n":1} hit; POST /pay 200 =null"#, None),
         (r#"GET /a 200 ={"n":2,"late":1}; POST /pay 200 =paid hit"#, None),
     ] {
         let unusual = baseline.unusual_answer(&observe(&failing_payment(), 1, failed));

@@ -3,7 +3,7 @@
 //! | the request | its answer is unusual if |
 //! |---|---|
 //! | a write that has met the fault | it differs from the baseline in any way |
-//! | a read that has met the fault | it has another status, or a new field |
+//! | a read that has met the fault | it has another status, a new field, or `null` in place of a value |
 //! | any other | it differs from the baseline, and has a new field |
 //!
 //! A failure with such an answer is put to the user as a question, and is never a violation.
@@ -36,7 +36,9 @@ impl Baseline {
         let differs = !self.allows(call, request);
         let is_unusual = match (request.has_met_fault, request.is_read()) {
             (true, false) => differs || new_field.is_some(),
-            (true, true) => (differs && same_status.is_none()) || new_field.is_some(),
+            (true, true) => {
+                (differs && same_status.is_none_or(|it| it.lacks_value(request))) || new_field.is_some()
+            }
             (false, _) => differs && new_field.is_some(),
         };
         if !is_unusual {
