@@ -1,5 +1,7 @@
 //! What a plan changes in the races of a file, and in their verdict.
 
+use std::time::Duration;
+
 use ordeal_core::{Plan, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
@@ -8,6 +10,8 @@ use super::judge::FAILED_REQUEST;
 #[derive(Clone, Default)]
 pub(super) struct Terms {
     pub(super) has_faults: bool,
+    /// How long the service may take to recover from them.
+    pub(super) patience: Duration,
     /// The service, if Ordeal has not started it.
     pub(super) url: Option<String>,
     /// The pairs that `--known` accepts. They do not race.
@@ -21,6 +25,7 @@ impl Terms {
     pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
         let mut terms = Terms {
             has_faults: !plan.all_fault_kinds().is_empty(),
+            patience: plan.ready_timeout(),
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
             ..Terms::default()
         };

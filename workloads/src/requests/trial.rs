@@ -2,6 +2,7 @@
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use ordeal_core::{ErrorKind, Event, EventKind, Share};
 use serde::{Deserialize, Serialize};
@@ -215,6 +216,11 @@ impl Trial {
         Sequence { lead: self.lead.iter().map(|it| it.step).collect(), writes: writes.into_iter().collect() }
     }
 
+    /// What was sent before its reads.
+    pub(super) fn sent(&self) -> Sequence {
+        self.sequence(self.writes.iter().map(|it| it.step))
+    }
+
     /// The race that was sent, without repeats after it.
     pub(super) fn scenario(&self) -> Sequence {
         let steps = self.writes.iter().map(|it| it.step);
@@ -271,6 +277,12 @@ impl Trial {
         self.lead.iter().any(|it| it.step.follows_rest())
     }
 
+    /// How old the service may have thought the key in this request. It may create it long before its first answer.
+    pub(super) fn age_max(&self, exchange: &Exchange) -> Duration {
+        let began_ns = self.exchanges().map(|it| it.began_ns).min().unwrap_or(self.began_ns);
+        Duration::from_nanos(exchange.ended_ns.saturating_sub(began_ns))
+    }
+
     /// How old the key was at the end of this request.
     pub(super) fn age_ns(&self, exchange: &Exchange) -> u64 {
         exchange.ended_ns.saturating_sub(self.began_ns)
@@ -314,9 +326,14 @@ impl Trials {
         self.all.iter().filter(move |it| it.purpose == purpose)
     }
 
+    /// When the first request after the healing has ended; 0 if there was no healing.
+    pub(super) fn healed_ns(&self) -> u64 {
+        self.of_purpose(Purpose::Probe).next().map_or(0, |it| it.began_ns)
+    }
+
     /// The keys of the load whose late reads did not come before the faults.
     pub(super) fn read_after_faults(&self) -> impl Iterator<Item = &Trial> {
-        let healed_ns = self.of_purpose(Purpose::Probe).next().map_or(0, |it| it.began_ns);
+        let healed_ns = self.healed_ns();
         self.of_purpose(Purpose::Load)
             .filter(move |it| it.late.last().is_some_and(|it| it.ended_ns >= healed_ns))
     }

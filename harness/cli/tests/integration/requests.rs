@@ -136,10 +136,7 @@ fn each_write_meets_a_kill_that_shows_whether_it_is_atomic() {
     let run = |traits: &str| {
         folder.call(&format!("run --target . -o traits={traits} --stages interrupted-writes,random --faults kill --out {traits}"))
     };
-    // On a busy machine, a control may be old before its first read.
-    folder.replace("cards.http", "### get\n", "### get\n# @ignore $.old\n");
     assert!(!run("noisy").exits(0).both().contains("a kill that interrupts"));
-    folder.replace("cards.http", "# @ignore $.old\n", "");
     run("bug-two-commits").exits(1);
     assert_eq!(anomalies(&folder, "bug-two-commits"), ["half-applied"]);
 }

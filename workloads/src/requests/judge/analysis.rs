@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::breakdown::Breakdown;
 use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
 use super::excuses::Excused;
@@ -41,6 +42,7 @@ pub(in crate::requests) struct Analysis<'t> {
     pub(super) unread: Vec<&'t Trial>,
     /// The number of keys with an order that was not replayed.
     pub(super) unreplayed: usize,
+    pub(super) breakdown: Option<Breakdown<'t>>,
     retried: Vec<Retried>,
     pub(super) trials: &'t Trials,
     pub(super) terms: &'t Terms,
@@ -62,6 +64,7 @@ impl<'t> Analysis<'t> {
             suspects: Vec::new(),
             unread: Vec::new(),
             unreplayed: 0,
+            breakdown: Breakdown::find(spec, trials),
             retried: Vec::new(),
             trials,
             terms,
@@ -91,11 +94,14 @@ impl<'t> Analysis<'t> {
         analysis
             .lacks
             .extend(wanted.into_iter().map(|sequence| MissingEvidence { need: Need::First, sequence }));
+        analysis.lacks.extend(analysis.breakdown.as_ref().and_then(|it| it.lack(terms.patience)));
         if let Some(disturbance) = &spec.disturbance {
             let sequence = disturbance.sequence.clone();
             let done = spec.samples(&sequence).len();
             if done < REPLAYS_OF_DISTURBED {
-                analysis.lacks.push(MissingEvidence { need: Need::More(3 * done), sequence });
+                analysis
+                    .lacks
+                    .push(MissingEvidence { need: Need::More(3 * done, disturbance.delay), sequence });
             }
         }
         // The replays of such a service prove nothing.
@@ -191,7 +197,7 @@ impl<'t> Analysis<'t> {
                 ..2 => Need::Second,
                 _ if !samples.iter().any(is_aged) => Need::Aged(Duration::from_nanos(suspect.age_ns)),
                 count if count < REPLAYS_MIN || span_ns < SECOND_NS => {
-                    Need::More(REPLAYS_MIN.saturating_sub(count).max(1))
+                    Need::More(REPLAYS_MIN.saturating_sub(count).max(1), Duration::ZERO)
                 }
                 _ => return None,
             };
@@ -206,7 +212,10 @@ impl<'t> Analysis<'t> {
 
     /// Whether further races could still lead to a pass.
     pub(in crate::requests) fn may_pass(&self) -> bool {
-        !self.has_confirmed_race() && self.spec.unstable.is_empty() && self.spec.disturbance.is_none()
+        !self.has_confirmed_race()
+            && self.breakdown.is_none()
+            && self.spec.unstable.is_empty()
+            && self.spec.disturbance.is_none()
     }
 
     pub(super) fn cases_of_load(&self) -> impl Iterator<Item = &Case<'t>> {

@@ -138,7 +138,7 @@ impl<'t> Case<'t> {
         let early =
             trial.early.iter().filter(|it| if is_exposed { spec.is_usual(it) } else { shows_key(spec, it) });
         let moment =
-            |it| if is_exposed && trial.age_ns(it) > SECOND_NS { Moment::Late } else { Moment::Early };
+            |it| if is_exposed && trial.age_max(it).as_secs() > 0 { Moment::Late } else { Moment::Early };
         let mut case = Case {
             trial,
             writes: writes_of(spec, trial),

@@ -20,7 +20,8 @@ use super::excuses::Excused;
 use super::limits::{self, Tally};
 use super::pairs::{Outcome, Pairs};
 use super::rules::{
-    ANSWERED, DURABLE, FRESH, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE, anomaly_name,
+    ANSWERED, BROKEN_REQUEST, DURABLE, FRESH, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE,
+    anomaly_name,
 };
 use super::script::{Address, Script};
 use super::spec::Specification;
@@ -121,6 +122,7 @@ impl<'t> Report<'_, 't> {
         let doubt = Doubt::first(self.analysis, unconfirmed, &pairs);
         let mut anomalies = Vec::from_iter(violations.iter().map(|violation| self.anomaly(violation)));
         anomalies.extend(self.limits.iter().filter_map(|tally| self.passed_limit(tally)));
+        anomalies.extend(self.broken_request());
         // A run that has found a bug does not go on until each pair has raced enough.
         let doubt = doubt.filter(|it| anomalies.is_empty() || !matches!(it, Doubt::FewRaces(_)));
         let doubt = doubt.map(|doubt| doubt.describe(self.analysis));
@@ -230,6 +232,19 @@ impl<'t> Report<'_, 't> {
         let (sentence, lines) = words::passed_limit(self.analysis.spec, limit, trial, read);
         let cited = Vec::from_iter(trial.lead.iter().chain(&trial.writes).chain([*read]));
         Some(anomaly(PASSED_LIMIT, &sentence, lines, &trial.key, &cited, passed.len()))
+    }
+
+    fn broken_request(&self) -> Option<Anomaly> {
+        let Analysis { spec, terms, breakdown, .. } = self.analysis;
+        let breakdown = breakdown.as_ref().filter(|it| it.lack(terms.patience).is_none())?;
+        let (trial, failed) = *breakdown.failures.last()?;
+        let sentence = words::breakdown(spec.file, breakdown);
+        let keys = breakdown.failures.len();
+        let mut anomaly = anomaly(BROKEN_REQUEST, &sentence, Vec::new(), &trial.key, &[failed], keys);
+        anomaly
+            .alternatives
+            .push("If the service needs longer to recover, raise `--ready-timeout`.".to_owned());
+        Some(anomaly.time_bound())
     }
 
     fn with_chances(&self, finding: Finding, races: usize) -> Finding {

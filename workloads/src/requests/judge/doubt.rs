@@ -5,6 +5,7 @@ use ordeal_core::text::{count, listed};
 
 use super::ambiguity::Ambiguity;
 use super::analysis::Analysis;
+use super::breakdown::Breakdown;
 use super::masks::{Field, Hidden};
 use super::pairs::{Outcome, Pairs, RACES_MIN};
 use super::spec::Moment;
@@ -17,6 +18,7 @@ use crate::requests::trial::{Exchange, Purpose, Silence, Trial};
 /// A number is the place of a request in its file.
 pub(super) enum Doubt<'a, 't> {
     NotAnswering(&'a Silence),
+    Unrecovered(&'a Breakdown<'t>),
     UnstableStatus {
         request: usize,
         statuses: [u16; 2],
@@ -43,6 +45,9 @@ impl<'a, 't> Doubt<'a, 't> {
         // Nothing heals a service that Ordeal has not started.
         if let Some(silence) = trials.silence().filter(|_| terms.url.is_some()) {
             return Some(Doubt::NotAnswering(silence));
+        }
+        if let Some(breakdown) = analysis.breakdown.as_ref().filter(|it| it.lack(terms.patience).is_some()) {
+            return Some(Doubt::Unrecovered(breakdown));
         }
         if let Some((&request, &statuses)) = spec.unstable.first_key_value() {
             return Some(Doubt::UnstableStatus { request, statuses });
@@ -90,6 +95,9 @@ impl<'a, 't> Doubt<'a, 't> {
                 "the service has stopped answering: `{}` failed {attempts} times in a row ({error}). See its log",
                 file.requests[*request].name
             ),
+            Doubt::Unrecovered(breakdown) => {
+                format!("{}; the run ended before it had to recover", words::breakdown(file, breakdown))
+            }
             Doubt::UnstableStatus { request, statuses: [one, other] } => format!(
                 "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
                  what keys share or what expires, such as a quota, or add `# @settle`",

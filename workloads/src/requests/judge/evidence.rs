@@ -17,6 +17,8 @@ pub(in crate::requests) struct MissingEvidence<'t> {
 
 #[derive(Clone, Copy)]
 pub(in crate::requests) enum Need<'t> {
+    /// A replay at each node, after this pause.
+    Later(Duration),
     /// A first and a second replay of the sequence.
     First,
     Second,
@@ -24,8 +26,8 @@ pub(in crate::requests) enum Need<'t> {
     Aged(Duration),
     /// Another read of this key, after this pause.
     Reread(&'t Trial, Duration),
-    /// So many further replays.
-    More(usize),
+    /// So many further replays. One waits this long before its writes, and one before its reads.
+    More(usize, Duration),
     /// So many further races. Each has so many controls.
     Tries {
         races: usize,
@@ -58,13 +60,14 @@ impl Need<'_> {
     /// Evidence of a lower rank is cheaper, and may make the rest needless.
     pub(in crate::requests) fn rank(self) -> u8 {
         match self {
-            Need::First => 0,
-            Need::Second => 1,
-            Need::Aged(_) => 2,
-            Need::Reread(..) => 3,
-            Need::More(_) => 4,
-            Need::Tries { controls: 1.., .. } => 5,
-            Need::Tries { controls: 0, .. } => 6,
+            Need::Later(_) => 0,
+            Need::First => 1,
+            Need::Second => 2,
+            Need::Aged(_) => 3,
+            Need::Reread(..) => 4,
+            Need::More(..) => 5,
+            Need::Tries { controls: 1.., .. } => 6,
+            Need::Tries { controls: 0, .. } => 7,
         }
     }
 }

@@ -3,6 +3,7 @@
 mod ambiguity;
 pub(super) mod analysis;
 mod answers;
+mod breakdown;
 pub(super) mod case;
 pub(super) mod checker;
 mod doubt;

@@ -8,6 +8,7 @@ use super::suspect::Flaw;
 pub const NAME: &str = "requests";
 pub(in crate::requests) const FAILED_REQUEST: &str = "failed-request";
 pub(super) const PASSED_LIMIT: &str = "passed-limit";
+pub(super) const BROKEN_REQUEST: &str = "broken-request";
 
 pub(super) const SERIAL: Rule = Rule {
     sentence: "Two writes at once act like one after the other",
@@ -57,8 +58,16 @@ pub(super) const WHOLE: Rule = Rule {
     causes: &[Cause::Plain("one request commits twice")],
     evidence: "interrupted write(s)",
 };
+const RECOVERED: Rule = Rule {
+    sentence: "A request that worked before the faults works after the healing",
+    anomalies: &[BROKEN_REQUEST],
+    causes: &[Cause::Plain(
+        "what the service prepares at its start is not prepared again when its store restarts",
+    )],
+    evidence: "replay(s)",
+};
 pub(crate) const RULES: CheckerRules = CheckerRules {
-    optional: &[LIMITED],
+    optional: &[LIMITED, RECOVERED],
     ..CheckerRules::new(NAME, &[SERIAL, ANSWERED, ONCE, FRESH, DURABLE, WHOLE])
 }
 .with_main(&[SERIAL]);

@@ -4,6 +4,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ordeal_core::{HttpStatus, Share};
 
@@ -40,6 +41,8 @@ pub(in crate::requests) struct Sample<'t> {
 pub(super) struct Disturbance {
     pub(super) field: Field,
     pub(super) sequence: Sequence,
+    /// How much older than its replay the control may have been. The field may only depend on that.
+    pub(super) delay: Duration,
 }
 
 pub(in crate::requests) struct Specification<'t> {
@@ -77,10 +80,6 @@ pub(in crate::requests) struct Specification<'t> {
     pub(super) effects: BTreeSet<(usize, Vec<RequestStep>)>,
     changing: OnceCell<BTreeSet<Field>>,
     vocabulary: OnceCell<BTreeSet<String>>,
-}
-
-fn sequence_of(trial: &Trial) -> Sequence {
-    trial.sequence(trial.writes.iter().map(|it| it.step))
 }
 
 /// Each of our requests, with the same one of theirs.
@@ -170,7 +169,7 @@ impl<'t> Specification<'t> {
 
     fn add_replays(&mut self, all: impl Iterator<Item = &'t Trial>) {
         let mut attempts: BTreeMap<Sequence, Vec<&Trial>> = BTreeMap::new();
-        all.for_each(|trial| attempts.entry(sequence_of(trial)).or_default().push(trial));
+        all.for_each(|trial| attempts.entry(trial.sent()).or_default().push(trial));
         for (sequence, mut replays) in attempts {
             let always_fails = |it: &&Trial| it.exchanges().any(|it| it.status() == Some(500));
             let has_errors = replays.len() >= ERRORS_MIN && replays.iter().all(always_fails);
@@ -195,7 +194,7 @@ impl<'t> Specification<'t> {
 
     /// Returns the fields that it has hidden.
     fn add_control(&mut self, control: &Trial) -> Vec<Disturbance> {
-        let sequence = sequence_of(control);
+        let sequence = control.sent();
         let Some(replay) = self.samples(&sequence).first().map(|it| it.trial) else { return Vec::new() };
         if let Some((own, due)) =
             counterparts(control, replay).find(|(own, due)| own.status() != due.status())
@@ -211,7 +210,9 @@ impl<'t> Specification<'t> {
         for (own, due) in counterparts(control, replay) {
             let fields =
                 self.compare(Moment::Early, own, due).into_iter().map(|path| (own.step.request, path));
-            hidden.extend(fields.map(|field| Disturbance { field, sequence: sequence.clone() }));
+            let due_age = Duration::from_nanos(due.began_ns.saturating_sub(replay.began_ns));
+            let delay = control.age_max(own).saturating_sub(due_age);
+            hidden.extend(fields.map(|field| Disturbance { field, sequence: sequence.clone(), delay }));
         }
         self.compare_masked(control, replay);
         self.add_late_reads(control, replay);

@@ -1,5 +1,7 @@
 //! The analysis of simulated histories of a counter, in which any request may be lost.
 
+use std::time::Duration;
+
 use ordeal_core::{Event, EventKind, Key, Process, Rng};
 use serde_json::{Value, json};
 
@@ -23,10 +25,36 @@ struct Counter {
     trials: Trials,
     rng: Rng,
     loses_updates: bool,
+    /// Whether each `add` fails.
+    is_broken: bool,
+    /// The time before the first read of the next key.
+    stall: Duration,
     now_ns: u64,
 }
 
+fn adds(ns: &[u32]) -> Sequence {
+    Sequence { lead: Vec::new(), writes: ns.iter().map(|&n| RequestStep { request: ADD, n }).collect() }
+}
+
 impl Counter {
+    fn new(seed: u64) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("api.http"), FILE).unwrap();
+        let mut counter = Counter {
+            file: RequestFile::read(&folder.path().join("api.http")).unwrap(),
+            trials: Trials::default(),
+            rng: Rng::new(seed),
+            loses_updates: false,
+            is_broken: false,
+            stall: Duration::ZERO,
+            now_ns: 0,
+        };
+        for ns in [&[][..], &[], &[10]] {
+            counter.send(Purpose::Replay, &adds(ns));
+        }
+        counter
+    }
+
     fn record(
         &mut self,
         key: &str,
@@ -75,6 +103,10 @@ impl Counter {
         for (at, &step) in writes.iter().enumerate() {
             let errors = ["not sent: refused", "no answer: closed", "HTTP 503", "HTTP 500", "HTTP 409"];
             let error = errors.get(self.rng.below(15) as usize).filter(|_| purpose == Purpose::Load);
+            if self.is_broken && step.request == ADD {
+                self.record(&key, purpose, Role::Write, step, Err("HTTP 500"));
+                continue;
+            }
             let is_applied = error.is_none_or(|it| errors[1..4].contains(it) && self.rng.chance(0.5));
             if is_applied && step.request == ADD {
                 total = step.n + if is_race && self.loses_updates && at == 1 { 0 } else { total };
@@ -82,8 +114,11 @@ impl Counter {
             let answer = if step.request == GET { json!({ "total": total }) } else { json!({}) };
             self.record(&key, purpose, Role::Write, step, error.map_or(Ok(answer), |it| Err(it)));
         }
+        let stall = std::mem::take(&mut self.stall);
+        self.now_ns += stall.as_nanos() as u64;
         for role in [Role::Early, Role::Late] {
-            let answer = json!({ "total": total, "id": self.rng.next_u64() });
+            let is_old = role == Role::Late || stall.as_secs() > 0;
+            let answer = json!({ "total": total, "id": self.rng.next_u64(), "old": is_old });
             self.record(&key, purpose, role, RequestStep { request: GET, n: 0 }, Ok(answer));
             self.now_ns += 2_000_000_000;
         }
@@ -96,6 +131,10 @@ impl Counter {
         for lack in Analysis::of(&spec, &self.trials, terms).lacks {
             let purposes = match lack.need {
                 Need::Tries { races, .. } => [Purpose::Again, Purpose::Control].repeat(races),
+                Need::More(_, delay) => {
+                    self.stall = delay;
+                    vec![Purpose::Replay; 2]
+                }
                 _ => vec![Purpose::Replay; 2],
             };
             keys.extend(purposes.into_iter().map(|purpose| (purpose, lack.sequence.clone())));
@@ -107,8 +146,6 @@ impl Counter {
 
 #[test]
 fn lost_requests_neither_hide_a_lost_update_nor_look_like_one() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("api.http"), FILE).unwrap();
     let step = |request, n| RequestStep { request, n };
     let races = [
         vec![step(ADD, 10), step(ADD, 20)],
@@ -116,13 +153,8 @@ fn lost_requests_neither_hide_a_lost_update_nor_look_like_one() {
         vec![step(ADD, 10), step(ADD, 20), RequestStep::after_race(ADD)],
     ];
     for seed in 0..8 {
-        let file = RequestFile::read(&folder.path().join("api.http")).unwrap();
         let loses_updates = seed % 2 == 1;
-        let mut counter =
-            Counter { file, trials: Trials::default(), rng: Rng::new(seed), loses_updates, now_ns: 0 };
-        for writes in [vec![], vec![], vec![step(ADD, 10)]] {
-            counter.send(Purpose::Replay, &Sequence { lead: Vec::new(), writes });
-        }
+        let mut counter = Counter { loses_updates, ..Counter::new(seed) };
         for writes in races.iter().cycle().take(120) {
             counter.send(Purpose::Load, &Sequence { lead: Vec::new(), writes: writes.clone() });
         }
@@ -139,6 +171,47 @@ fn lost_requests_neither_hide_a_lost_update_nor_look_like_one() {
             loses_updates || doubt.is_none(),
             "seed {seed}: {:?}",
             doubt.map(|it| it.describe(&analysis))
+        );
+    }
+}
+
+#[test]
+fn a_field_that_depends_on_the_age_of_a_slow_control_is_no_disturbance() {
+    let mut counter = Counter::new(0);
+    for (purpose, n) in [(Purpose::Replay, 20), (Purpose::Control, 10)] {
+        counter.stall = Duration::from_secs(2);
+        counter.send(purpose, &adds(&[n]));
+    }
+    assert!(Specification::of(&counter.file, &counter.trials).disturbance.is_some());
+    counter.serve(&Terms::default());
+    let spec = Specification::of(&counter.file, &counter.trials);
+    assert!(spec.disturbance.is_none());
+    assert_eq!(words::not_compared(&spec).unwrap(), "not compared: in `get`, $.id, $.old");
+}
+
+#[test]
+fn a_request_that_a_fault_has_broken_is_no_race() {
+    let race = Sequence { writes: RequestStep::racing([ADD, GET]).collect(), ..Sequence::default() };
+    let terms = Terms { has_faults: true, patience: Duration::from_secs(10), ..Terms::default() };
+    for recovers in [false, true] {
+        let mut counter = Counter::new(0);
+        (0..3).for_each(|_| counter.send(Purpose::Load, &race));
+        (0..3).for_each(|_| _ = counter.serve(&terms));
+        (0..300).for_each(|_| counter.send(Purpose::Control, &race));
+        counter.is_broken = true;
+        (0..3).for_each(|_| counter.send(Purpose::Load, &race));
+        counter.send(Purpose::Probe, &adds(&[]));
+        counter.send(Purpose::Replay, &adds(&[10]));
+        (0..3).for_each(|_| _ = counter.serve(&terms));
+        counter.is_broken = !recovers;
+        counter.send(Purpose::Replay, &adds(&[10]));
+        let spec = Specification::of(&counter.file, &counter.trials);
+        let analysis = Analysis::of(&spec, &counter.trials, &terms);
+        assert!(counter.trials.of_purpose(Purpose::Again).any(|it| it.failure.is_some()));
+        assert!(!analysis.has_confirmed_race());
+        assert_eq!(
+            analysis.breakdown.map(|it| it.lack(terms.patience).is_none()),
+            (!recovers).then_some(true)
         );
     }
 }

@@ -74,14 +74,16 @@ impl<'t> Tries<'_, 't> {
             races.hits += self.alike(suspect.kind(), &of_load).len() as u32;
             races.runs += of_load.len() as u32;
         }
-        let controls = self.controls(suspect);
+        // A fault may have broken a request for good, so failed tries are compared with the controls beside them.
+        let last_failed = wrong.last().map(|&at| &self.suspects[at]).filter(|it| !it.fits_no_order());
+        let controls = self.controls(last_failed.unwrap_or(suspect));
         // Controls on other keys get repeated values too. What the replays show of such a field rules out chance.
         let is_significant =
             suspect.flaw == Flaw::RepeatedValue || races.chance_of_excess(controls) <= CHANCE_MAX;
         let is_confirmed = is_significant && wrong.len() >= RECURRENCES;
         let is_alone = wrong.iter().any(|&at| !self.suspects[at].case.trial.is_interleaved);
         let lone_tries = tries.iter().filter(|it| !it.is_interleaved).count();
-        let tries_left = self.tries_max(suspect, wrong.len()).saturating_sub(tries.len());
+        let tries_left = self.tries_max(suspect, wrong.len(), controls).saturating_sub(tries.len());
         let (races, controls_per_race) = if is_confirmed {
             let is_open = !is_alone && suspect.has_script(self.spec);
             (if is_open { TRIES_ALONE.saturating_sub(lone_tries).min(BATCH_MIN / 2) } else { 0 }, 0)
@@ -119,7 +121,8 @@ impl<'t> Tries<'_, 't> {
         (0..self.suspects.len()).filter(|&at| is_alike(&self.suspects[at])).collect()
     }
 
-    /// How often the same requests have gone wrong like this one at a time.
+    /// How often the same requests have gone wrong like this one at a time. For a failure, only the controls on its side
+    /// of the healing count.
     pub(super) fn controls(&self, suspect: &Suspect<'t>) -> Share {
         let Symptom::Failure(failed) = suspect.symptom else {
             let all = suspect.case.orders().into_iter().filter_map(|order| self.spec.controls.get(&order));
@@ -131,11 +134,13 @@ impl<'t> Tries<'_, 't> {
         let request = failed.step.request;
         let has_failed = |it: &Trial| it.failure == Some(request);
         let controls = self.trials.of_purpose(self.spec.control_purpose());
-        controls.filter(|it| it.exchanges().any(|it| it.step.request == request)).map(has_failed).collect()
+        let healed_ns = self.trials.healed_ns();
+        let beside = controls.filter(|it| (it.began_ns < healed_ns) == (failed.ended_ns < healed_ns));
+        beside.filter(|it| it.exchanges().any(|it| it.step.request == request)).map(has_failed).collect()
     }
 
     /// `recurrences`: how many of its tries have gone wrong.
-    fn tries_max(&self, suspect: &Suspect<'t>, recurrences: usize) -> usize {
+    fn tries_max(&self, suspect: &Suspect<'t>, recurrences: usize, controls: Share) -> usize {
         let is_strong =
             |it: &&Suspect<'t>| it.kind() == suspect.kind() && it.is_pursued(self.spec) && !it.is_weak;
         let keys = self.suspects.iter().filter(is_strong).count().max(1);
@@ -143,7 +148,7 @@ impl<'t> Tries<'_, 't> {
         let affordable = TRYING_NS / trial.busy_until_ns.saturating_sub(trial.began_ns).max(1);
         let per_key = (affordable as usize).clamp(TRIES_PER_KEY_MIN, TRIES_PER_KEY_MAX);
         let may_be_legal = self.has_faults || suspect.symptom.is_blocked_write();
-        let is_common = self.controls(suspect).hits > 0 || (may_be_legal && recurrences == 0);
+        let is_common = controls.hits > 0 || (may_be_legal && recurrences == 0);
         if self.spec.needs_quiet || (suspect.flaw == Flaw::FailedRequest && is_common) {
             return TRIES_OF_EXPLAINED * (1 + recurrences.min(TRIED_KEYS_MAX));
         }

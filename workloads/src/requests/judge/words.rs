@@ -7,6 +7,7 @@ use ordeal_core::text::{count, cut, listed};
 use serde_json::{Map, Value};
 
 use super::analysis::Violation;
+use super::breakdown::Breakdown;
 use super::case::Fit;
 use super::evidence::Proof;
 use super::masked::Mismatch;
@@ -66,6 +67,17 @@ pub(super) fn sentence(
         }
         (Symptom::NoOrder, flaw) => without_order(flaw, &writes, names.len(), case.trial),
     }
+}
+
+pub(super) fn breakdown(file: &RequestFile, breakdown: &Breakdown<'_>) -> String {
+    let (_, failed) = breakdown.failures[0];
+    format!(
+        "`{}` worked before the faults, but since the healing {} has answered it with {} for {} s, although nothing else ran",
+        file.requests[failed.step.request].name,
+        failed.node,
+        status_of(failed.status()),
+        breakdown.time().as_secs()
+    )
 }
 
 fn without_order(flaw: Flaw, writes: &str, racing: usize, trial: &Trial) -> String {

@@ -64,15 +64,18 @@ impl Job {
         self
     }
 
-    fn with_pause(mut self, aim: Aim) -> Self {
-        let follows_race =
-            |it: &Action| matches!(it, Action::Send(_, Role::Write, step) if step.follows_race());
-        if let Aim::Repeat(Placement { pause, .. }) = aim
-            && let Some(at) = self.actions.iter().position(follows_race)
-        {
-            self.actions.insert(at, Action::Wait(pause));
+    /// Waits before the first request of this kind.
+    pub(super) fn waiting(mut self, time: Duration, is_meant: impl Fn(Role, RequestStep) -> bool) -> Self {
+        let is_next = |it: &Action| matches!(*it, Action::Send(_, role, step) if is_meant(role, step));
+        if let Some(at) = self.actions.iter().position(is_next) {
+            self.actions.insert(at, Action::Wait(time));
         }
         self
+    }
+
+    fn with_pause(self, aim: Aim) -> Self {
+        let Aim::Repeat(Placement { pause, .. }) = aim else { return self };
+        self.waiting(pause, |_, step| step.follows_race())
     }
 
     /// Begins the waits that are due. Returns the place of its next request, if that can be sent now.

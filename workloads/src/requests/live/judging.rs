@@ -207,8 +207,16 @@ impl Judging {
         for MissingEvidence { need, sequence } in lacks {
             match *need {
                 Need::First | Need::Second => jobs.push(self.replays.job(sequence, analysis.spec).0),
-                Need::More(count) => {
-                    jobs.extend((0..count).map(|_| self.replays.job(sequence, analysis.spec).0));
+                Need::Later(pause) => {
+                    let places = 0..self.replays.places;
+                    jobs.extend(places.map(|_| self.replays.job(sequence, analysis.spec).0.after(pause)));
+                }
+                Need::More(count, delay) => {
+                    let mut more = (0..count).map(|_| self.replays.job(sequence, analysis.spec).0);
+                    for (role, job) in [Role::Write, Role::Early].into_iter().zip(&mut more) {
+                        jobs.push(job.waiting(delay, |own, _| own == role));
+                    }
+                    jobs.extend(more);
                 }
                 Need::Aged(age) => {
                     let (mut job, place) = self.replays.job(sequence, analysis.spec);
