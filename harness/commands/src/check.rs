@@ -22,7 +22,7 @@ use ordeal_engine::files::{file, index, saved};
 use ordeal_engine::run::judge;
 use ordeal_formats::{Profile, Reader};
 use ordeal_judge::{HistoryJudged, add_cited, add_evidence, conclude_file, judge_history};
-use ordeal_planner::workload_of_run;
+use ordeal_planner::{learn_secrets, workload_of_run};
 use ordeal_report::{Judged, Operations};
 use ordeal_runner::RunDir;
 use ordeal_workloads::{Program, custom, is_decided, model};
@@ -84,6 +84,7 @@ fn check_run(
             (true, None) => events.send(Event::ModelNotRun),
             _ => {}
         }
+        learn_secrets(plan);
         Ok(workload_of_run(&dir, plan, model)?)
     })?;
     let before = std::fs::read(dir.verdict()).ok();

@@ -51,6 +51,7 @@ mod no_order;
 mod node_names;
 mod nodes;
 pub mod null;
+mod numbers;
 mod obligations;
 mod op;
 mod op_error;
@@ -83,6 +84,7 @@ pub mod stored;
 pub mod suite;
 mod target;
 mod test_event;
+mod testable_promise;
 pub mod text;
 mod time_limit;
 mod timeline;
@@ -138,6 +140,7 @@ pub use node_names::NodeNames;
 pub use nodes::{
     ActionPart, ClusterSpec, DATA_MOUNT, DISK_FILES, DISK_KIND, Home, Launch, LaunchChange, NodeSpec,
 };
+pub use numbers::whole_numbers;
 pub use obligations::Obligation;
 pub use op::{Event, EventKind, Key, NEMESIS, Op, Outcome, Process};
 pub use op_error::{ErrorKind, OpError};
@@ -146,7 +149,7 @@ pub use outage_figures::{FaultFigures, LoadFigures, OutageFigures};
 pub use pace::Condition;
 pub use pages::{begin_page, watch_pages};
 pub use plan::{Check, CheckTime, PLAN_VERSION, Plan, newer};
-pub use properties::{Properties, Reads};
+pub use properties::{LockLease, Properties, Reads};
 pub use race::{RACE_PROBABILITY, Race, RaceOffset, Turn};
 pub use reach::Reach;
 pub use regions::Regions;
@@ -170,6 +173,7 @@ pub use target::{
     Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, URL_TARGET, Versions,
 };
 pub use test_event::{TestEvent, TestOutcome};
+pub use testable_promise::TestablePromise;
 pub use time_limit::TimeLimit;
 pub use timeline::{FaultWindow, Injection, Outage, Phases, Timeline};
 pub use topology::{Restart, Role, Topology};

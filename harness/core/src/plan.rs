@@ -163,6 +163,7 @@ impl Plan {
     pub fn forget_stages(&mut self) {
         self.stages = None;
         self.settings.missing_groups = None;
+        self.settings.must_test = None;
     }
 
     /// How much faster than real time the run is. All its times are those that the system sees.

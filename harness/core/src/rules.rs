@@ -42,32 +42,32 @@ pub struct CheckerRules {
 
 /// Observations that would break a rule, but that its checker does not count as violations.
 #[derive(Clone, Debug)]
-pub struct Excuse {
+pub struct Excuse<Why = &'static str> {
     /// How many there are.
     pub count: usize,
     /// One of them, as a clause without a full stop.
     pub example: String,
     /// Why they do not count.
-    pub ground: Ground,
+    pub ground: Ground<Why>,
 }
 
 /// The ground of an [`Excuse`], as a sentence without a full stop.
 #[derive(Clone, Copy, Debug)]
-pub enum Ground {
+pub enum Ground<Why = &'static str> {
     /// The specification or a promise of the user allows them, so the rule can be held.
-    Allowed(&'static str),
+    Allowed(Why),
     /// The history does not show whether they are wrong, so the rule is not held.
-    Undecidable(&'static str),
+    Undecidable(Why),
 }
 
-impl Excuse {
+impl<Why> Excuse<Why> {
     /// One that covers nothing yet.
-    pub const fn new(ground: Ground) -> Self {
+    pub const fn new(ground: Ground<Why>) -> Self {
         Excuse { count: 0, example: String::new(), ground }
     }
 
     /// One that covers these violations.
-    pub fn of<'a>(anomalies: impl IntoIterator<Item = &'a Anomaly>, ground: Ground) -> Self {
+    pub fn of<'a>(anomalies: impl IntoIterator<Item = &'a Anomaly>, ground: Ground<Why>) -> Self {
         let mut excuse = Excuse::new(ground);
         for anomaly in anomalies {
             excuse.note(|| anomaly.message.headline().to_owned());
@@ -82,21 +82,27 @@ impl Excuse {
         }
         self.count += 1;
     }
+
+    /// The example, and how many there are.
+    pub fn cases(&self) -> String {
+        match self.count {
+            0 | 1 => self.example.clone(),
+            count => format!("{} ({} such cases in all)", self.example, thousands(count as u64)),
+        }
+    }
+
+    /// Unless its cases are allowed, notes that they may have broken the rule with this sentence.
+    pub fn mark(&self, finding: &mut Finding, sentence: &str) {
+        if self.count > 0 && matches!(self.ground, Ground::Undecidable(_)) {
+            finding.remarks.entry(Remark::ExcusedRule).or_default().push(sentence.to_owned());
+        }
+    }
 }
 
 impl std::fmt::Display for Excuse {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (Ground::Allowed(why) | Ground::Undecidable(why)) = self.ground;
-        write!(out, "{}. {why}", cases(&self.example, self.count))
-    }
-}
-
-/// An example of what was excused, and how often that was.
-pub fn cases(example: &str, count: usize) -> String {
-    if count > 1 {
-        format!("{example} ({} such cases in all)", thousands(count as u64))
-    } else {
-        example.to_owned()
+        write!(out, "{}. {why}", self.cases())
     }
 }
 
@@ -163,23 +169,12 @@ impl Finding {
         self
     }
 
-    /// The user has promised this rule, but no run with this plan can judge it, whatever its faults. That is no pass.
-    #[must_use]
-    pub fn unjudged_promise(mut self, rule: &Rule, reason: &str) -> Self {
-        if self.verdict == Verdict::Valid {
-            self = Finding { verdict: Verdict::Vacuous, summary: reason.to_owned(), ..self };
-        }
-        self.not_tested(rule, reason)
-    }
-
     /// Says what was excused of one of these rules, if anything; call it after [`Finding::tested()`]. A main rule that is
     /// then not held leaves the finding undecided.
     #[must_use]
     pub fn excusing(mut self, rules: &CheckerRules, rule: &Rule, excuse: &Excuse) -> Self {
         let text = excuse.to_string();
-        if excuse.count > 0 && matches!(excuse.ground, Ground::Undecidable(_)) {
-            self.remarks.entry(Remark::ExcusedRule).or_default().push(rule.sentence.to_owned());
-        }
+        excuse.mark(&mut self, rule.sentence);
         match excuse.ground {
             _ if excuse.count == 0 => {}
             Ground::Allowed(_) => self.remarks.entry(Remark::Note).or_default().push(text),

@@ -1,10 +1,10 @@
 //! The settings that a run has whatever its workload, and their spelling in `--promise`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{DiskModel, arguments, speed};
+use crate::{DiskModel, TestablePromise, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
@@ -42,6 +42,8 @@ pub struct Settings {
     pub stuck_before: Option<bool>,
     /// The least time that a start has before a crash test calls it a hang, unless the trial has its own.
     pub hang_ms: Option<u64>,
+    /// The promises of the user that the run must test to be valid.
+    pub must_test: Option<BTreeSet<TestablePromise>>,
 
     /// The settings that nobody has set, so that the run changes them if the system is slow.
     pub derived: Option<Vec<Derived>>,

@@ -17,7 +17,6 @@ use crate::edn_lines::{self, Line};
 use crate::fields::read_key;
 use crate::json::unsigned;
 use crate::lines::{Lines, excerpt};
-use crate::number::whole_numbers;
 use crate::pairs::{Pairs, empty_event};
 use crate::pieces::Pieces;
 use crate::quick::Packed;
@@ -165,7 +164,7 @@ impl<'s, 't> Events<'s, 't> {
         let mut key = raw.key.take();
         let mut value = raw.value.take();
         if self.converts_floats {
-            whole_numbers(&mut value);
+            ordeal_core::whole_numbers(&mut value);
         }
         let f = raw.f.take().unwrap_or_default();
         if let Process::Client(client) = process {

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
-use crate::number::{float, whole, whole_numbers};
+use crate::number::{float, whole};
 
 /// The deepest nesting of forms and values.
 pub(crate) const MAX_DEPTH: usize = 128;
@@ -233,7 +233,7 @@ impl<'t> Json<'t> {
             }
         }
         let mut number = float(&self.text[from..self.at]);
-        whole_numbers(&mut number);
+        ordeal_core::whole_numbers(&mut number);
         Ok(number)
     }
 
@@ -347,7 +347,7 @@ mod tests {
             "-1.5E-7",
         ] {
             let mut expected: Value = serde_json::from_str(text).unwrap();
-            whole_numbers(&mut expected);
+            ordeal_core::whole_numbers(&mut expected);
             assert_eq!(parse(text).unwrap(), expected, "{text}");
         }
         for text in [

@@ -58,7 +58,6 @@ pub use compressed::decompressed;
 pub use detect::Format;
 pub use error::ReadError;
 pub use follow::{Follower, follow};
-pub use number::whole_numbers;
 pub use reader::{Profile, ReadOptions, Reader, with_file};
 pub use sink::{Item, Summary};
 pub use stamp::compact_utc;

@@ -9,13 +9,16 @@ pub(crate) mod tests;
 mod words;
 
 use ordeal_core::Verdict::{Invalid, Unknown, Vacuous, Valid};
-use ordeal_core::{Anomaly, Finding, History, Verdict};
+use ordeal_core::rules::{CheckerRules, Excuse, Ground, RuleOutcome, rule_results};
+use ordeal_core::{Anomaly, Finding, History, TestablePromise, Verdict};
 use ordeal_workloads::ORPHAN_LOCK;
 
 use crate::findings::Subject::{
     Answers, Cause, Check, Crashes, Deadline, End, Faults, Load, Logs, Other, Recovery, Service,
 };
-use crate::findings::{COMPLETE, EVIDENCE, Findings, NODE_NAMES, OPERATIONS, PROTOCOL, SERVICES, Subject};
+use crate::findings::{
+    COMPLETE, EVIDENCE, Findings, NODE_NAMES, OPERATIONS, PROMISES, PROTOCOL, SERVICES, Subject,
+};
 use crate::stalls::{self, Stall};
 use crate::timing::is_about_time;
 use crate::{failover, leaders};
@@ -39,7 +42,11 @@ pub(crate) enum Doubt {
     Excused { why: String },
     Unreadable(Unreadable),
     NoChance { checkers: Vec<String>, lacking: Vec<String> },
+    UntestedPromise { promise: TestablePromise, why: String },
 }
+
+/// Finds the rules of the findings with a name.
+pub(crate) type RulesOf<'a> = &'a dyn Fn(&str) -> Option<&'static CheckerRules>;
 
 /// How a run has missed its end.
 #[derive(Debug)]
@@ -118,6 +125,7 @@ impl Doubt {
             Doubt::Stall(_) | Doubt::Excused { .. } => &[(TimeViolations(ANY), UNKNOWN)],
             Doubt::Unreadable(_) => &[(Run(End, EVIDENCE), UNKNOWN)],
             Doubt::NoChance { .. } => &[(MainRules, Becomes(Vacuous))],
+            Doubt::UntestedPromise { .. } => &[(Run(Cause, PROMISES), Becomes(Vacuous))],
         }
     }
 
@@ -128,7 +136,9 @@ impl Doubt {
             Doubt::Caveat { .. } => verdict == Some(Invalid),
             Doubt::Unconfirmed { .. } => verdict != Some(Invalid),
             // Any other reason says more, such as the error of the reads that are missing.
-            Doubt::NoChance { .. } | Doubt::Unreadable(Unreadable::LastLine) => verdict == Some(Valid),
+            Doubt::NoChance { .. }
+            | Doubt::UntestedPromise { .. }
+            | Doubt::Unreadable(Unreadable::LastLine) => verdict == Some(Valid),
             _ => true,
         }
     }
@@ -158,8 +168,31 @@ impl Doubt {
         }
     }
 
+    /// The excuse for the violations that it has withdrawn from a finding.
+    fn excuse(&self, finding: &Finding, withdrawn: &[Anomaly]) -> Excuse<&Doubt> {
+        let ground = match self {
+            // Time is only promised at normal speed, under a whole load, and after faults that the system claims.
+            Doubt::Speed | Doubt::CrashTest | Doubt::Excused { .. } => Ground::Allowed(self),
+            _ => Ground::Undecidable(self),
+        };
+        let mut excuse = Excuse::of(withdrawn, ground);
+        if withdrawn.is_empty() {
+            excuse.note(|| finding.summary.clone());
+        }
+        // A checker may count more violations than it lists.
+        if let Some(counts) = finding.counts.as_ref().filter(|_| finding.anomalies.is_empty()) {
+            excuse.count = excuse.count.max(counts.values().sum());
+        }
+        excuse
+    }
+
     /// Applies its rows, and returns the violations that it has withdrawn. `history` has the events that they cite.
-    pub(crate) fn apply(&self, findings: &mut Findings, history: &History) -> Vec<Anomaly> {
+    pub(crate) fn apply(
+        &self,
+        findings: &mut Findings,
+        history: &History,
+        rules_of: RulesOf<'_>,
+    ) -> Vec<Anomaly> {
         let mut withdrawn = Vec::new();
         if !self.matters(findings) {
             return withdrawn;
@@ -172,17 +205,25 @@ impl Doubt {
                 if !self.covers(scope, *subject, finding, history) {
                     return true;
                 }
+                let rules =
+                    if matches!(subject, Check | Deadline) { None } else { rules_of(&finding.checker) };
+                let mut broken = rule_results(finding, rules);
+                broken.retain(|result| matches!(result.outcome, RuleOutcome::Broken { .. }));
                 let first = withdrawn.len();
                 withdrawn
                     .extend(finding.anomalies.extract_if(.., |it| self.covers_anomaly(scope, it, history)));
+                let mut summary = self.to_string();
+                if finding.verdict == Invalid {
+                    let excuse = self.excuse(finding, &withdrawn[first..]);
+                    broken.iter().for_each(|result| excuse.mark(finding, &result.rule));
+                    summary = format!("{}, but {summary}", excuse.cases());
+                }
                 match effect {
                     // The rules of the withdrawn ones must not count as held.
-                    _ if !finding.anomalies.is_empty() => {
-                        finding.incomplete = Some(self.summary(finding, &withdrawn[first..]));
-                    }
+                    _ if !finding.anomalies.is_empty() => finding.incomplete = Some(summary),
                     Effect::Dropped => return false,
                     Effect::Becomes(verdict) => {
-                        finding.summary = self.summary(finding, &withdrawn[first..]);
+                        finding.summary = summary;
                         finding.verdict = verdict;
                     }
                 }

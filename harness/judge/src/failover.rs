@@ -12,8 +12,8 @@ use ordeal_checkers::at_time;
 use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::sorting::sort_by_number;
 use ordeal_core::{
-    Anomaly, Checker, Event, EventKind, Finding, Intake, Message, Operation, Plan, Timeline, Topology,
-    Verdict, Workload, names,
+    Anomaly, Checker, Event, EventKind, Finding, HarnessEvent, Intake, Marks, Message, Operation, Plan,
+    Timeline, Topology, Verdict, Workload, names,
 };
 use ordeal_workloads::may_be_contended;
 
@@ -38,6 +38,17 @@ pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[]).with_optiona
 
 const MAYBE_HELD: Ground =
     Ground::Undecidable("Some were refused or timed out, so the locks may have been held");
+const TOO_FEW: Ground =
+    Ground::Undecidable("Too few writes failed after the promised time to prove that; try a longer fault");
+
+/// What must have happened after the promised time.
+#[derive(Clone, Copy)]
+enum Evidence {
+    /// Several writes have failed, at every node that is left.
+    Proof,
+    /// One write has not succeeded.
+    Suspicion,
+}
 
 /// `None` if the plan promises no failover, or has no faults.
 pub(crate) fn checker<'a>(plan: &Plan, workload: &'a dyn Workload) -> Option<Box<dyn Checker + 'a>> {
@@ -137,16 +148,16 @@ impl Intake for Observed<'_> {
         absences.retain(|absence| self.was_whole(absence));
         let writers = self.writers(&timeline);
         let mut anomalies = Vec::new();
-        let mut contended = Vec::new();
+        let mut unproved = Vec::new();
         let mut passed = 0;
         for absence in &absences {
             let others = writers.iter().filter(|node| *node != absence.node).map(|node| Clients::Of(node));
             let mut groups = vec![Clients::All];
             groups.extend(others.filter(|clients| self.were_served(*clients, absence.calm_ns, absence)));
-            let late = |is_served| groups.iter().find_map(|clients| self.late(absence, *clients, is_served));
-            match late(|write| write.is_answered) {
+            let late = |evidence| groups.iter().find_map(|clients| self.late(absence, *clients, evidence));
+            match late(Evidence::Proof) {
                 Some(anomaly) => anomalies.push(anomaly),
-                None => contended.extend(late(|write| write.is_ok)),
+                None => unproved.extend(late(Evidence::Suspicion)),
             }
             passed += usize::from(groups.iter().all(|clients| self.has_failed_over(absence, *clients)));
         }
@@ -157,7 +168,8 @@ impl Intake for Observed<'_> {
             0 => finding.not_tested(&FAILS_OVER, "no fault took just one node from a working system, and lasted until a failover had or must have ended"),
             _ => finding.tested(&FAILS_OVER, passed),
         };
-        finding.excusing(&RULES, &FAILS_OVER, &Excuse::of(&contended, MAYBE_HELD))
+        let ground = if self.may_refuse { MAYBE_HELD } else { TOO_FEW };
+        finding.excusing(&RULES, &FAILS_OVER, &Excuse::of(&unproved, ground))
     }
 }
 
@@ -210,6 +222,18 @@ impl Observed<'_> {
         last_before(absence.to_ns).iter().filter(|node| was_primary && !old.contains(node)).cloned().collect()
     }
 
+    /// Whether nobody says who leads, and the run has taken the lost node for the leader: it is the last that a step tried.
+    fn has_lost_guessed_leader(&self, absence: &Absence<'_>) -> bool {
+        let later = self.events.iter().filter(|event| event.time >= absence.fault.from_ns);
+        let mut steps = later.filter_map(|event| {
+            let HarnessEvent::Inject { args, .. } = HarnessEvent::of(event)? else { return None };
+            let Marks { stage, leader_among, .. } = Marks::of(&args);
+            Some((stage, leader_among))
+        });
+        let own = steps.next().filter(|(_, candidates)| !candidates.is_empty());
+        self.primaries.iter().all(|(_, nodes)| nodes.is_empty()) && own.is_some() && own != steps.next()
+    }
+
     /// Whether writes never stopped for longer than promised, although they could have.
     fn has_failed_over(&self, absence: &Absence<'_>, clients: Clients<'_>) -> bool {
         let from_ns = absence.fault.in_force_ns;
@@ -224,16 +248,17 @@ impl Observed<'_> {
         times_ns.windows(2).all(|pair| is_in_time(pair[0], pair[1]))
             && is_in_time(last_ns, end_ns)
             && acknowledged.into_iter().any(|write| write.from_ns > from_ns && !write.is_at(absence.node))
-            && (!is_in_time(from_ns, end_ns) || !self.successors(absence).is_empty())
+            && (!is_in_time(from_ns, end_ns)
+                || !self.successors(absence).is_empty()
+                || self.has_lost_guessed_leader(absence))
     }
 
     /// The first time in the absence in which writes have failed for longer than promised.
-    fn late(
-        &self,
-        absence: &Absence<'_>,
-        clients: Clients<'_>,
-        is_served: fn(&Write) -> bool,
-    ) -> Option<Anomaly> {
+    fn late(&self, absence: &Absence<'_>, clients: Clients<'_>, evidence: Evidence) -> Option<Anomaly> {
+        let is_served = |write: &Write| match evidence {
+            Evidence::Proof => write.is_answered,
+            Evidence::Suspicion => write.is_ok,
+        };
         let from_ns = absence.fault.in_force_ns;
         let mut left = match clients {
             Clients::All => self.asked(),
@@ -252,11 +277,13 @@ impl Observed<'_> {
                     .filter(|it| !is_served(it) && it.from_ns >= since_ns && !it.is_at(absence.node))
             };
             let first = failed().min_by_key(|write| write.from_ns)?;
-            let late =
-                Vec::from_iter(failed().filter(|it| it.from_ns > first.from_ns + self.promised_ms * MS));
-            let is_everywhere = left.iter().all(|node| late.iter().any(|write| write.is_at(node)));
-            (late.len() >= LATE_WRITES_MIN && is_everywhere)
-                .then(|| self.anomaly(absence, clients, first, &late))
+            let (start_ns, writes_min, nodes) = match evidence {
+                Evidence::Proof => (first.from_ns, LATE_WRITES_MIN, &left[..]),
+                Evidence::Suspicion => (since_ns, 1, &[][..]),
+            };
+            let late = Vec::from_iter(failed().filter(|it| it.from_ns > start_ns + self.promised_ms * MS));
+            let is_everywhere = nodes.iter().all(|node| late.iter().any(|write| write.is_at(node)));
+            (late.len() >= writes_min && is_everywhere).then(|| self.anomaly(absence, clients, first, &late))
         })
     }
 

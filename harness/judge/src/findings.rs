@@ -12,6 +12,8 @@ pub(crate) const OPERATIONS: &str = "not-implemented";
 pub(crate) const NODE_NAMES: &str = "node-names";
 /// The finding about a client that gave more answers than it got requests.
 pub(crate) const PROTOCOL: &str = "client-protocol";
+/// The finding about a promise of the user that the run has not tested.
+pub(crate) const PROMISES: &str = "untested-promise";
 /// The finding about a service that may have failed only under Ordeal.
 pub(crate) const SERVICES: &str = "services";
 

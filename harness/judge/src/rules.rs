@@ -7,7 +7,7 @@ use ordeal_workloads::{find_pattern, has_pattern, requests};
 
 use crate::doubts::detect;
 use crate::evidence::request;
-use crate::findings::{COMPLETE, EVIDENCE, NODE_NAMES, OPERATIONS, PROTOCOL, SERVICES, Subject};
+use crate::findings::{COMPLETE, EVIDENCE, NODE_NAMES, OPERATIONS, PROMISES, PROTOCOL, SERVICES, Subject};
 use crate::{
     assertions, availability, client_exits, failover, leaders, load_output, maelstrom, panics, recovery,
     speed, stalls,
@@ -38,6 +38,7 @@ pub static RULES: &[CheckerRules] = &[
     CheckerRules::new(speed::SPEED, &[]),
     CheckerRules::new(stalls::STALLS, &[]),
     CheckerRules::new(PROTOCOL, &[]),
+    CheckerRules::new(PROMISES, &[]),
 ];
 
 /// The rules of the findings with this name; `None` for a check of the user.
@@ -93,13 +94,14 @@ pub fn conclude_file(
     has_pattern: bool,
 ) {
     let mut findings = Vec::from_iter(judgement.findings.drain(..).map(|it| (Subject::Answers, it)));
-    if let Some(doubt) = detect::no_chance(&findings, |checker| rules_of(workload, has_pattern, checker)) {
-        doubt.apply(&mut findings, history);
+    let rules = |checker: &str| rules_of(workload, has_pattern, checker);
+    if let Some(doubt) = detect::no_chance(&findings, &rules) {
+        doubt.apply(&mut findings, history, &rules);
     }
     *judgement = Judgement::of(findings.into_iter().map(|(_, finding)| finding).collect());
     note_requests(judgement, history, workload);
     for finding in &mut judgement.findings {
-        note(finding, rules_of(workload, has_pattern, &finding.checker));
+        note(finding, rules(&finding.checker));
     }
 }
 

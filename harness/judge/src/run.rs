@@ -21,6 +21,7 @@ use crate::doubts::{Doubt, Unfinished};
 use crate::evidence::add_evidence;
 use crate::findings::{Findings, Subject};
 use crate::history::{HistoryJudged, OPTIONS, add_events, cited, judge_history};
+use crate::promises::why_untested;
 use crate::rules::{note_rules_of_run, rules_in};
 use crate::{
     assertions, availability, crash_test, end_state, failover, leaders, load_output, logs, maelstrom,
@@ -117,14 +118,19 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
     doubts.extend(detect::of_run(dir, plan, history, stage));
     doubts.extend(detect::excused(plan, history, &findings));
     doubts.extend(detect::unreadable(history, &findings));
+    let rules_of = |checker: &str| rules_in(plan, checker);
     if !crash_test::is_recovery(&history.events) {
-        doubts.extend(detect::no_chance(&findings, |name| rules_in(plan, name)));
+        doubts.extend(detect::no_chance(&findings, &rules_of));
+    }
+    for &promise in plan.settings.must_test.iter().flatten().filter(|_| stage == Stage::Ended) {
+        let why = why_untested(promise, plan, findings.iter().map(|(_, finding)| finding));
+        doubts.extend(why.map(|why| Doubt::UntestedPromise { promise, why }));
     }
     findings.extend(end_state::finding(history, &findings));
     let cited = cited(findings.iter().map(|(_, finding)| finding));
     add_events(&dir.history(), &OPTIONS, &cited, history, stage == Stage::Ended);
     for doubt in &doubts {
-        let withdrawn = doubt.apply(&mut findings, history);
+        let withdrawn = doubt.apply(&mut findings, history, &rules_of);
         match (doubt, findings.last_mut()) {
             (Doubt::Speed, _) => findings.push((Subject::Other, speed::finding(plan.speed(), withdrawn))),
             (Doubt::Stall(all), _) => findings.extend(stalls::finding(all).map(|it| (Subject::Other, it))),

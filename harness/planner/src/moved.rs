@@ -24,6 +24,12 @@ pub fn manifest_of(request: &RunRequest) -> Result<Option<Manifest>, PlanError> 
     Ok(system.manifest().cloned())
 }
 
+/// Has the secrets of a recorded run masked again, if its target can be read on this machine. It starts no program.
+pub fn learn_secrets(plan: &Plan) {
+    // A manifest publishes its secrets when it is read.
+    let _ = target_of(plan, &RunRequest::default());
+}
+
 /// The target of a plan, or the request's in its place.
 fn target_of(plan: &Plan, request: &RunRequest) -> Result<(System, Selection), PlanError> {
     if request.target.is_none() && is_missing(&plan.target) {

@@ -86,6 +86,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
     let may_add_clients =
         !has_clients && request.concurrency.is_none() && manifest.as_ref().is_none_or(allows_burst);
+    let must_test = crate::promises::to_test(&plan, request, &system, &*workload);
     let (target, files) = build_target(system, &plan)?;
     use_cases::record_roles(&mut plan, &target.topology());
     if request.plan.is_none() {
@@ -140,6 +141,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     };
     choose_faults(&mut resolved, request, requested.as_mut(), may_add_clients)?;
     let Resolved { plan, target, notes, .. } = &mut resolved;
+    plan.settings.must_test = must_test;
     notes.extend(images::record(&mut plan.settings, &**target));
     with_secrets(plan).for_each(|text| *text = secrets::conceal(text));
     Ok(resolved)

@@ -447,7 +447,7 @@ impl Target for ManifestTarget {
     }
 
     fn failover_ms(&self) -> Option<u64> {
-        self.manifest.failover.map(|time| time.0)
+        self.manifest.failover_ms()
     }
 
     fn free_options(&self) -> BTreeMap<String, Vec<String>> {

@@ -42,6 +42,11 @@ impl Manifest {
         promised
     }
 
+    /// The time that its key `failover` promises.
+    pub fn failover_ms(&self) -> Option<u64> {
+        self.failover.map(|time| time.0)
+    }
+
     /// The table `[promise]`, as text.
     pub fn promised(&self) -> BTreeMap<String, String> {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

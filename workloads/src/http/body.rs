@@ -5,8 +5,6 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Error, Value};
 
-/// From here on, a floating-point number may be a rounded integer.
-const INEXACT_MIN: f64 = (1_u64 << 53) as f64;
 /// The most memory that a parsed body may take, and about what an object and any other value take.
 const PARSED_BYTES_MAX: usize = 512 << 20;
 const OBJECT_BYTES: usize = 700;
@@ -63,7 +61,7 @@ pub(crate) fn parse_untyped<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error
 fn value_of(body: &[u8]) -> Result<Value, Error> {
     check_size(body).map_err(|why| Error::custom(format!("it {why}")))?;
     let mut value = serde_json::from_slice(without_byte_order_mark(body))?;
-    restore_integers(&mut value);
+    ordeal_core::whole_numbers(&mut value);
     Ok(value)
 }
 
@@ -83,20 +81,6 @@ pub(crate) fn or_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>
     from: D,
 ) -> Result<T, D::Error> {
     Option::deserialize(from).map(Option::unwrap_or_default)
-}
-
-/// Replaces `45.0` with `45`, at any depth.
-pub(crate) fn restore_integers(value: &mut Value) {
-    match value {
-        Value::Number(number) => {
-            if let Some(whole) = number.as_f64().filter(|n| n.fract() == 0.0 && n.abs() < INEXACT_MIN) {
-                *value = Value::from(whole as i64);
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(restore_integers),
-        Value::Object(fields) => fields.values_mut().for_each(restore_integers),
-        _ => {}
-    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Tests the promises that make the load repeat elements and keep locks. Each flawed service has a sound twin.
 
+use serde_json::json;
+
 use crate::common::{Folder, Printed, need_sandbox};
 
 const MANIFEST: &str = r#"
@@ -91,4 +93,44 @@ fn a_renewal_needs_a_lease() {
         .call("run lock --target memory --promise renews=true")
         .exits(2)
         .says("also promise `lease-ms`");
+}
+
+#[test]
+fn a_run_must_test_the_promises_of_its_flags_and_unless_narrowed_those_of_the_users_manifest() {
+    let manifest = r#"
+        name = "mine"
+        workload = "register"
+        nodes = 3
+        program = "sleep"
+        args = ["1000"]
+        ready = { command = ["true"] }
+        client = ["cat"]
+        failover = "5s"
+        promise.serve-ms = 3000"#;
+    let folder = Folder::with(&[("target.toml", manifest)]);
+    for (args, expected) in [
+        ("--target .", json!(["failover", "serve-ms"])),
+        ("--target . --for 10m --promise serve-ms=none", json!(["failover"])),
+        ("--target . --for 20s", json!(null)),
+        ("--target . --nodes 1", json!(null)),
+        ("--target . --stages random", json!(null)),
+        ("--target . --faults kill --promise failover=9s --max-outage 1s", json!(["failover", "max-outage"])),
+        ("patients", json!(null)),
+        ("patients --promise serve-ms=5000", json!(["serve-ms"])),
+    ] {
+        let plan = folder.call(&format!("run {args} --dry-run")).exits(0).json();
+        assert_eq!(plan["settings"]["must_test"], expected, "{args}");
+    }
+}
+
+#[test]
+fn a_promise_that_was_not_tested_is_no_pass() {
+    let folder = Folder::with(&[]);
+    let run = "run register --target memory --warmup 0s --for 1s --max-outage 1m --out run";
+    folder.call(run).exits(3).says("you promise `max-outage`, but it was not tested");
+    let mut plan: serde_json::Value = serde_json::from_str(&folder.read("run/plan.json")).unwrap();
+    // Plans of earlier releases lack it.
+    plan["settings"].as_object_mut().unwrap().remove("must_test");
+    folder.write("run/plan.json", plan.to_string());
+    folder.call("check run").exits(0);
 }

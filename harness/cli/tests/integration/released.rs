@@ -165,6 +165,8 @@ fn seeds_give_the_plans_that_they_gave() {
         let mut plan = json(&stdout(&printed).replace(root().to_str().unwrap(), "."));
         // It only matters if the system is slow.
         plan["settings"].as_object_mut().unwrap().remove("derived");
+        // Earlier plans do not say who has made a promise.
+        plan["settings"].as_object_mut().unwrap().remove("must_test");
         assert_eq!(plan["faults"], case["plan"]["faults"], "{}", case["args"]);
         let migrated = ordeal_core::stored::plan(&case["plan"].to_string()).unwrap();
         assert_eq!(plan, json(&migrated.to_json()), "{}", case["args"]);

@@ -86,7 +86,7 @@ fn owner() -> User {
 /// A history keeps the values of operations, so a command that judges it again meets the secret again.
 #[test]
 #[ignore = "long"]
-fn the_verdict_of_shrink_masks_secrets_like_that_of_a_run() {
+fn the_verdicts_of_shrink_and_check_mask_secrets_like_that_of_a_run() {
     need_sandbox();
     let manifest = r#"
         name = "leak"
@@ -100,6 +100,7 @@ fn the_verdict_of_shrink_masks_secrets_like_that_of_a_run() {
     let folder = Folder::with(&[("target.toml", manifest)]);
     folder.call("run --target . --faults none --for 1s --rate 5 --out run").exits(1);
     folder.call("shrink run --jobs 2 --out small").exits(0);
+    folder.call("check run").exits(1);
     for run in ["run", "small"] {
         assert!(folder.read(&format!("{run}/history.jsonl")).contains("dummy-literal"));
         let verdict = folder.read(&format!("{run}/verdict.json"));

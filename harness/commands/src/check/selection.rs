@@ -9,7 +9,7 @@ use ordeal_checkers::{
 };
 use ordeal_core::{Checker, Finding, Limits, Plan, Settings, Workload, names};
 use ordeal_engine::error::{Error, Result, usage};
-use ordeal_formats::{Format, Profile, ReadOptions, whole_numbers};
+use ordeal_formats::{Format, Profile, ReadOptions};
 use ordeal_workloads::{Program, derived_availability, is_eventual, variant_of};
 use serde_json::Value;
 
@@ -332,7 +332,7 @@ fn judge_options(request: &CheckRequest, profile: &Profile, entry: &JudgeEntry) 
     if let Some(initial) = &mut initial
         && !keeps_floats(request, profile)
     {
-        whole_numbers(initial);
+        ordeal_core::whole_numbers(initial);
     }
     Options {
         level: request.level.unwrap_or_default().level,

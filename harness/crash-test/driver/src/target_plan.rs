@@ -58,6 +58,7 @@ impl TargetPlan {
         };
         plan.settings.disk = given.disk.or(resolved.named_disk);
         plan.settings.hang_ms = None;
+        plan.settings.must_test = None;
         plan.max_outage_ms = None;
         plan.checks.retain(|check| check.when == CheckTime::Healed);
         Ok(TargetPlan { plan, hang_time_min: hang_time_min(&resolved, given) })

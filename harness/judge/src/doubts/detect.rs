@@ -1,10 +1,10 @@
 //! Finds the doubts that the history, the files and the findings of a run give rise to.
 
-use ordeal_core::rules::{CheckerRules, RuleOutcome};
+use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{Caveat, Event, HarnessEvent, History, Phase, Plan, RunEvent, Verdict, names};
 use ordeal_runner::RunDir;
 
-use super::{Doubt, Unfinished, Unreadable, needs_claim};
+use super::{Doubt, RulesOf, Unfinished, Unreadable, needs_claim};
 use crate::findings::{Findings, Subject};
 use crate::node_logs::record;
 use crate::{caveats, crash_test, maelstrom, recovery, stalls};
@@ -153,10 +153,7 @@ fn is_garbled(event: &Event) -> bool {
 }
 
 /// `None` unless main rules apply to the workload's findings, and none had a chance to fail.
-pub(crate) fn no_chance(
-    findings: &Findings,
-    rules_of: impl Fn(&str) -> Option<&'static CheckerRules>,
-) -> Option<Doubt> {
+pub(crate) fn no_chance(findings: &Findings, rules_of: RulesOf<'_>) -> Option<Doubt> {
     let mut checkers = Vec::new();
     let mut lacking = Vec::new();
     for (_, finding) in findings.iter().filter(|(subject, _)| *subject == Subject::Answers) {

@@ -18,7 +18,7 @@ fn finding(verdict: Verdict) -> Finding {
 /// The verdicts that a doubt leaves of one finding, followed by that of its own.
 fn applied(doubt: &Doubt, subject: Subject, verdict: Verdict) -> Vec<Verdict> {
     let mut findings = vec![(subject, finding(verdict))];
-    doubt.apply(&mut findings, &History::default());
+    doubt.apply(&mut findings, &History::default(), &|_| None);
     findings.iter().map(|(_, finding)| finding.verdict).collect()
 }
 

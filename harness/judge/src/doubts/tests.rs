@@ -73,6 +73,7 @@ fn the_readme_has_the_table() {
         Doubt::Excused { why: text() },
         Doubt::Unreadable(Unreadable::LastLine),
         Doubt::NoChance { checkers: Vec::new(), lacking: Vec::new() },
+        Doubt::UntestedPromise { promise: TestablePromise::Failover, why: text() },
     ];
     assert_eq!(variants(include_str!("../doubts.rs"), "Doubt"), all.len(), "a doubt is missing here");
     let effect = |&(scope, effect): &(Scope, Effect)| {
@@ -124,7 +125,7 @@ fn only_time_bound_violations_that_overlap_a_stall_are_undecided() {
             finding.anomalies.push(if *name == "lost-element" { anomaly } else { anomaly.time_bound() });
         }
         let mut findings = vec![(Answers, finding)];
-        Doubt::Stall(stalls::all(&history.events)).apply(&mut findings, &history);
+        Doubt::Stall(stalls::all(&history.events)).apply(&mut findings, &history, &|_| None);
         assert_eq!(judgement(findings).verdict, expected, "{anomalies:?}");
     }
 }
@@ -143,14 +144,14 @@ fn a_fault_that_is_not_claimed_excuses_only_a_late_recovery() {
         plan.settings.unclaimed = Some(unclaimed.split(',').map(str::to_owned).collect());
         let mut findings = vec![(Answers, invalid("checker", &[anomaly]))];
         if let Some(doubt) = detect::excused(&plan, &history, &findings) {
-            doubt.apply(&mut findings, &history);
+            doubt.apply(&mut findings, &history, &|_| None);
         }
         assert_eq!(judgement(findings).verdict, expected, "{unclaimed} {anomaly}");
     }
 }
 
 fn at_speed(mut findings: Findings) -> Judgement {
-    let withdrawn = Doubt::Speed.apply(&mut findings, &History::default());
+    let withdrawn = Doubt::Speed.apply(&mut findings, &History::default(), &|_| None);
     findings.push((Other, speed::finding(5, withdrawn)));
     judgement(findings)
 }
@@ -203,6 +204,22 @@ fn the_rule_of_a_withdrawn_violation_is_not_held() {
 }
 
 #[test]
+fn a_rule_may_have_been_broken_if_its_violation_is_only_in_doubt() {
+    let excused = |doubt: Doubt, subject| {
+        let mut findings = vec![(subject, invalid("failover", &[failover::LATE]))];
+        findings[0].1.anomalies[0].is_time_bound = true;
+        doubt.apply(&mut findings, &History::default(), &|_| Some(&failover::RULES));
+        assert_eq!(findings[0].1.verdict, Unknown);
+        judgement(findings).remarks(ordeal_core::Remark::ExcusedRule)
+    };
+    let unseen = || Doubt::UnseenSyncs { why: String::new() };
+    assert_eq!(excused(unseen(), Service), [failover::RULES.optional[0].sentence]);
+    assert_eq!(excused(unseen(), Check), ["The check `failover` passes"]);
+    assert_eq!(excused(Doubt::Speed, Service), [""; 0]);
+    assert_eq!(excused(Doubt::Excused { why: String::new() }, Service), [""; 0]);
+}
+
+#[test]
 fn deadlines_and_a_short_load_do_not_count_in_a_crash_test() {
     let mut findings = vec![
         (Answers, Finding::new("stats", Vacuous, "")),
@@ -213,7 +230,7 @@ fn deadlines_and_a_short_load_do_not_count_in_a_crash_test() {
         (Subject::Obligations, Finding::new("obligations", Unknown, "")),
     ];
     assert_eq!(timeless_violation(&judgement(findings.clone())).map(|it| &*it.name), Some("lost-element"));
-    Doubt::CrashTest.apply(&mut findings, &History::default());
+    Doubt::CrashTest.apply(&mut findings, &History::default(), &|_| None);
     let left = Vec::from_iter(findings.iter().map(|(_, it)| (&*it.checker, it.anomalies.len())));
     assert_eq!(left, [("set", 1), ("recovery", 1), ("obligations", 0)]);
 }
@@ -225,8 +242,8 @@ fn a_pass_is_vacuous_if_no_main_rule_had_a_chance_to_fail() {
     let set = |chances| (Answers, valid("set").tested(&KEPT, chances));
     let side = || (Answers, valid("side").tested(&EXCLUSIVE, 0));
     let apply = |mut findings: Findings| {
-        if let Some(doubt) = detect::no_chance(&findings, |name| CheckerRules::find(&RULES, name)) {
-            doubt.apply(&mut findings, &History::default());
+        if let Some(doubt) = detect::no_chance(&findings, &|name| CheckerRules::find(&RULES, name)) {
+            doubt.apply(&mut findings, &History::default(), &|_| None);
         }
         judgement(findings).findings
     };

@@ -2,28 +2,10 @@
 
 use std::fmt;
 
-use ordeal_core::rules::cases;
 use ordeal_core::text::listed;
-use ordeal_core::{Anomaly, Finding, Verdict};
 
 use super::{Doubt, Unfinished, Unreadable};
 use crate::obligations::unmet::REMEDY;
-
-impl Doubt {
-    /// What it makes of a finding, from which it has withdrawn these violations.
-    pub(super) fn summary(&self, finding: &Finding, withdrawn: &[Anomaly]) -> String {
-        match finding.verdict {
-            Verdict::Invalid => {
-                let example = withdrawn.first().map_or(&*finding.summary, |it| it.message.headline());
-                // A checker may count more violations than it lists.
-                let counts = finding.counts.as_ref().filter(|_| finding.anomalies.is_empty());
-                let count = counts.map_or(withdrawn.len(), |counts| counts.values().sum());
-                format!("{}, but {self}", cases(example, count))
-            }
-            _ => self.to_string(),
-        }
-    }
-}
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -66,6 +48,9 @@ impl fmt::Display for Doubt {
                 &format!("the saved result of `{check}` contradicts itself. {REMEDY}")
             }
             Doubt::NoChance { lacking, .. } => &listed(lacking, 3, "; "),
+            Doubt::UntestedPromise { promise, why } => &format!(
+                "you promise `{promise}`, but it was not tested: {why}. Change the run, or leave the promise out"
+            ),
         };
         f.write_str(text)
     }

@@ -42,6 +42,7 @@ struct Run {
     /// A node whose writes also fail in these seconds.
     lagging: (&'static str, Range<u64>),
     error: &'static str,
+    names_primary: bool,
 }
 
 fn run(events: &[Vec<Event>], failing: Range<u64>) -> Run {
@@ -53,13 +54,14 @@ fn run(events: &[Vec<Event>], failing: Range<u64>) -> Run {
         failing,
         lagging: ("", 0..0),
         error: "no leader",
+        names_primary: true,
     }
 }
 
 impl Run {
     fn finding(&self) -> Finding {
-        let harness =
-            [["n1", "n2", "n3"].map(|node| started(node, 0)).to_vec(), primary("n1", 0), self.events.clone()];
+        let first = if self.names_primary { primary("n1", 0) } else { Vec::new() };
+        let harness = [["n1", "n2", "n3"].map(|node| started(node, 0)).to_vec(), first, self.events.clone()];
         let mut events = Vec::from_iter(harness.concat().iter().map(|event| json!(event)));
         let f = if self.workload == "lock" { "acquire" } else { "add" };
         for (second, (process, node)) in
@@ -124,9 +126,34 @@ fn a_failover_in_time_holds_however_slow_it_is() {
 }
 
 #[test]
+fn a_failover_that_seems_late_takes_the_tick_from_those_in_time() {
+    let events = [pause("n1", 5, 30), pause("n1", 50, 61)];
+    assert_eq!(run(&events, 0..0).outcome(), "held");
+    let finding = run(&events, 50..70).finding();
+    assert!(finding.anomalies.is_empty());
+    assert!(matches!(FAILS_OVER.outcome(&finding), RuleOutcome::NotTested { .. }));
+}
+
+#[test]
 fn a_short_absence_tests_nothing() {
     assert_eq!(run(&[pause("n1", 5, 14)], 5..40).outcome(), "not tested");
     assert_eq!(run(&[pause("n1", 5, 14)], 0..0).outcome(), "not tested");
+}
+
+#[test]
+fn without_a_named_primary_a_quick_failover_counts_for_the_last_node_that_a_step_tried() {
+    let guess = |node, from_s| {
+        let mut events = pause(node, from_s, from_s + 4);
+        let args = json!({ "stage": "failover", "leader_among": [0, 1, 2] });
+        events[0] = HarnessEvent::Inject { fault: "pause".to_owned(), args }.at(from_s * S);
+        events
+    };
+    let chances = |events: &[Vec<Event>], names_primary| {
+        FAILS_OVER.chances(&Run { names_primary, ..run(events, 15..17) }.finding())
+    };
+    assert_eq!(chances(&[guess("n2", 5), guess("n1", 15)], false), Some(1));
+    assert_eq!(chances(&[guess("n2", 5), guess("n1", 15)], true), None);
+    assert_eq!(chances(&[pause("n1", 15, 19)], false), None);
 }
 
 #[test]

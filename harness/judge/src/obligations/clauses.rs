@@ -123,6 +123,6 @@ fn reports<'a>(steps: &[FaultStep], attempts: &'a [Attempt]) -> Vec<Option<&'a F
 /// Arguments as they are read from a history, where nodes have names and 1.0 is 1.
 fn comparable(args: &Value) -> Value {
     let mut args = names::named(args);
-    ordeal_formats::whole_numbers(&mut args);
+    ordeal_core::whole_numbers(&mut args);
     args
 }

@@ -123,7 +123,7 @@ impl Run {
         assert!(finding.anomalies.iter().all(|anomaly| RECOVERS.anomalies.contains(&&*anomaly.name)));
         let mut findings = vec![(Subject::Recovery, finding)];
         for doubt in detect::of_run(&dir, &plan, &history, Stage::InProgress) {
-            doubt.apply(&mut findings, &history);
+            doubt.apply(&mut findings, &history, &|_| None);
         }
         findings.remove(0).1
     }

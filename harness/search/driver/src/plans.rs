@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ordeal_campaign::{Shard, end_load_at};
-use ordeal_core::Plan;
+use ordeal_core::{Plan, TestablePromise};
 use ordeal_engine::campaign::tested::{Compare, Subject};
 use ordeal_engine::error::{Result, usage};
 use ordeal_engine::event::Events;
@@ -92,6 +92,11 @@ impl Plans {
             crash_claim,
             request,
         })
+    }
+
+    /// The promises of its flags, which some run must test.
+    pub(crate) fn promises(&self) -> BTreeSet<TestablePromise> {
+        ordeal_planner::with_promises_of(&self.request, BTreeSet::new())
     }
 
     /// The faults of the search, in the syntax of `--faults`.

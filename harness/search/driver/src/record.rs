@@ -11,7 +11,7 @@ use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::Result;
 use ordeal_engine::event::Event;
 use ordeal_engine::files::outcome::{RunOutcome, discard, why_not_run};
-use ordeal_judge::left_out;
+use ordeal_judge::{left_out, why_untested};
 use ordeal_search_decisions::explore::Tactic;
 use ordeal_search_decisions::{MISSES_MAX, Variant};
 
@@ -124,6 +124,10 @@ impl Search<'_> {
         let explored = &mut self.campaign.results.explored;
         explored.judged_runs += 1;
         explored.rules.merge(RuleTally::of(judgement));
+        for promise in self.plans.promises() {
+            *explored.promises.entry(promise).or_default() |=
+                why_untested(promise, plan, &judgement.findings).is_none();
+        }
         explored.add_assertions(ordeal_judge::assertion_coverage(judgement));
         for kind in &entry.faults {
             *explored.kinds.entry(kind.clone()).or_default() += 1;

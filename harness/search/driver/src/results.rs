@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use ordeal_campaign::{KEPT_RUNS, KnownCause, Shard};
-use ordeal_core::DiskModel;
+use ordeal_core::{DiskModel, TestablePromise};
 use ordeal_crash_test::CrashResults;
 use ordeal_engine::campaign::report::Signature;
 use ordeal_engine::campaign::rules::RuleTally;
@@ -79,6 +79,9 @@ pub(crate) struct Exploration {
     pub(crate) undecided: BTreeMap<String, UndecidedRuns>,
     /// The system's assertions that need a result in some run, each with whether it had it.
     pub(crate) assertions: BTreeMap<String, bool>,
+    /// The promises of its flags, each with whether a run has tested it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) promises: BTreeMap<TestablePromise, bool>,
     /// What was left out on purpose.
     pub(crate) left_out: BTreeSet<String>,
     /// How many runs have left out each of these. It lacks what the search itself has left out.
@@ -215,6 +218,10 @@ impl SearchResults {
         self.explored.runs_of_kinds.iter().filter(|(_, runs)| runs.is_untested())
     }
 
+    pub(crate) fn untested_promises(&self) -> impl Iterator<Item = &TestablePromise> {
+        self.explored.promises.iter().filter(|(_, is_tested)| !**is_tested).map(|(promise, _)| promise)
+    }
+
     /// Whether violations have ended all runs before any fault took effect.
     pub(crate) fn lacks_faults(&self) -> bool {
         let kinds = &self.explored.kinds;
@@ -230,6 +237,7 @@ impl SearchResults {
     /// Whether the absence of new violations means something.
     pub(crate) fn is_conclusive(&self) -> bool {
         let has_tested_enough = self.untested().next().is_none()
+            && self.untested_promises().next().is_none()
             && !self.lacks_faults()
             && !self.is_too_narrow()
             && !self.lacks_crash_states();
@@ -330,6 +338,9 @@ impl Exploration {
             self.add_undecided(findings, undecided);
         }
         self.add_assertions(other.assertions);
+        for (promise, is_tested) in other.promises {
+            *self.promises.entry(promise).or_default() |= is_tested;
+        }
         self.left_out.extend(other.left_out);
         add_counts(&mut self.left_out_by, other.left_out_by);
         self.rules.merge(other.rules);

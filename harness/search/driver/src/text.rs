@@ -115,6 +115,10 @@ impl SearchResults {
             );
         }
         lines.extend(self.untested().map(|(kind, runs)| self.explored.not_tested(kind, runs)));
+        for promise in self.untested_promises() {
+            lines
+                .push(format!("No run has tested the promise `{promise}`. Raise --budget, or leave it out."));
+        }
         lines.extend(self.explored.due.iter().map(Repetition::describe));
         lines.join("\n") + "\n"
     }
@@ -218,6 +222,22 @@ mod tests {
               Also kept: s/7 s/8
 ";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn some_part_must_test_each_promise() {
+        let part = |is_tested| {
+            let mut results = SearchResults { is_finished: true, ..SearchResults::default() };
+            results.counts.runs = 20;
+            results.explored.promises.insert(ordeal_core::TestablePromise::MaxOutage, is_tested);
+            serde_json::from_value::<SearchResults>(serde_json::json!(results)).unwrap()
+        };
+        let mut results = part(false);
+        assert_eq!(conclusion(&results).exit, Exit::Undecided);
+        assert!(text(&results).contains("No run has tested the promise `max-outage`"));
+        results.merge(part(true));
+        results.merge(part(false));
+        assert_eq!(conclusion(&results).exit, Exit::Valid);
     }
 
     #[test]

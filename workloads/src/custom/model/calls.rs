@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::oracle::{Json, Kind, Oracle, Outcome, Question};
 use crate::checking::attempts::REQUEST_ID;
-use crate::http::body::restore_integers;
 
 /// With more distinct questions than this, it takes too long to find out which states matter.
 const OBSERVERS_MAX: usize = 8;
@@ -84,7 +83,7 @@ impl Asking {
 }
 
 fn canonical(mut value: Value) -> Json {
-    restore_integers(&mut value);
+    ordeal_core::whole_numbers(&mut value);
     Json::of(&value)
 }
 

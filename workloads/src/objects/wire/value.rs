@@ -6,7 +6,6 @@
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use crate::http::body::restore_integers;
 use crate::objects::{Call, Missing, is_integer};
 
 /// The output of an operation with this input. `may_echo`: a value that equals the input may only repeat the request.
@@ -26,7 +25,7 @@ pub(super) fn output(
     }
     let text = raw.map_or("null", RawValue::get);
     let mut value: Value = serde_json::from_str(text).map_err(|_| expected.what)?;
-    restore_integers(&mut value);
+    ordeal_core::whole_numbers(&mut value);
     if expected.missing == Missing::Unspecified || (value.is_null() && expected.missing == Missing::Null) {
         return Ok(value);
     }

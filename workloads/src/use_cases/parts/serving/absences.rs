@@ -151,11 +151,7 @@ impl<'a> Absences<'a> {
             report.finding(SERVING, format!("served during {}", count(chances, "fault")), false);
         if away_max == 0 {
             let why = "`serve-ms` needs at least three nodes that serve clients; add nodes, or promise `serve-ms=none`";
-            return if self.requirement.is_derived {
-                finding.unjudged_promise(&self.rule, why)
-            } else {
-                finding
-            };
+            return if self.requirement.is_derived { finding.not_tested(&self.rule, why) } else { finding };
         }
         finding = match undecided.first() {
             Some(&node) => {

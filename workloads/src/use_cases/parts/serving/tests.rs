@@ -220,13 +220,6 @@ fn a_lock_must_be_granted_unless_it_may_be_held() {
 }
 
 #[test]
-fn a_promise_that_no_fault_can_test_is_no_pass() {
-    let lines = requests("n1", "write", "k", &Value::Null, &(0..0));
-    assert_eq!(object_verdict(&Register, &Plan { nodes: 2, ..object_plan(&[]) }, &lines), Verdict::Vacuous);
-    assert_eq!(object_verdict(&Register, &object_plan(&[]), &lines), Verdict::Valid);
-}
-
-#[test]
 fn one_node_suffices_if_not_all_accept_writes() {
     let outcome = |promises: &[(&str, &str)], at_n1, at_n2| {
         let at = |node, failing| requests(node, "write", "k", &Value::Null, &failing);
