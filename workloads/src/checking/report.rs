@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use ordeal_checkers::at_time;
 use ordeal_checkers::format::Asked;
-use ordeal_core::rules::Rule;
+use ordeal_core::rules::{Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Finding, Key, Message, Operation, Remark, Verdict};
 use serde::Deserialize;
@@ -21,6 +21,8 @@ pub(crate) struct Report {
     found: BTreeMap<String, usize>,
     anomalies: Vec<Anomaly>,
     undecided: Option<String>,
+    /// By the sentence of their rule, and their ground.
+    excuses: BTreeMap<[&'static str; 2], Excuse>,
 }
 
 impl Report {
@@ -72,14 +74,21 @@ impl Report {
         self.undecided.get_or_insert(why.into());
     }
 
+    /// Counts what may break a rule, although the history cannot tell. That makes the verdict unknown too.
+    pub(crate) fn excuse(&mut self, rule: &Rule, example: String, why: &'static str) {
+        let new = Excuse::new(Ground::Undecidable(why));
+        self.excuses.entry([rule.sentence, why]).or_insert(new).note(|| example);
+    }
+
     /// The finding. `checked` says what holds, so a violation replaces it; with `vacuous`, the verdict is vacuous
     /// instead of valid.
     pub(crate) fn finding(self, checker: &str, checked: String, vacuous: bool) -> Finding {
         let violations: usize = self.found.values().sum();
+        let undecided = self.undecided.or_else(|| self.excuses.values().next().map(Excuse::to_string));
         let (verdict, summary) = if violations > 0 {
             let kinds: Vec<String> = self.found.iter().map(|(name, n)| format!("{n} {name}")).collect();
             (Verdict::Invalid, kinds.join(", "))
-        } else if let Some(why) = &self.undecided {
+        } else if let Some(why) = &undecided {
             (Verdict::Unknown, format!("{why} ({checked})"))
         } else if vacuous {
             (Verdict::Vacuous, checked)
@@ -90,8 +99,9 @@ impl Report {
         finding.anomalies = self.anomalies;
         if violations > 0 {
             finding = finding.with_counts(self.found);
-            finding.incomplete = self.undecided;
+            finding.incomplete = undecided;
         }
+        self.excuses.iter().for_each(|([rule, _], excuse)| excuse.mark(&mut finding, rule));
         finding
     }
 }
@@ -218,5 +228,18 @@ mod tests {
         let history = history(&[Line::new(0, "read", Value::Null, Value::Null)], Vec::new());
         let read = history.operations().unwrap()[0];
         assert_eq!(anomaly("wrong", None, &[&read, &read], "").events.len(), 2);
+    }
+
+    #[test]
+    fn an_excuse_is_counted_and_names_the_rule_that_it_may_have_broken() {
+        let rule = Rule { sentence: "Nothing is lost", anomalies: &["lost"], causes: &[], evidence: "" };
+        let mut report = Report::default();
+        for job in 1..=3 {
+            report.excuse(&rule, format!("job {job} is missing"), "It may be late");
+        }
+        let finding = report.finding("jobs", "9 jobs".to_owned(), false);
+        assert_eq!(finding.verdict, Verdict::Unknown);
+        assert_eq!(finding.summary, "job 1 is missing (3 such cases in all). It may be late (9 jobs)");
+        assert_eq!(finding.remarks[&Remark::ExcusedRule], [rule.sentence]);
     }
 }

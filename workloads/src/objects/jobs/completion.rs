@@ -254,10 +254,9 @@ impl<'a> Job<'a> {
         let put = self.put.filter(|put| put.kind() == EventKind::Ok);
         let Some(last) = self.takes.last().copied().or(put).filter(|_| self.acks.is_empty()) else { return };
         let Some(end) = end else {
-            return report.undecided(format!(
-                "job {number} is unfinished, but its queue was not seen to stay empty; a manifest's `settle-ms` and \
-                 `--ready-timeout` add time"
-            ));
+            let rule = if self.takes.is_empty() { &DELIVERED } else { &REDELIVERED };
+            let why = "Its queue was not seen to stay empty; a manifest's `settle-ms` and `--ready-timeout` add time";
+            return report.excuse(rule, format!("job {number} is unfinished"), why);
         };
         report.add(self.loss(number, last, end).blaming(end.index()));
     }

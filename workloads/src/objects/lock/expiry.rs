@@ -147,21 +147,10 @@ impl Intake for Observed {
                 (Some(refusal), false, End::Session { recovery_ms: Some(ms) }) => {
                     report.add(orphan(holders, &attempts[0], &refusal, ms));
                 }
-                (Some(refusal), false, End::Session { recovery_ms: None }) => report.undecided(format!(
-                    "lock {lock} was still refused by {}, although no client held it; if sessions last longer, or to \
-                     make this a violation, state the time for recovery, as in `--promise recovery=60s`",
-                    place_at(&refusal)
-                )),
-                (Some(refusal), true, _) => report.undecided(format!(
-                    "lock {lock} was granted again, but {} still refused it when it had long had to be free; see whether \
-                     it lasts longer than `{}`, or the refusal has another reason",
-                    place_at(&refusal),
-                    if self.expiry.has_lease { "lease-ms" } else { "recovery" }
-                )),
-                (None, false, _) => report.undecided(format!(
-                    "lock {lock} was not granted after the healing, nor refused for long by a node that granted \
-                     others; see the errors of `acquire`"
-                )),
+                (Some(refusal), false, End::Session { recovery_ms: None }) => report.excuse(rule, format!("lock {lock} was still refused by {}, although no client held it", place_at(&refusal)), "If sessions last longer, or to make this a violation, state the time for recovery, as in \
+                     `--promise recovery=60s`"),
+                (Some(refusal), true, _) => report.excuse(rule, format!("lock {lock} was granted again, but {} had refused it late", place_at(&refusal)), "See whether it lasts longer than `lease-ms` or `recovery`, or the refusal has another reason"),
+                (None, false, _) => report.excuse(rule, format!("lock {lock} was not granted after the healing"), "No node that granted others has refused it for long; see the errors of `acquire`"),
             }
         }
         let locks = self.last_holders.len();

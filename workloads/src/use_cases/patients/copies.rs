@@ -72,10 +72,11 @@ impl Intake for Observed {
             Some(difference) if comparison.quiet_ms >= COPIES_QUIET_MS => {
                 report.add(behind(difference, comparison.quiet_ms, index));
             }
-            Some(difference) => report.undecided(format!(
-                "the copies of {} still differed when the time was up; raise `--ready-timeout`",
-                difference.key
-            )),
+            Some(difference) => report.excuse(
+                &PROPAGATED,
+                format!("the copies of {} still differed", difference.key),
+                "The time was up; raise `--ready-timeout`",
+            ),
             None => {}
         }
         let clinics = comparison.nodes.len();

@@ -96,7 +96,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                     report.add(anomaly("stopped-accepting", None, &shown_by, message).time_bound());
                     break;
                 } else if hangs {
-                    report.undecided(format!("{what}, which then ended; use longer partitions"));
+                    report.excuse(&AVAILABLE, what, "That then ended; use longer partitions");
                 }
             }
         }

@@ -92,9 +92,11 @@ fn check(history: &History, operations: &[Operation<'_>], window_ms: Option<u64>
                 let found = anomaly("accepted-not-processed", read.key(), &[sent.op, read], message);
                 report.add(found.time_bound().marking("still buffered in the end"));
             }
-            Some(_) => report.undecided(format!(
-                "order {id} was still buffered; set a limit with `--promise window-ms=N`"
-            )),
+            Some(_) => report.excuse(
+                &COMPLETE,
+                format!("order {id} was still buffered"),
+                "Set a limit with `--promise window-ms=N`",
+            ),
             None if sent.taken == Some(Taken::Accepted) => {
                 report.undecided(format!("no `GET /orders/{id}` shows the outcome of that order"));
             }

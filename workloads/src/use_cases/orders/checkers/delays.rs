@@ -164,15 +164,15 @@ fn drained(observed: &Observed<'_>, planned_ms: u64, report: &mut Report) -> (us
             possible.filter(|sent| sent.event.timestamp >= until).count() as u64
         });
         let message = format!(
-            "{}, in the end, with {} in its buffer.",
+            "{}, in the end, with {} in its buffer",
             answered(op),
             count(status.buffered as usize, "waiting event")
         );
         if may_wait.is_none_or(|may_wait| status.buffered <= may_wait) {
-            report.undecided(message);
+            report.excuse(&DRAINED, message, "They may not have been due yet");
         } else {
             let mark = format!("{} still buffered in the end", status.buffered);
-            report.add(anomaly_of("buffer-not-drained", None, message, &[op]).marking(mark));
+            report.add(anomaly_of("buffer-not-drained", None, message + ".", &[op]).marking(mark));
         }
     }
     (last.len(), unplanned_ms)

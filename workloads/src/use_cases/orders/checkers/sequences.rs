@@ -315,7 +315,11 @@ fn completeness(
             let found = anomaly_of("accepted-not-processed", Some(id), message, &[attempt.op, of.op]);
             report.add(found.marking(format!("lacks {id} in the end")));
         } else if !is_early {
-            report.undecided(format!("{id} may still have waited on {} in the end", node(of.op)));
+            report.excuse(
+                &COMPLETE,
+                format!("{} lacked {id} in the end", node(of.op)),
+                "It may still have waited",
+            );
         }
     }
     due

@@ -100,9 +100,11 @@ fn check(
             "one customer alone is {wanted:.2} of the load, which cannot be balanced; raise --keys"
         ));
     } else if is_uneven && still_moving(&answers, &visits) {
-        report.undecided(format!(
-            "{hot} serves {ratio:.2} times the mean, but shards still moved; raise the promise `balance-ms`"
-        ));
+        report.excuse(
+            &BALANCED,
+            format!("{hot} serves {ratio:.2} times the mean"),
+            "Shards still moved; raise the promise `balance-ms`",
+        );
     } else if is_uneven {
         // No single read is wrong, but the routing table is.
         let shown = Vec::from_iter(last_table.map(|(_, op)| *op).or(visits.last().map(|(_, op)| *op)));

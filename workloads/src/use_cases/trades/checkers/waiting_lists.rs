@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::{
     Effect, EventKind, Finding, History, Injection, Message, Operation, Phases, Timeline, Verdict,
 };
@@ -40,6 +40,8 @@ const REQUESTED: Rule = Rule {
 
 pub(super) const RULES: CheckerRules = CheckerRules::new(NAME, &[EXPIRES, EMPTY_AT_END, REQUESTED]);
 
+const WRONG_CLOCK: Ground = Ground::Allowed("That is not demanded of a node whose clock has been wrong");
+
 fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
     let phases = Phases::of(history);
     let injections = Timeline::of(&history.events).injections;
@@ -51,6 +53,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         first_request_ns.entry(node(op)).or_insert(op.invoke.time);
     }
     let mut anomalies = Vec::new();
+    let mut excused = Vec::new();
     let mut after_expiry = 0;
     let mut unread = Vec::new();
     let mut entries = 0;
@@ -61,11 +64,11 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         finals += usize::from(is_final);
         let is_too_old = |age_ms: u64| {
             age_ms.saturating_sub(paused_ms(op, age_ms, &injections)) > list.expiry_ms + SLACK_MS
-                && !had_wrong_clock(op, &injections)
         };
+        let is_excused = had_wrong_clock(op, &injections);
         let oldest_ms =
             first_request_ns.get(node(op)).map(|ns| op.invoke.time.saturating_sub(*ns) / 1_000_000);
-        after_expiry += usize::from(oldest_ms.is_some_and(is_too_old));
+        after_expiry += usize::from(!is_excused && oldest_ms.is_some_and(is_too_old));
         for entry in &list.pending {
             entries += 1;
             let trade = &*entry.correlation_id;
@@ -84,7 +87,8 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
                     list.expiry_ms
                 );
                 let mark = format!("{trade} has waited {} ms, over {}", entry.age_ms, list.expiry_ms);
-                anomalies.push(found("entry-too-old", message.into()).time_bound().marking(mark));
+                let list = if is_excused { &mut excused } else { &mut anomalies };
+                list.push(found("entry-too-old", message.into()).time_bound().marking(mark));
             }
             if is_final {
                 let message = Message::new(format!(
@@ -111,6 +115,7 @@ fn check(history: &History, operations: &[Operation<'_>]) -> Finding {
         .tested(&EMPTY_AT_END, finals)
         .tested(&REQUESTED, entries)
         .independent(&REQUESTED, &[EXPIRES, EMPTY_AT_END])
+        .excusing(&RULES, &EXPIRES, &Excuse::of(&excused, WRONG_CLOCK))
 }
 
 /// Whether the clock of the node has been wrong. It may measure ages and expiry by that clock.
