@@ -16,7 +16,7 @@ fn anomalies(promise: TestablePromise) -> &'static [&'static str] {
         TestablePromise::Availability => &["unavailable"],
         TestablePromise::Failover => &[failover::LATE],
         TestablePromise::MaxOutage => &["outage-too-long"],
-        TestablePromise::Recovery => &["unusable-node"],
+        TestablePromise::Recovery => &["unusable-node", ordeal_workloads::ORPHAN_LOCK],
         TestablePromise::Renews => &["lapsed-lock"],
         TestablePromise::ReportsLoss => &["unreported-loss"],
         TestablePromise::ServeMs => &["stopped-serving", "stopped-by-move"],

@@ -60,15 +60,18 @@ fn holders_must_report_a_loss(fault: &str) {
     need_sandbox();
     // The shell stays, so the program that renews is a descendant.
     let client = r#"client = ["sh", "-c", "python3 -S {dir}/renewing.py {ip} {client-flaw}; exit"]"#;
-    let manifest = format!("{client}\nconcurrency = 4\noptions.client-flaw.default = 'none'{MANIFEST}");
+    // These faults may leave no time to test the renewals, which a flag would demand.
+    let promises = "promise = { lease-ms = 1000, renews = true }";
+    let manifest =
+        format!("{client}\n{promises}\nconcurrency = 4\noptions.client-flaw.default = 'none'{MANIFEST}");
     let dir = Folder::with(&[
         ("target.toml", &manifest),
         ("promises.py", include_str!("promises.py")),
         ("renewing.py", include_str!("renewing.py")),
     ]);
     let run = format!(
-        "run lock --target . --seed 1 -o flaw=lapses --promise lease-ms=1000 --promise renews=true \
-         --promise reports-loss=true --promise may-be-lost=true --faults '{fault} every 3s for 2s from 1s' --for 28s"
+        "run lock --target . --seed 1 -o flaw=lapses --promise reports-loss=true --promise may-be-lost=true \
+         --faults '{fault} every 3s for 2s from 1s' --for 28s"
     );
     let reported = dir.call(&run).exits(0).says("✓ A client that has lost its lock cannot release it");
     reported.says("which `may-be-lost` allows");
