@@ -10,7 +10,7 @@ mod recovery;
 
 use std::time::{Duration, Instant};
 
-use ordeal_core::{NodeNames, Plan, Words, Workload, names};
+use ordeal_core::{NodeNames, Plan, Topology, Words, Workload, names};
 use ordeal_engine::error::Result;
 use ordeal_planner::{FaultParser, Resolved, requested_step, survives_kill};
 use ordeal_runner::{CallError, LiveCluster};
@@ -23,8 +23,6 @@ use self::probe::{Probe, RETRY_PAUSE};
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long a cluster is left alone before they get a second try.
 const FORMING_TIME: Duration = Duration::from_secs(15);
-/// With fewer nodes and no primary, the others are no majority.
-const REPLICAS_MIN: usize = 3;
 
 /// What the rehearsal reports as it goes.
 pub enum Report<'a> {
@@ -152,7 +150,7 @@ impl Course<'_> {
             (Some(&[first, ..]), _) if !topology.has_fixed_primary() && self.members().len() > 1 => {
                 (first, format!("kill {}, the primary", self.name(first)))
             }
-            (_, &[first, ..]) if serving.len() >= REPLICAS_MIN => {
+            (_, &[first, ..]) if serving.len() >= Topology::REPLICAS_MIN => {
                 (first, format!("kill {}", self.name(first)))
             }
             _ => return Ok(None),
@@ -247,7 +245,7 @@ impl Course<'_> {
             && self.probe.has_lost(&key).await?
         {
             self.tell("read back", StepResult::Failed, "a write from before the restart is gone");
-            self.advise(Advice::KeepsNoData { has_peers: members.len() >= REPLICAS_MIN });
+            self.advise(Advice::KeepsNoData { has_peers: members.len() >= Topology::REPLICAS_MIN });
         }
         Ok(())
     }

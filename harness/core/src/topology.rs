@@ -88,6 +88,9 @@ impl Role {
 }
 
 impl Topology {
+    /// With fewer replicas, the others are no majority without one.
+    pub const REPLICAS_MIN: usize = 3;
+
     /// A cluster with these roles. Each node must have one, or none may.
     pub fn new(roles: Vec<Role>) -> Self {
         Topology { roles, ..Topology::default() }

@@ -175,8 +175,9 @@ impl Observed<'_> {
         }
         let after = before(to_ns) - before(faults.first().map_or(to_ns, |first| first.from_ns)) - during;
         let (mut out_ns, mut last_ns) = (0, from_ns);
+        let gap_ns = self.gap_ns().unwrap_or(u64::MAX);
         for at_ns in writes_ns.from(from_ns).take_while(|at_ns| *at_ns < to_ns).chain([to_ns]) {
-            if self.gap_ns().is_some_and(|gap_ns| at_ns - last_ns > gap_ns) {
+            if at_ns - last_ns > gap_ns {
                 out_ns += at_ns - last_ns;
             }
             last_ns = at_ns;

@@ -14,8 +14,6 @@ use crate::registry::Registry;
 
 /// The probability that a period waits for successful writes. The others test faults during a recovery.
 const WAITS: f64 = 0.8;
-/// With fewer nodes, the others are no majority.
-const REPLICAS_MIN: usize = 3;
 
 /// Whether drawn faults wait for the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +40,7 @@ impl Failovers {
         let initial_members = setting.nodes - setting.joining;
         let mut replicas = Vec::from_iter(0..initial_members);
         replicas.retain(|&node| {
-            topology.role_of(node).map_or(initial_members, |role| role.nodes.len()) >= REPLICAS_MIN
+            topology.role_of(node).map_or(initial_members, |role| role.nodes.len()) >= Topology::REPLICAS_MIN
         });
         let mut faults =
             Vec::from_iter((0..asked.len()).filter(|&index| may_fail_over(&asked[index], has_primary)));

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use ordeal_checkers::restart_policy;
-use ordeal_core::TimeLimit;
+use ordeal_core::{TimeLimit, Topology};
 use ordeal_engine::error::Result;
 use ordeal_runner::{Awaited, CallError, Readiness, RunError};
 
 use super::advice::{Advice, seconds};
 use super::probe::RETRY_PAUSE;
-use super::{Course, REPLICAS_MIN, Report, StepResult};
+use super::{Course, Report, StepResult};
 
 /// How long nodes that are ready may refuse requests, unless they make progress.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -95,7 +95,8 @@ impl Course<'_> {
         let timeout = cluster.config().plan.ready_timeout();
         // Over half of it gets a warning in any case. Only further steps need the nodes after that.
         let limit = TimeLimit::chosen(if is_last_step { timeout / 2 } else { timeout });
-        let operator = Advice::NeedsOperator { survives_minority: is_last_step && members >= REPLICAS_MIN };
+        let operator =
+            Advice::NeedsOperator { survives_minority: is_last_step && members >= Topology::REPLICAS_MIN };
         loop {
             match cluster.until_ready(limit).await {
                 Readiness::Ready => {}

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::{Effect, Plan};
+use ordeal_core::{Effect, Plan, Topology};
 use ordeal_nemesis::{Clause, Excludes};
 use ordeal_planner::{Resolved, RunRequest};
 use ordeal_search_decisions::Role;
 use ordeal_search_decisions::explore::{Choices, FaultKind, Space};
 use ordeal_workloads::{RESTING_KEYS, WIDENING};
 
-/// With fewer nodes, one of them is no minority.
-const REPLICAS_MIN: usize = 3;
 /// This word of a crash at a call leaves all other arguments to the search.
 const NO_POWER: &str = "no-power";
 /// These effects matter little to a single node: it only has links to its clients, and no clock to differ from.
@@ -65,7 +63,7 @@ impl<'a> Scope<'a> {
         space.nodes = plan.nodes;
         space.roles = self.roles();
         space.has_primary = target.primary().is_some();
-        space.failover_ms = if plan.nodes >= REPLICAS_MIN { target.failover_ms() } else { None };
+        space.failover_ms = if plan.nodes >= Topology::REPLICAS_MIN { target.failover_ms() } else { None };
         space.settle_ms = if plan.nodes > 1 { target.settle_ms() } else { 0 };
         space.options = self.free_options();
         space.load = self.free_load_settings();
@@ -106,7 +104,7 @@ impl<'a> Scope<'a> {
     fn kinds(&self) -> Vec<FaultKind> {
         let plan = &self.sample.plan;
         // Without replicas, a system cannot repair damaged data.
-        let may_damage_data = self.has_users_faults || plan.nodes >= REPLICAS_MIN;
+        let may_damage_data = self.has_users_faults || plan.nodes >= Topology::REPLICAS_MIN;
         let mut kinds = Vec::new();
         for kind in plan.fault_kinds.iter().filter_map(|name| self.kind(name)) {
             if kind.has(Effect::DataDamaged) && !may_damage_data {
