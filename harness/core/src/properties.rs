@@ -3,6 +3,15 @@
 use super::AvailabilityRequirement;
 use crate::Op;
 
+/// How long a lock is valid.
+#[derive(Clone, Copy, Debug)]
+pub struct LockLease {
+    /// The time after each grant or renewal.
+    pub ms: u64,
+    /// Whether its holder renews it until the release.
+    pub renews: bool,
+}
+
 /// The properties of a workload under the promises of one plan.
 #[derive(Clone, Debug, Default)]
 pub struct Properties {
@@ -18,8 +27,8 @@ pub struct Properties {
     pub races_drawn_writes: bool,
     /// Whether a client for which the generator has nothing at the moment still sends the second write of a race.
     pub races_while_idle: bool,
-    /// The lease of a lock whose holder renews it, in milliseconds.
-    pub renewed_lease_ms: Option<u64>,
+    /// The lease of a lock, if it has one.
+    pub lock_lease: Option<LockLease>,
     /// Whether it judges the load by sending its requests again after the healing, and so finds nothing before.
     pub judges_by_replay: bool,
     /// The names of the writes that must each meet a kill and a lost response.

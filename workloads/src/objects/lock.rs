@@ -17,9 +17,7 @@ use serde_json::Value;
 use self::expiry::{CLOCKS, End, Expiry};
 use self::load::Load;
 use self::of_load::OfLoad;
-use self::promises::{
-    LEASE, MAY_BE_LOST, RENEWS, REPORTS_LOSS, fixed_lease_ms, lease_ms, long_holds, renewed_lease_ms,
-};
+use self::promises::{LEASE, MAY_BE_LOST, RENEWS, REPORTS_LOSS, fixed_lease_ms, lease, lease_ms, long_holds};
 use self::rounds::Ungranted;
 use super::{Answer, Call, DONE, Missing, is_integer_or_null};
 use crate::load::draw::SKEW;
@@ -67,7 +65,7 @@ pub struct Locks;
 impl Workload for Locks {
     described_by_constants!(
         LEASE, RENEWS, REPORTS_LOSS, MAY_BE_LOST; SKEW;
-        may_refuse: true, never_resent: vec!["acquire", "release"]; renewed_lease_ms = renewed_lease_ms
+        may_refuse: true, never_resent: vec!["acquire", "release"]; lock_lease = lease
     );
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {

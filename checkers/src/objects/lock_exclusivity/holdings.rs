@@ -1,7 +1,8 @@
 //! The periods in which clients certainly hold a lock.
 //!
 //! Without a lease, a session or a renewal keeps the lock, and a fault may interrupt both. So with [`LongHolds`], a hold
-//! of over a second is only certain until the first disturbance. A lease outlasts all faults but those of a clock.
+//! of over a second is only certain until the first disturbance, and any hold of a lock that may be lost. A lease outlasts
+//! all faults but those of a clock.
 
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Effect, Event, EventKind, Operation, RunEvent, Timeline};
@@ -193,7 +194,7 @@ impl Lock {
                 None => grants.start_at(calm_to_ns()),
                 Some(_) => risky.map_or(u64::MAX, |it| it.clock_wrong.start_at(grant.began_ns)),
             };
-            if is_long || loss.is_some() {
+            if is_long || loss.is_some() || promised.may_be_lost {
                 granted_to = granted_to.min(safe_to());
             } else if let Some(failed) = release.filter(|_| long_holds.is_some() && !is_confirmed) {
                 // Its client does not try again, so the rest of the hold is a long one.

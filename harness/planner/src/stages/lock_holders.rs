@@ -1,5 +1,6 @@
-//! The holders of a lock that renews itself: they keep it without faults, and then lose it without noticing at once.
+//! The holders of a lock with a lease lose it without noticing at once. If they renew it, they first keep it without faults.
 
+use ordeal_core::LockLease;
 use ordeal_nemesis::Argument::{Clients, Percent};
 
 use super::script::Script;
@@ -7,8 +8,8 @@ use super::stage::{Facts, LeftOut, Stage, Steps};
 
 pub(super) const STAGE: Stage = Stage {
     name: "lock-holders",
-    about: "If locks renew themselves, they are held without faults. Then client programs are paused and cut off, and at last all \
-            clients are cut off, each time for longer than a lease.",
+    about: "If locks have a lease, all clients are cut off for longer than that. Locks that renew themselves are first held \
+            without faults, and then their client programs are paused and cut off.",
     plan,
 };
 
@@ -26,14 +27,15 @@ const ROUNDS: usize = 3;
 const ON_PROGRAMS: [&str; 3] = ["pause-clients", "pause-clients", "cut-off-clients"];
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
-    let lease_ms = facts.properties.renewed_lease_ms.ok_or(LeftOut::Unsuited)?;
+    let LockLease { ms: lease_ms, renews } = facts.properties.lock_lease.ok_or(LeftOut::Unsuited)?;
     if lease_ms > LEASE_MS_MAX {
         return Err(LeftOut::Setting(format!("configure a lease of at most {} s", LEASE_MS_MAX / 1_000)));
     }
     facts.may_be_unavailable()?;
     let mut script = Script::new(facts, "lock holders");
-    let rounds = if facts.has_client_programs { ROUNDS } else { 0 };
-    let mut at_ms = EXCUSED_MS + QUIET_LEASES * lease_ms;
+    // A holder outlives a fixed lease without any fault.
+    let rounds = if renews && facts.has_client_programs { ROUNDS } else { 0 };
+    let mut at_ms = if renews { EXCUSED_MS + QUIET_LEASES * lease_ms } else { lease_ms + GAP_MS };
     let for_ms = lease_ms + BEYOND_LEASE_MS;
     let on_programs = ON_PROGRAMS.repeat(rounds).into_iter().map(|fault| (fault, &[][..]));
     for (fault, arguments) in on_programs.chain([("loss", &[Percent(100), Clients][..])]) {

@@ -1,15 +1,16 @@
 //! The load of locks. Most are released at once, but one client at a time keeps its lock for seconds.
 //!
 //! The completions of the other clients tell the time. A long hold ends early if there are none, since it then tests
-//! nothing, and the others may be waiting for this very lock.
+//! nothing, and the others may be waiting for this very lock. It also ends when another client gets the lock, which that
+//! one then keeps for a moment, so that the late release meets it.
 
 use std::collections::HashMap;
 
 use ordeal_checkers::LongHolds;
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Rng};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, LockLease, Next, Op, Plan, Rng};
 use serde_json::Value;
 
-use super::promises::{lease_ms, long_holds};
+use super::promises::lease;
 use crate::load::draw::Keys;
 
 /// The most locks, so that several clients compete for the same one.
@@ -20,6 +21,10 @@ const TURNS: u64 = 2;
 const LONG_MS: u64 = 4_000;
 /// The leases for which a lock that renews itself is held.
 const RENEWED_LEASES: u64 = 3;
+/// A lock that does not renew itself is held for this much longer than its lease, so that another client takes it.
+const OVERDUE_MS: u64 = 1_500;
+/// How long that client keeps it.
+const SUCCESSOR_NS: u64 = 500_000_000;
 /// The time between the first completion and the first long hold, in which a run makes contact.
 const FIRST_DELAY_NS: u64 = 300_000_000;
 /// The turns without any completion that end a long hold. They take over a second, so that it is still judged as one.
@@ -48,9 +53,12 @@ pub(super) struct Load {
 /// How long some locks are held, unless that is too short to be a long hold.
 fn long_ms(plan: &Plan) -> Option<u64> {
     let usual_ms = LONG_MS.min(plan.duration_ms / 2);
-    let ms = match lease_ms(plan) {
-        Some(lease_ms) if long_holds(plan).renews => LONG_MS.max(lease_ms.saturating_mul(RENEWED_LEASES)),
-        Some(lease_ms) => usual_ms.min(lease_ms / 2),
+    let ms = match lease(plan) {
+        Some(LockLease { ms, renews: true }) => LONG_MS.max(ms.saturating_mul(RENEWED_LEASES)),
+        Some(LockLease { ms, .. }) if ms.saturating_add(OVERDUE_MS) <= plan.duration_ms / 2 => {
+            ms + OVERDUE_MS
+        }
+        Some(LockLease { ms, .. }) => usual_ms.min(ms / 2),
         None => usual_ms,
     };
     (plan.concurrency > 1 && ms >= LongHolds::AFTER_MS * 3 / 2).then_some(ms)
@@ -113,6 +121,11 @@ impl Generator for Load {
         match (&*event.f, event.kind) {
             ("acquire", EventKind::Ok) => {
                 self.due_ns.get_or_insert(event.time + FIRST_DELAY_NS);
+                let long_held = self.long_holder.and_then(|holder| self.held.get(&holder));
+                if long_held.is_some_and(|(held, _)| held == lock) {
+                    self.long_holder = Some(process);
+                    self.due_ns = Some(event.time + SUCCESSOR_NS);
+                }
                 self.held.insert(process, (lock.clone(), event.value.clone()));
             }
             // Whatever the outcome, the client does not try again.
@@ -135,15 +148,24 @@ mod tests {
 
     const TURN_MS: u64 = 5;
 
-    /// The holds of over a second, in whole seconds, in 20 s in which these clients get every lock that they ask for.
-    fn long_holds_s(clients: usize, promises: &[(&str, &str)]) -> Vec<u64> {
+    /// What clients did in 20 s with locks that are granted if they are free, or after this time.
+    #[derive(Default)]
+    struct Holds {
+        /// Those of over a second, in whole seconds.
+        long_s: Vec<u64>,
+        /// The releases of a lock that another client held.
+        late_releases: usize,
+    }
+
+    fn holds(clients: usize, expiry_ms: u64, promises: &[(&str, &str)]) -> Holds {
         let promise =
             promises.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let plan =
             Plan { concurrency: 4, keys: 4, duration_ms: 20_000, promise, ..Plan::nothing("lock", "memory") };
         let mut load = Load::new(&plan);
         let mut since_ms = vec![0; clients];
-        let mut holds = Vec::new();
+        let mut holders = HashMap::new();
+        let mut holds = Holds::default();
         for ms in (0..plan.duration_ms / TURN_MS).map(|turn| turn * TURN_MS) {
             for (thread, since_ms) in since_ms.iter_mut().enumerate() {
                 let process = thread as u64;
@@ -151,10 +173,18 @@ mod tests {
                     continue;
                 };
                 if ms - *since_ms > LongHolds::AFTER_MS {
-                    holds.push((ms - *since_ms) / 1_000);
+                    holds.long_s.push((ms - *since_ms) / 1_000);
                 }
                 *since_ms = ms;
-                let completion = event_of(&op, EventKind::Ok, Value::Null);
+                let holder = holders.get(&op.key).filter(|(_, granted_ms)| ms - granted_ms < expiry_ms);
+                let mut kind = EventKind::Ok;
+                match (&*op.f, holder) {
+                    ("acquire", Some(_)) => kind = EventKind::Fail,
+                    ("acquire", None) => _ = holders.insert(op.key.clone(), (process, ms)),
+                    (_, Some((holder, _))) if *holder != process => holds.late_releases += 1,
+                    _ => _ = holders.remove(&op.key),
+                }
+                let completion = event_of(&op, kind, Value::Null);
                 load.observe(&Event {
                     time: ms * 1_000_000,
                     process: Process::Client(process),
@@ -166,15 +196,22 @@ mod tests {
     }
 
     #[test]
-    fn only_a_lock_that_renews_itself_is_held_beyond_its_lease() {
-        assert_eq!(long_holds_s(4, &[]), [4; 4]);
-        assert_eq!(long_holds_s(4, &[("lease-ms", "6000")]), [3; 5]);
-        assert!(long_holds_s(4, &[("lease-ms", "2000")]).is_empty());
-        assert_eq!(long_holds_s(4, &[("lease-ms", "2000"), ("renews", "true")]), [6; 2]);
+    fn a_lock_is_held_beyond_its_lease_if_the_load_has_room_for_that() {
+        let long_s = |promises| holds(4, u64::MAX, promises).long_s;
+        assert_eq!(long_s(&[]), [4; 4]);
+        assert_eq!(long_s(&[("lease-ms", "6000")]), [7; 2]);
+        assert_eq!(long_s(&[("lease-ms", "9000")]), [4; 4]);
+        assert_eq!(long_s(&[("lease-ms", "2000"), ("renews", "true")]), [6; 2]);
+    }
+
+    #[test]
+    fn a_holder_whose_lease_is_over_releases_while_its_successor_holds_the_lock() {
+        let Holds { long_s, late_releases } = holds(4, 3_000, &[("lease-ms", "3000")]);
+        assert_eq!((long_s, late_releases), (vec![3; 4], 4));
     }
 
     #[test]
     fn a_long_hold_ends_early_if_no_other_client_gets_an_answer() {
-        assert_eq!(long_holds_s(1, &[]), [1; 3]);
+        assert_eq!(holds(1, u64::MAX, &[]).long_s, [1; 3]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ordeal_checkers::LongHolds;
-use ordeal_core::{Plan, Promise};
+use ordeal_core::{LockLease, Plan, Promise};
 
 use crate::promises::{one_of, promised};
 
@@ -45,9 +45,8 @@ pub(super) fn fixed_lease_ms(plan: &Plan) -> Option<u64> {
     if long_holds(plan).renews { None } else { lease_ms(plan) }
 }
 
-/// The lease, if it renews itself.
-pub(super) fn renewed_lease_ms(plan: &Plan) -> Option<u64> {
-    if long_holds(plan).renews { lease_ms(plan) } else { None }
+pub(super) fn lease(plan: &Plan) -> Option<LockLease> {
+    Some(LockLease { ms: lease_ms(plan)?, renews: long_holds(plan).renews })
 }
 
 pub(super) fn long_holds(plan: &Plan) -> LongHolds {
